@@ -1,9 +1,9 @@
-//! A store on a disk that is full to the last byte.
+//! Opens a store on a completely full disk.
 //! Spec: §7 "Store failures" (a failed write at start)
 //!
-//! SQLite shares the index of its log through a file that it makes when a store is opened. Where there is no room for that file
-//! the index can stand in memory, and then nobody else can read the store. So it is opened alone, and shared as soon as that
-//! can be.
+//! SQLite shares its WAL index through a file that it creates when a store is opened. Without room
+//! for that file, the index can be kept in memory, but then no other process can read the store. So
+//! the store is opened exclusively, and shared as soon as possible.
 
 use std::path::Path;
 
@@ -15,14 +15,15 @@ use crate::layout::Layout;
 use crate::open::{BUSY_TIMEOUT, READ_WRITE, Store, verdict};
 
 impl Store {
-    /// Opens a store of ours without room for any file beside it. Nobody else can read it until it is [shared](Self::share).
+    /// Opens an existing store exclusively, without creating any file beside it. No other process
+    /// can read it until it is [shared](Self::share).
     ///
-    /// Errors: as [`Store::open`]; a new store, and one that has to grow, need room.
+    /// Errors: as [`Store::open`]. Creating or migrating a store needs disk space.
     pub fn open_alone(path: &Path, layout: &Layout) -> Result<Self, OpenError> {
         let conn = Connection::open_with_flags(path, READ_WRITE)?;
         conn.busy_timeout(BUSY_TIMEOUT)?;
         conn.pragma_update(None, "locking_mode", "exclusive")?;
-        // Somebody else's store is left as it is: its log is not moved into its file when it is refused.
+        // Leave a foreign store untouched: do not checkpoint its WAL when it is refused.
         let leave = DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE;
         conn.set_db_config(leave, true)?;
         verdict(&conn, layout)?;
@@ -33,18 +34,20 @@ impl Store {
         Ok(store)
     }
 
-    /// Whether nobody else can read it.
+    /// Whether the store is open exclusively.
     #[must_use]
     pub fn is_alone(&self) -> bool {
         self.alone.is_some()
     }
 
-    /// Opens a store that stands alone again, as [`Store::open`] does; says whether it is shared now.
+    /// Tries to reopen an exclusive store as [`Store::open`] does. Returns whether it is now
+    /// shared.
     ///
-    /// Errors: it could be opened in neither way. It reads nothing then, until a later call succeeds.
+    /// Errors: the store could be opened in neither mode. It is then unreadable until a later call
+    /// succeeds.
     pub fn share(&mut self, layout: &Layout) -> Result<bool, StoreError> {
         let Some(path) = self.alone.clone() else { return Ok(true) };
-        // It holds the file's lock: it has to go first.
+        // Close the old connection first, because it holds the file's lock.
         self.conn = Connection::open_in_memory()?;
         self.place = None;
         let shared = Self::open(&path, layout, &[]).and_then(|mut store| {

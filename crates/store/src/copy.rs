@@ -1,4 +1,4 @@
-//! A consistent copy of a store that is in use, made beside its owner.
+//! Makes a consistent copy of a store while its owner is using it.
 //! Spec: §8.2 "Backups"
 
 use std::ffi::c_int;
@@ -11,12 +11,14 @@ use crate::layout::Layout;
 use crate::open::{BUSY_TIMEOUT, READ_ONLY, READ_WRITE, Store, create_new_private, verdict};
 
 impl Store {
-    /// Copies the store at `from` to `to`, which must not exist: one moment of it, whole pages only, mode 0600, synced. The
-    /// records named in `without` are not in the copy, nor are their bytes.
+    /// Copies the store at `from` to `to`, which must not exist. The copy is a compacted snapshot,
+    /// has mode 0600, and is synced. The records named in `without` are deleted from it and their
+    /// bytes overwritten.
     ///
-    /// The owner goes on writing meanwhile; its log grows until this ends. `stop` is asked now and then whether to give up.
-    /// Errors: as [`Store::check`]; [`StoreError::Full`] and [`StoreError::Io`] of the copy. What was written then is the
-    /// caller's to delete. Cost: reads and writes all of the store.
+    /// The owner can keep writing, and its WAL grows until the copy ends. `stop` is polled to
+    /// cancel the copy. Errors: as [`Store::check`]; [`StoreError::Full`] and [`StoreError::Io`]
+    /// from writing the copy. The caller must then delete the partial file. Cost: reads and writes
+    /// the whole store.
     pub fn copy(
         from: &Path,
         to: &Path,
@@ -38,7 +40,8 @@ impl Store {
     }
 }
 
-/// Takes records out of a copy that nobody else has open. The old pages are kept in memory, not in a file beside it.
+/// Deletes records from a copy that no other process has open. The journal is kept in memory, so
+/// the old pages reach no file.
 fn forget(path: &Path, layout: &Layout, records: &[&str]) -> Result<(), OpenError> {
     let conn = Connection::open_with_flags(path, READ_WRITE)?;
     conn.pragma_update(None, "journal_mode", "memory")?;
@@ -50,5 +53,5 @@ fn forget(path: &Path, layout: &Layout, records: &[&str]) -> Result<(), OpenErro
     Ok(())
 }
 
-/// Steps of SQLite's machine between two questions whether to give up: well below a millisecond.
+/// SQLite VM steps between two cancellation checks: well below a millisecond.
 const STEPS: c_int = 10_000;

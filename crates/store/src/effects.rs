@@ -1,31 +1,31 @@
-//! What a machine wishes to happen, before and after its writes are on disk.
+//! A state machine's effects, before and after its writes are on disk.
 //! Spec: §7 "Group commit"
 
-/// Wishes of an open transaction, in order. Nothing can be sent from here.
+/// The effects of an open transaction, in order. They cannot be performed yet.
 #[derive(Debug)]
 pub struct Effects<T> {
     list: Vec<T>,
 }
 
 impl<T> Effects<T> {
-    /// No wishes.
+    /// Creates an empty list.
     #[must_use]
     pub fn new() -> Self {
         Self { list: Vec::new() }
     }
 
-    /// Adds one wish after those before it.
+    /// Appends an effect.
     pub fn push(&mut self, effect: T) {
         self.list.push(effect);
     }
 
-    /// How many wishes there are.
+    /// Returns the number of effects.
     #[must_use]
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether there is none.
+    /// Whether there are no effects.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
@@ -56,7 +56,8 @@ impl<T> Extend<T> for Effects<T> {
     }
 }
 
-/// Wishes whose writes are on disk. Only a [`Loop`](crate::Loop) makes them, after its commit; shells act on nothing else.
+/// Effects whose writes are on disk. Only a [`Loop`](crate::Loop) creates them, after its commit,
+/// and shells act on nothing else.
 ///
 /// A caller cannot make one:
 /// ```compile_fail
@@ -69,13 +70,13 @@ pub struct Released<T> {
 }
 
 impl<T> Released<T> {
-    /// How many there are.
+    /// Returns the number of effects.
     #[must_use]
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether there is none.
+    /// Whether there are no effects.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()

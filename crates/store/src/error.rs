@@ -1,4 +1,4 @@
-//! What can go wrong with a store, by kind: an error holds no text that came from outside.
+//! Store errors, by kind. An error never contains untrusted text.
 //! Spec: §7 "Store failures", §8.8 "Opening"
 
 use std::fmt;
@@ -8,13 +8,13 @@ use rusqlite::ErrorCode;
 /// A read or write that failed. Only its name is ever logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StoreError {
-    /// The disk, or the largest size of the database, is full.
+    /// The disk is full, or the database has reached its maximum size.
     Full,
     /// The operating system refused a read, a write or a sync, or the file cannot be opened or is read-only.
     Io,
-    /// The file was deleted or replaced under its owner.
+    /// The file was deleted or replaced while open.
     Gone,
-    /// Another process holds the database.
+    /// Another process has locked the database.
     Busy,
     /// The file is damaged, or holds a value that no release writes there.
     Corrupt,
@@ -78,7 +78,7 @@ impl From<rusqlite::Error> for StoreError {
     }
 }
 
-/// Why a store is not ours to open. The store was left as it was.
+/// Why a store was refused as incompatible. The store was left unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The file is no SQLite database.
@@ -89,12 +89,12 @@ pub enum Refusal {
     Generation,
     /// Only a later release can read it.
     MinReader,
-    /// A record that tells stores apart (its name) is missing or different.
+    /// The named identifying record is missing or different.
     Record(&'static str),
 }
 
 impl Refusal {
-    /// The word that logs show.
+    /// Returns the name used in logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -119,11 +119,11 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// A store that did not open.
+/// The error from opening a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenError {
-    /// Not ours, and left as it was. The remedy is to stop the program, move the file (with its `-wal` and `-shm`) aside and
-    /// set up again.
+    /// The store is incompatible, and was left unchanged. To fix this, stop the program, move the
+    /// file (with its `-wal` and `-shm`) aside and set up again.
     Refused(Refusal),
     /// It could not be read, created or brought up to date.
     Failed(StoreError),

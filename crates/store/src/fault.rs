@@ -1,4 +1,4 @@
-//! Failures on demand: which writes and commits of a run fail, and how.
+//! Fault injection: which writes and commits of a run fail, and how.
 //! Spec: §7 "Store failures"
 
 use crate::error::StoreError;
@@ -8,7 +8,7 @@ use crate::error::StoreError;
 pub enum How {
     /// Nothing was written.
     Lost,
-    /// It was written, and the caller hears that it was not.
+    /// The write was applied, but the caller gets an error.
     AppliedButReportedLost,
     /// Nothing was written, and the whole transaction ended with it, as a full disk can do.
     EndsTransaction,
@@ -24,7 +24,7 @@ pub struct Fault {
     pub until: u64,
     /// How they fail.
     pub how: How,
-    /// What the caller hears.
+    /// The error that the caller gets.
     pub error: StoreError,
 }
 
@@ -53,14 +53,14 @@ impl FaultPlan {
         Self::none().and(Fault { from: 0, until: u64::MAX, how: How::Lost, error })
     }
 
-    /// This plan and one fault more; of two that cover a step the first one added counts.
+    /// Adds a fault to this plan. If two faults cover a step, the first one added applies.
     #[must_use]
     pub fn and(mut self, fault: Fault) -> Self {
         self.faults.push(fault);
         self
     }
 
-    /// What happens at `step`.
+    /// Returns the fault at `step`, if any.
     pub(crate) fn at(&self, step: u64) -> Option<(How, StoreError)> {
         self.faults
             .iter()

@@ -1,8 +1,8 @@
-//! A store's file that was deleted under its owner: noticed before the next commit, and put back.
+//! Detects, before the next commit, that an open store's file was deleted, and restores it.
 //! Spec: §7 "Store failures"
 //!
-//! The system lets a process write on into a file that has no name any more. Each commit would succeed, and be gone with the
-//! process. What was committed before is still there to read, so nothing needs to be lost.
+//! The OS lets a process keep writing to a deleted file, so each commit would succeed and then
+//! vanish with the process. Earlier commits are still readable, so no data needs to be lost.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use crate::layout::Layout;
 use crate::open::{Store, beside};
 use crate::stat::{Identity, stat};
 
-/// Where a store stood when it was opened, and which files stood there.
+/// A store's path and the identities of its files when it was opened.
 #[derive(Debug)]
 pub(crate) struct FileIdentity {
     path: PathBuf,
@@ -23,14 +23,15 @@ pub(crate) struct FileIdentity {
 }
 
 impl Store {
-    /// Holds the store to its place: from now on a [`Loop`](crate::Loop) commits nothing while the file or its log is gone from
-    /// there, and answers [`StoreError::Gone`].
+    /// Pins the store to its files. From now on a [`Loop`](crate::Loop) commits nothing and returns
+    /// [`StoreError::Gone`] while the database file or its WAL is missing or replaced.
     ///
-    /// Cost: two looks at the file system a commit. A store in memory has no place. Errors: it is gone already.
+    /// Cost: two file system lookups per commit. Does nothing for an in-memory store. Errors: the
+    /// files are already gone.
     pub fn hold_place(&mut self) -> Result<(), StoreError> {
         let Some(path) = self.conn().path().filter(|path| !path.is_empty()) else { return Ok(()) };
         let path = PathBuf::from(path);
-        // The log is made with the first read.
+        // SQLite creates the WAL on the first read.
         self.view().row("SELECT count(*) FROM sqlite_schema", (), |_| Ok(()))?;
         let file = identity(&path);
         let log = identity(&beside(&path, "-wal"));
@@ -39,7 +40,7 @@ impl Store {
         Ok(())
     }
 
-    /// Whether the store still stands where it is held.
+    /// Checks that the store's files are still the pinned ones.
     pub(crate) fn is_in_place(&self) -> Result<(), StoreError> {
         match &self.place {
             Some(place) if !place.stands() => Err(StoreError::Gone),
@@ -47,10 +48,11 @@ impl Store {
         }
     }
 
-    /// Writes the store to its place again when its files were deleted; says whether they were.
+    /// Rewrites the store at its path if its files were deleted. Returns whether they were.
     ///
-    /// Everything that was committed is there again. Errors: [`StoreError::Gone`] while another file stands in its place, which
-    /// is left alone; any of writing the copy, and then the store is as before. Cost: a copy of the store, when it was gone.
+    /// All committed data is restored. Errors: [`StoreError::Gone`] if another file is at the path,
+    /// which is left untouched; any error from writing the copy, which leaves the store as it was.
+    /// Cost: one copy of the store, if it was gone.
     pub fn put_back(&mut self, layout: &Layout) -> Result<bool, StoreError> {
         let Some(place) = self.place.as_ref().filter(|place| !place.stands()) else {
             return Ok(false);
@@ -60,11 +62,11 @@ impl Store {
             return Err(StoreError::Gone);
         }
         let copy = beside(&path, "-back");
-        // One that was left half written.
+        // Remove any half-written copy.
         remove(&copy)?;
         self.copy_to(&copy)?;
         sync(&copy)?;
-        // They belong to the file that is gone, and would be taken for parts of the new one.
+        // These belong to the deleted file, and SQLite would treat them as part of the new one.
         remove(&beside(&path, "-wal"))?;
         remove(&beside(&path, "-shm"))?;
         fs::rename(&copy, &path).map_err(|_| StoreError::Io)?;
@@ -77,13 +79,14 @@ impl Store {
         });
         match opened {
             Ok(store) => {
-                // The old connection is not to tidy up behind itself: those are the new one's files now.
+                // The old connection must not clean up on close, because those files now belong to
+                // the new one.
                 let still = DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE;
                 self.conn().set_db_config(still, true)?;
                 *self = store;
             }
             Err(error) => {
-                // Else the next attempt would take it for somebody else's.
+                // Otherwise the next attempt would treat this as a foreign file.
                 remove(&path)?;
                 return Err(error);
             }
@@ -111,7 +114,7 @@ fn remove(path: &Path) -> Result<(), StoreError> {
 }
 
 pub(crate) fn sync(path: &Path) -> Result<(), StoreError> {
-    // A path of one name has an empty parent: the present folder.
+    // A bare file name has an empty parent, which means the current directory.
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
     // Windows syncs only what is open for writing, which a folder cannot be in this way.
     if cfg!(windows) && path.is_dir() {
@@ -156,13 +159,13 @@ mod tests {
             for suffix in gone {
                 fs::remove_file(beside(&path, suffix)).unwrap();
             }
-            // What was committed before anybody noticed is not lost either.
+            // Data committed before the deletion was noticed is not lost either.
             add(&store, 2);
             assert_eq!(store.is_in_place(), Err(StoreError::Gone), "{gone:?}");
             assert_eq!(store.put_back(&Layout::PLAIN), Ok(true), "{gone:?}");
             assert_eq!(store.is_in_place(), Ok(()));
             add(&store, 4);
-            // As after a crash: another connection reads the files as they stand.
+            // As after a crash, another connection reads the files as they are.
             let copy = folder.path().join("copy.db");
             for suffix in ["", "-wal"] {
                 fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();

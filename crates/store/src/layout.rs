@@ -1,14 +1,15 @@
-//! What a store of ours looks like: its records, its baseline and how it grows.
+//! A store's layout: its records, its baseline schema and its migrations.
 //! Spec: §8.8
 
 /// One kind of store: the relay's or the daemon's.
 ///
-/// Its records stand in a table with the columns `key` and `value`: `generation` and `min_reader` always.
+/// Its records are in a table with the columns `key` and `value`, and always include `generation`
+/// and `min_reader`.
 #[derive(Clone, Copy, Debug)]
 pub struct Layout {
     /// The table of records (`meta`, `kv`).
     pub records: &'static str,
-    /// Where the schema number stands.
+    /// Where the schema number is stored.
     pub schema_at: SchemaAt,
     /// Stores of another generation are refused.
     pub generation: u32,
@@ -16,15 +17,16 @@ pub struct Layout {
     pub schema: u32,
     /// The lowest schema that can read a store made by this release.
     pub min_reader: u32,
-    /// Further records that must be exactly so (`impl`, `kind`); a new store is given them.
+    /// Additional records that must match exactly (`impl`, `kind`). They are written to a new
+    /// store.
     pub marks: &'static [(&'static str, &'static str)],
     /// The SQL of schema 1.
     pub baseline: &'static str,
-    /// What came after schema 1, in order.
+    /// The migrations after schema 1, in order.
     pub growth: &'static [Growth],
-    /// Tables whose names start so do not make a store old (`_litestream_`).
+    /// Prefixes of tables that are ignored when deciding whether a store is new (`_litestream_`).
     pub ignored: &'static [&'static str],
-    /// Its pages.
+    /// Page and cache sizes.
     pub pages: Pages,
 }
 
@@ -45,15 +47,15 @@ impl Layout {
     };
 }
 
-/// How a store's rows lie in its file, and how much of it is kept in memory.
+/// A store's page, cache and WAL sizes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pages {
     /// The size of a page, bytes, a power of two from 512 to 65,536. A store that exists keeps the size it was made with.
     pub bytes: u32,
-    /// Pages in memory at most.
+    /// Maximum number of cached pages.
     pub kept: u32,
-    /// Bytes of write-ahead log between two checkpoints, each of which costs two syncs. A log that a reader made larger than twice
-    /// this is cut when it begins anew.
+    /// Bytes of write-ahead log between two checkpoints, each of which costs two syncs. A log that
+    /// a reader made grow beyond twice this is truncated when it restarts.
     pub log_bytes: u32,
 }
 
@@ -62,7 +64,7 @@ impl Pages {
     pub const SMALL: Self = Self { bytes: 4_096, kept: 512, log_bytes: 4 << 20 };
 }
 
-/// Where the schema number stands.
+/// Where the schema number is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SchemaAt {
     /// In `PRAGMA user_version`.
@@ -71,12 +73,12 @@ pub enum SchemaAt {
     Record,
 }
 
-/// One later schema. Its steps only add, and each may run again on a store that has it.
+/// A migration to a later schema. Its steps are additive and idempotent.
 #[derive(Clone, Copy, Debug)]
 pub struct Growth {
-    /// The schema that the steps bring.
+    /// The schema number after the steps.
     pub schema: u32,
-    /// What they do, in order.
+    /// The steps, in order.
     pub steps: &'static [Step],
 }
 
@@ -87,7 +89,7 @@ pub enum Step {
     Create(&'static str),
     /// A nullable column, or one with a constant default; added only when it is missing.
     Column {
-        /// The table that grows.
+        /// The table to add the column to.
         table: &'static str,
         /// The column's name.
         name: &'static str,

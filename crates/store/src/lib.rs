@@ -1,4 +1,5 @@
-//! SQLite plumbing of both servers: how a store is opened, and how one turn of a machine becomes one commit.
+//! SQLite plumbing for both servers: opening a store, and committing one turn of a state machine as
+//! one transaction.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
@@ -6,10 +7,11 @@
 //! the engines own their SQL.
 //!
 //! # Opening
-//! [`Layout`] says what a store of ours looks like, [`Store::open`] opens it or refuses it unchanged.
+//! [`Layout`] describes a store. [`Store::open`] opens a matching store, and refuses any other
+//! without changing it.
 //! # One turn
-//! A [`Machine`] handles inputs inside one transaction ([`Turn`], [`Tx`]); a [`Loop`] commits once per batch and only then
-//! lets the [`Effects`] out, as [`Released`].
+//! A [`Machine`] handles inputs inside one transaction ([`Turn`], [`Tx`]). A [`Loop`] commits once
+//! per batch, and only then releases the [`Effects`], as [`Released`].
 //! # Faults
 //! [`StoreError`] names what failed; a [`FaultPlan`] makes chosen writes and commits fail, for simulations.
 #![forbid(unsafe_code)]

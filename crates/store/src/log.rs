@@ -1,9 +1,10 @@
 //! The write-ahead log's size: how large it gets, and how it becomes small again.
 //! Spec: §8.8, §8.5
 //!
-//! SQLite moves the log into the file each few thousand pages and begins it anew, unless somebody still reads from it: a
-//! backup, a person with a shell. Then it grows for as long as that takes, and nothing that has been deleted leaves it. When
-//! they are gone it is emptied by whoever asks next; the owner never waits for a reader.
+//! SQLite checkpoints and restarts the log every few thousand pages, unless a reader such as a
+//! backup or a shell is still using it. The log then keeps growing, and deleted data stays in it.
+//! Once the readers are gone, the next checkpoint request empties it. The owner never waits for a
+//! reader.
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,7 +23,7 @@ impl View<'_> {
         log.map_or(0, |found| found.bytes)
     }
 
-    /// Moves the log into the file and empties it, without waiting. `false`: somebody reads from it.
+    /// Checkpoints and truncates the log, without waiting. Returns `false` if a reader is using it.
     pub fn fold_log(&self) -> Result<bool, StoreError> {
         if self.is_remote() {
             return Ok(true);
@@ -61,7 +62,7 @@ mod tests {
     };
     const MIB: u64 = 1 << 20;
 
-    /// Writes and deletes so much, in many transactions.
+    /// Writes and deletes `mib` MiB, in many transactions.
     fn churn(store: &Store, mib: u64) {
         for _ in 0..mib {
             store
@@ -115,7 +116,8 @@ mod tests {
         assert!(store.view().log_bytes() <= 40 * MIB, "{}", store.view().log_bytes());
     }
 
-    /// What Litestream does: it reads all the time, so that the log only grows, and copies what is new in it.
+    /// Imitates Litestream, which keeps a read open so that the log only grows, and copies its new
+    /// frames.
     #[test]
     fn who_follows_the_log_can_bring_the_store_back() {
         let folder = tempfile::tempdir().unwrap();
@@ -128,10 +130,10 @@ mod tests {
         std::fs::copy(&path, &copy).unwrap();
         let mut followed = Vec::new();
         for _ in 0..8 {
-            // Past the size at which the store moves its log into the file.
+            // Write past the automatic checkpoint size.
             churn(&store, 5);
             let mut log = std::fs::read(beside(&path, "-wal")).unwrap();
-            // What no frame stands in yet.
+            // Drop the unused space after the last frame.
             let end = log.iter().rposition(|byte| *byte != 0).unwrap() + 1;
             log.truncate(end);
             assert!(log.starts_with(&followed), "what was copied stands");
@@ -143,7 +145,7 @@ mod tests {
             })
         };
         let expected = last(&store).unwrap();
-        // The machine is gone, and with it what is written now.
+        // The host is lost, along with what is written from here on.
         churn(&store, 1);
         std::fs::write(beside(&copy, "-wal"), &followed).unwrap();
         let back = Store::open(&copy, &LAYOUT, &[]).unwrap();

@@ -1,4 +1,5 @@
-//! Opening a store: a new one gets the baseline, one of ours grows, any other is refused and stays as it was.
+//! Opens a store: a new one gets the baseline schema, a compatible one is migrated, and any other
+//! is refused and left unchanged.
 //! Spec: §8.8 "Opening", "When stores grow", §7
 
 use std::fs::OpenOptions;
@@ -16,54 +17,56 @@ use crate::layout::{Growth, Layout, SchemaAt, Step};
 use crate::remote::Remote;
 use crate::tx::{Ledger, Tx, View};
 
-/// An open store of ours, brought up to this release's schema.
+/// An open store, migrated to this version's schema.
 pub struct Store {
     pub(crate) conn: Connection,
     /// The server that has the rows. `conn` is then empty.
     pub(crate) remote: Option<Box<dyn Remote>>,
-    /// Its path, while nobody else can read it.
+    /// The store's path, while it is open exclusively.
     pub(crate) alone: Option<PathBuf>,
-    /// Where its files must stand, when it is held to that.
+    /// The files that the store is pinned to, if any.
     pub(crate) place: Option<FileIdentity>,
 }
 
 impl Store {
     /// Opens the store at `path`, or creates it (mode 0600) with `records` beside the layout's own.
     ///
-    /// WAL, `synchronous=FULL`, foreign keys enforced, a busy timeout of 5 s. Errors: [`OpenError::Refused`] for a store that
-    /// is not ours to open, which then is as it was, byte for byte.
+    /// Uses WAL, `synchronous=FULL`, enforced foreign keys and a busy timeout of 5 s. Errors:
+    /// [`OpenError::Refused`] for an incompatible store, which is left byte-for-byte unchanged.
     pub fn open(path: &Path, layout: &Layout, records: &[(&str, &str)]) -> Result<Self, OpenError> {
         create_private(path)?;
         inspect(path, layout)?;
         let conn = Connection::open_with_flags(path, READ_WRITE)?;
         conn.busy_timeout(BUSY_TIMEOUT)?;
-        // Asked again with the file in hand: another process may have been first.
+        // Check again now that the file is open: another process may have initialized it first.
         verdict(&conn, layout)?;
         set_page_size(&conn, layout)?;
         conn.pragma_update(None, "journal_mode", "wal")?;
         Self::prepare(conn, layout, records)
     }
 
-    /// Says whether the store at `path` is ours to open, and changes nothing; one that does not exist yet is.
+    /// Checks that the store at `path` is compatible, without changing it. A missing store counts
+    /// as compatible.
     ///
     /// Errors: as [`Store::open`].
     pub fn check(path: &Path, layout: &Layout) -> Result<(), OpenError> {
         if path.exists() { inspect(path, layout) } else { Ok(()) }
     }
 
-    /// Opens the store at `path` to read it as it is at this moment, and changes nothing; none where [`Store::open`] would first
-    /// write the baseline, a step of growth or an interrupted rollback.
+    /// Opens a read-only snapshot of the store at `path`. Returns `None` if [`Store::open`] would
+    /// first have to write the baseline, run a migration, or finish an interrupted rollback.
     ///
     /// Errors: as [`Store::check`].
     pub fn open_to_read(path: &Path, layout: &Layout) -> Result<Option<Self>, OpenError> {
         let Some(conn) = reading(path)? else { return Ok(None) };
-        // Its owner may go on writing between two statements.
+        // Start a transaction, because the owner may write between two statements.
         conn.execute_batch("BEGIN")?;
         let is_whole = verdict(&conn, layout)?.schema().is_some_and(|held| held >= layout.schema);
         Ok(is_whole.then_some(Self { conn, remote: None, alone: None, place: None }))
     }
 
-    /// Whether every page of the store at `path` is as SQLite left it, without touching it. Cost: reads all of it.
+    /// Whether the store at `path` passes SQLite's integrity check. Changes nothing. Cost: reads
+    /// the whole store.
     ///
     /// Errors: as [`Store::check`]; [`StoreError::Busy`] for a store that only a writer can read now.
     pub fn is_sound(path: &Path, layout: &Layout) -> Result<bool, OpenError> {
@@ -73,7 +76,7 @@ impl Store {
         Ok(found == "ok")
     }
 
-    /// A new store in memory, gone with the value.
+    /// Creates an in-memory store, which is lost when dropped.
     pub fn memory(layout: &Layout, records: &[(&str, &str)]) -> Result<Self, OpenError> {
         let conn = Connection::open_in_memory()?;
         set_page_size(&conn, layout)?;
@@ -85,7 +88,8 @@ impl Store {
         View::new(&self.conn, self.remote())
     }
 
-    /// The tables, columns, indexes and triggers, one statement a line, sorted: what a snapshot holds to.
+    /// Returns the tables, columns, indexes and triggers as sorted statements, one per line, for
+    /// snapshot tests.
     pub fn shape(&self) -> Result<String, StoreError> {
         let mut statements = self.view().rows(
             "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'",
@@ -101,14 +105,15 @@ impl Store {
 
     /// Moves everything from the write-ahead log into the file and empties the log. For a clean stop.
     ///
-    /// It does not wait for somebody who reads: a program that follows the log does so all the time, and keeps the log.
+    /// Does not wait for readers: a program that follows the log reads all the time, and the log is
+    /// then kept.
     pub fn checkpoint(&self) -> Result<(), StoreError> {
         self.view().fold_log().map(drop)
     }
 
-    /// Writes in one transaction, while no loop has the store.
+    /// Writes in one transaction. For use while no loop owns the store.
     ///
-    /// Errors: the first of `act`, or the commit's; then nothing was written.
+    /// Errors: the error from `act` or from the commit. Nothing is written in that case.
     pub fn write<T>(
         &self,
         act: impl FnOnce(&mut Tx<'_>) -> Result<T, StoreError>,
@@ -180,7 +185,8 @@ impl Store {
         // A double-quoted unknown column is then an error, not a string.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DDL, false)?;
-        // Plans do not follow the values that are bound: else a statement beside a partial index is compiled at every use.
+        // Make query plans independent of bound values. Otherwise a statement on a table with a
+        // partial index is recompiled on every use.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
         match verdict(&conn, layout)? {
@@ -191,12 +197,12 @@ impl Store {
     }
 }
 
-/// Settles the size of a new store's pages. One that exists keeps its own.
+/// Sets a new store's page size. An existing store keeps its own.
 fn set_page_size(conn: &Connection, layout: &Layout) -> Result<(), OpenError> {
     Ok(conn.pragma_update(None, "page_size", layout.pages.bytes)?)
 }
 
-/// Makes an empty file that only its owner reads, unless there is one: SQLite gives its log the same mode.
+/// Creates an empty, owner-only file unless one exists. SQLite gives its log the same mode.
 fn create_private(path: &Path) -> Result<(), OpenError> {
     match private_options().create_new(true).open(path) {
         Ok(_) => Ok(()),
@@ -206,7 +212,7 @@ fn create_private(path: &Path) -> Result<(), OpenError> {
     }
 }
 
-/// Makes an empty file that only its owner reads. Errors: also when there is one.
+/// Creates an empty, owner-only file. Errors: also if the file exists.
 pub(crate) fn create_new_private(path: &Path) -> Result<(), StoreError> {
     match private_options().create_new(true).open(path) {
         Ok(_) => Ok(()),
@@ -223,7 +229,7 @@ fn private_options() -> OpenOptions {
     options
 }
 
-/// Looks at a store without touching it: a connection that may write would move a foreign store's log into its file.
+/// Checks a store read-only, because a writable connection would checkpoint a foreign store's log.
 fn inspect(path: &Path, layout: &Layout) -> Result<(), OpenError> {
     match reading(path)? {
         Some(conn) => verdict(&conn, layout).map(|_| ()),
@@ -232,7 +238,8 @@ fn inspect(path: &Path, layout: &Layout) -> Result<(), OpenError> {
     }
 }
 
-/// A connection that leaves the file and what stands beside it as they are; none past an interrupted rollback.
+/// Opens a connection that leaves the database and its side files unchanged. Returns `None` after
+/// an interrupted rollback.
 pub(crate) fn reading(path: &Path) -> Result<Option<Connection>, OpenError> {
     if beside(path, "-journal").exists() {
         return Ok(None);
@@ -240,14 +247,15 @@ pub(crate) fn reading(path: &Path) -> Result<Option<Connection>, OpenError> {
     let conn = if beside(path, "-wal").exists() {
         Connection::open_with_flags(path, READ_ONLY)?
     } else {
-        // Without a log the file alone is the store, and reading it as unchanging leaves no file beside it.
-        Connection::open_with_flags(unchanging(path), READ_ONLY | OpenFlags::SQLITE_OPEN_URI)?
+        // Without a log the file is the whole store, and opening it as immutable creates no side
+        // files.
+        Connection::open_with_flags(immutable_uri(path), READ_ONLY | OpenFlags::SQLITE_OPEN_URI)?
     };
     conn.busy_timeout(BUSY_TIMEOUT)?;
     Ok(Some(conn))
 }
 
-/// What a store's tables and records say.
+/// Whether a store is new or an existing compatible one.
 pub(crate) enum Verdict {
     New,
     Ours { schema: u32 },
@@ -323,7 +331,8 @@ fn tables(conn: &Connection, layout: &Layout) -> Result<Vec<String>, OpenError> 
     Ok(names)
 }
 
-/// A record's text, however it is stored; `None` when it is missing or the table has other columns.
+/// Returns a record's value as text, whatever its stored type. `None` if it is missing or the table
+/// has other columns.
 fn record(conn: &Connection, layout: &Layout, key: &str) -> Result<Option<String>, OpenError> {
     let sql = format!("SELECT value FROM \"{}\" WHERE key = ?1", layout.records);
     let Ok(mut statement) = conn.prepare(&sql) else { return Ok(None) };
@@ -351,7 +360,7 @@ fn set_record(conn: &Connection, layout: &Layout, key: &str, value: &str) -> rus
     conn.execute(&sql, [key, value]).map(|_| ())
 }
 
-/// Writes the baseline and the records of a new store, and grows it to the present schema.
+/// Writes the baseline and the records of a new store, and migrates it to the current schema.
 fn found(
     conn: &mut Connection,
     layout: &Layout,
@@ -370,7 +379,8 @@ fn found(
     Ok(())
 }
 
-/// Runs every step that this release knows, again if need be, and raises the schema, never lowering it.
+/// Runs every migration step that this version knows, repeating any already applied, and raises the
+/// schema number. Never lowers it.
 fn grow(conn: &mut Connection, layout: &Layout, schema: u32) -> Result<(), OpenError> {
     if schema >= layout.schema {
         return Ok(());
@@ -412,8 +422,8 @@ pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(name)
 }
 
-/// A URI that opens `path` as a file nobody changes.
-fn unchanging(path: &Path) -> String {
+/// Returns a URI that opens `path` as an immutable file.
+fn immutable_uri(path: &Path) -> String {
     let mut uri = String::from("file:");
     for byte in path.as_os_str().as_encoded_bytes() {
         match byte {
@@ -431,7 +441,8 @@ pub(crate) const READ_WRITE: OpenFlags =
 pub(crate) const READ_ONLY: OpenFlags =
     OpenFlags::SQLITE_OPEN_READ_ONLY.union(OpenFlags::SQLITE_OPEN_NO_MUTEX);
 pub(crate) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-/// SQLite's own 16 are fewer than an engine has statements, and a cache that turns over is slower than none.
+/// The default of 16 is fewer than an engine's statements, and a thrashing cache is slower than
+/// none.
 const CACHED_STATEMENTS: usize = 128;
 const COPY_PAGES: std::ffi::c_int = 1_024;
 

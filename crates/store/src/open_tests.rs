@@ -1,4 +1,4 @@
-//! Opening: what is made, what grows, what is refused and left as it was.
+//! Tests of opening a store: creation, migration, and refusal without changes.
 
 use super::*;
 use crate::layout::Pages;
@@ -55,7 +55,7 @@ impl Folder {
         conn.execute_batch(sql).unwrap();
         conn
     }
-    /// Every file with its bytes, but for SQLite's index of the log, which holds nothing of its own.
+    /// Returns every file with its bytes, except SQLite's WAL index, which has no data of its own.
     fn files(&self) -> BTreeMap<String, Vec<u8>> {
         fs::read_dir(self.0.path())
             .unwrap()
@@ -240,7 +240,8 @@ fn a_store_grows_in_place_and_an_older_release_still_opens_it() {
     assert_eq!(number(&store, "PRAGMA user_version"), 3, "the schema is never lowered");
     drop(store);
 
-    // A store that has the steps but not the number, as after a restored copy of one table.
+    // The migration steps were applied but the schema number was not, as after restoring one table
+    // from a backup.
     folder.raw("PRAGMA user_version = 1");
     let store = Store::open(&folder.db(), &GROWN, &[]).unwrap();
     assert_eq!(store.shape().unwrap(), grown, "steps may run again");
@@ -299,7 +300,7 @@ fn a_sound_store_is_told_from_a_damaged_one_without_touching_it() {
     let before = folder.files();
     assert_eq!(Store::is_sound(&folder.db(), &GROWN), Ok(true));
     assert_eq!(folder.files(), before);
-    // The last page becomes something else; the first stays, so that it is still a database.
+    // Overwrite the last page. Keep the first, so that the file is still a database.
     let mut bytes = fs::read(folder.db()).unwrap();
     let page = bytes.len() - 4_096;
     assert!(page > 0);

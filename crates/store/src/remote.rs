@@ -34,7 +34,7 @@ pub trait Remote: Send {
     /// Renews the lease if that is due.
     fn renew(&self) -> Result<(), StoreError>;
 
-    /// Whether the session has ended for good. Somebody else may be the writer now.
+    /// Whether the session has ended permanently. Another process may be the writer now.
     fn is_lost(&self) -> bool;
 
     /// Returns the size of the tables and their indexes.
@@ -79,7 +79,7 @@ pub(crate) fn values(
         .query_row(params, |row| (0..count).map(|at| row.get(at)).collect())?)
 }
 
-/// Shows each row to `see` until it answers `false`.
+/// Calls `see` for each row until it returns `false`.
 pub(crate) fn show(
     conn: &Connection,
     rows: &[Vec<Value>],

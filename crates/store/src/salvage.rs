@@ -1,8 +1,8 @@
-//! What can still be read of a damaged store, in a new one.
+//! Copies the readable rows of a damaged store into a new one.
 //! Spec: §8.8 (a store is never deleted by itself); the repair is ours
 //!
-//! A page that cannot be read hides the rows on it, and SQLite stops there. So each table is read from both ends and, where
-//! both meet damage, in halves between them, until what is left unread is small.
+//! SQLite stops at an unreadable page, which hides the rows on it. So each table is read from both
+//! ends. If both reads hit damage, the range between them is bisected until little is left unread.
 
 use std::path::Path;
 
@@ -13,23 +13,24 @@ use crate::error::{OpenError, Refusal, StoreError};
 use crate::layout::Layout;
 use crate::open::{BUSY_TIMEOUT, READ_WRITE, Store, reading, verdict};
 
-/// What became of one table.
+/// The salvage result for one table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Salvaged {
     /// The table.
     pub table: String,
     /// Rows that are in the new store.
     pub rows: u64,
-    /// Whether some could not be read.
+    /// Whether some rows could not be read.
     pub lost: bool,
 }
 
 impl Store {
     /// Copies what can be read of the store at `from` into a new one at `to`, which must not exist. `from` is left as it is.
     ///
-    /// Tables whose names begin with one of `derived` are made from others and stay empty. Errors: [`OpenError::Refused`] for
-    /// a store that is not ours, or of a later schema, of which this release would lose what it does not know;
-    /// [`StoreError::Corrupt`] when nothing at all can be read. Cost: reads and writes all of the store.
+    /// Tables whose names start with a prefix in `derived` are built from other tables, and stay
+    /// empty. Errors: [`OpenError::Refused`] for an incompatible store, or one with a later schema
+    /// whose unknown data this version would lose; [`StoreError::Corrupt`] if nothing at all can be
+    /// read. Cost: reads and writes the whole store.
     pub fn salvage(
         from: &Path,
         to: &Path,
@@ -45,7 +46,7 @@ impl Store {
             Ok(found) if found.schema().is_some_and(|schema| schema > layout.schema) => {
                 return Err(Refusal::MinReader.into());
             }
-            // What says whose store it is may be what is damaged.
+            // The records that identify the store may themselves be damaged.
             Ok(_) | Err(OpenError::Failed(_)) => {}
             Err(refused) => return Err(refused),
         }
@@ -64,12 +65,13 @@ impl Store {
         if all.iter().all(|salvaged| salvaged.rows == 0) && all.iter().any(|table| table.lost) {
             return Err(StoreError::Corrupt.into());
         }
-        keep_counters(&old, new.conn());
+        copy_sequences(&old, new.conn());
         Ok((new, all))
     }
 }
 
-/// The tables of a sound store, each with whether its rows have numbers. Virtual ones and theirs are left out.
+/// Lists the tables of an undamaged store, each with whether it has rowids. Omits virtual tables
+/// and their shadow tables.
 fn tables(conn: &Connection) -> Result<Vec<(String, bool)>, StoreError> {
     let mut statement = conn.prepare(
         "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\\_%'
@@ -79,14 +81,14 @@ fn tables(conn: &Connection) -> Result<Vec<(String, bool)>, StoreError> {
     Ok(rows.collect::<rusqlite::Result<_>>()?)
 }
 
-/// Numbers that were given must not be given again.
-fn keep_counters(old: &Connection, new: &Connection) {
+/// Copies the `AUTOINCREMENT` counters, so that no number is reused.
+fn copy_sequences(old: &Connection, new: &Connection) {
     let read = || -> rusqlite::Result<Vec<(String, i64)>> {
         let mut statement = old.prepare("SELECT name, seq FROM sqlite_sequence")?;
         let rows = statement.query_map((), |row| Ok((row.get(0)?, row.get(1)?)))?;
         rows.collect()
     };
-    // Without them the highest rows that were saved count.
+    // If the counters are unreadable, the highest salvaged rows determine them.
     for (name, seq) in read().unwrap_or_default() {
         let raised = new.execute(
             "UPDATE sqlite_sequence SET seq = max(seq, ?2) WHERE name = ?1",
@@ -102,7 +104,7 @@ fn keep_counters(old: &Connection, new: &Connection) {
     }
 }
 
-/// One table on its way.
+/// The state of copying one table.
 struct Copy<'a> {
     old: &'a Connection,
     new: &'a Connection,
@@ -114,16 +116,16 @@ struct Copy<'a> {
     lost: bool,
 }
 
-/// How far a reading came.
+/// How a read ended.
 enum End {
-    /// Through all of it.
+    /// The whole range was read.
     Whole,
-    /// To a damaged place, after this row.
+    /// The read hit damage after this row.
     Broken(Option<i64>),
 }
 
 impl<'a> Copy<'a> {
-    /// `None` when the old store has no such table, or says so.
+    /// Returns `None` if the old store has no such table, or its columns cannot be read.
     fn of(old: &'a Connection, new: &'a Connection, table: &str) -> Option<Self> {
         let theirs = columns(old, table).ok().filter(|columns| !columns.is_empty())?;
         let ours = columns(new, table).ok()?;
@@ -224,7 +226,7 @@ impl<'a> Copy<'a> {
             });
             match kept {
                 Ok(changed) => self.rows += changed as u64,
-                // Nonsense in one row hides no other.
+                // One bad row does not stop the others from being copied.
                 Err(_) => self.lost = true,
             }
             last = key.or(last);
@@ -232,14 +234,14 @@ impl<'a> Copy<'a> {
     }
 }
 
-/// The names of a table's columns, each with its place in the primary key, from 1.
+/// Returns a table's column names, each with its 1-based position in the primary key.
 fn columns(conn: &Connection, table: &str) -> rusqlite::Result<Vec<(String, i64)>> {
     let mut statement = conn.prepare("SELECT name, pk FROM pragma_table_info(?1)")?;
     let rows = statement.query_map([table], |row| Ok((row.get(0)?, row.get(1)?)))?;
     rows.collect()
 }
 
-/// How often a table is tried again behind a damaged place.
+/// Maximum number of retries past damage in one table.
 const TRIES: usize = 512;
 
 #[cfg(test)]
@@ -310,7 +312,7 @@ mod tests {
         let whole = std::fs::read(&old).unwrap();
         let pages = whole.len() / PAGE;
         let mut least = i64::MAX;
-        // The first page tells the tables: without it there is nothing to begin with.
+        // Skip the first page: it lists the tables, so nothing can be read without it.
         for page in (1..pages).step_by(11) {
             let mut bytes = whole.clone();
             bytes[page * PAGE..][..PAGE].fill(0xa5);
@@ -323,7 +325,8 @@ mod tests {
             std::fs::remove_file(folder.path().join("new.db")).unwrap();
             assert_eq!(std::fs::read(&old).unwrap(), bytes, "the old one is left as it is");
         }
-        // Whichever page it is, all that is lost is what hangs on it: at worst the root of one table.
+        // Only the rows under the damaged page are lost. At worst that page is the root of one
+        // table.
         assert!(least >= 1_900, "{least}");
     }
 

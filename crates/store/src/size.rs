@@ -4,17 +4,17 @@
 use crate::error::StoreError;
 use crate::tx::View;
 
-/// The database's file without its log, bytes.
+/// The size of the database file without its log, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FileBytes {
-    /// Pages that hold something.
+    /// Bytes in used pages.
     pub used: u64,
-    /// Pages that are free: they are filled again before the file grows.
+    /// Bytes in free pages, which are reused before the file grows.
     pub free: u64,
 }
 
 impl View<'_> {
-    /// What the file holds. Cost: its first page is read.
+    /// Returns the file's used and free bytes. Cost: reads its first page.
     pub fn file_bytes(&self) -> Result<FileBytes, StoreError> {
         if let Some(server) = self.remote {
             return Ok(FileBytes { used: server.bytes()?, free: 0 });

@@ -1,28 +1,29 @@
-//! A look at one of a store's files that does not slow its next commit.
+//! Stats a store's file without slowing its next commit.
 //! Spec: §7 "Group commit"
 //!
-//! Once somebody has asked for a file's times, Linux (since 6.13) stamps the next write to it to the nanosecond, and a file
-//! system may write that down with the next sync: a second trip to the disk. The standard library always asks for them.
+//! Once a file's timestamps have been queried, Linux (since 6.13) gives its next write a nanosecond
+//! timestamp. A file system may persist that with the next sync, which costs a second disk write.
+//! The standard library always queries timestamps.
 
 use std::path::Path;
 
-/// What is known of a file.
+/// A file's identity and size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stat {
     pub(crate) identity: Identity,
     pub(crate) bytes: u64,
 }
 
-/// What tells a file from another one of the same name: its device and its number there.
+/// A file's device and inode number, which distinguish it from another file of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Identity(u64, u64);
 
-/// None where there is no file to be seen.
+/// Returns a file's identity and size, or `None` if it is missing or inaccessible.
 pub(crate) fn stat(path: &Path) -> Option<Stat> {
     #[cfg(target_os = "linux")]
     {
         use rustix::fs::{AtFlags, CWD, StatxFlags, makedev, statx};
-        // An old kernel or a sandbox may not know the call.
+        // An old kernel or a sandbox may not support `statx`.
         if let Ok(found) = statx(CWD, path, AtFlags::empty(), StatxFlags::INO | StatxFlags::SIZE) {
             let device = makedev(found.stx_dev_major, found.stx_dev_minor);
             return Some(Stat { identity: Identity(device, found.stx_ino), bytes: found.stx_size });
@@ -31,7 +32,7 @@ pub(crate) fn stat(path: &Path) -> Option<Stat> {
     portable(path)
 }
 
-/// Bytes that are free on the disk of a file; none where the system does not tell.
+/// Returns the free bytes on a file's disk, or `None` if the system does not report them.
 pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     #[cfg(unix)]
     return rustix::fs::statvfs(path).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));

@@ -9,7 +9,7 @@ use crate::layout::Layout;
 use crate::open::Store;
 use crate::tx::View;
 
-/// The rows that are in memory at once.
+/// The number of rows kept in memory at once.
 const PAGE: usize = 200;
 
 type Rows = Vec<Vec<Value>>;

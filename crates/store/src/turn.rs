@@ -1,4 +1,4 @@
-//! One turn: inputs in, one transaction, one commit, and only then what was promised.
+//! One turn: handles inputs in one transaction, commits once, and only then releases the effects.
 //! Spec: §7 "Group commit", "Store failures"
 
 use messaging_core::random::Random;
@@ -12,32 +12,33 @@ use crate::open::Store;
 use crate::tx::{Ledger, Tx, View};
 use crate::wal_reserve::WalReserve;
 
-/// The most inputs that one transaction holds.
+/// Maximum number of inputs in one transaction.
 pub const MAX_BATCH: usize = 256;
 
-/// How an input joins the others.
+/// How an input is batched with others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Batch {
-    /// Writes nothing and promises nothing that rests on a write of the same batch. Its memory changes and effects stand even
-    /// if the commit fails; the effects keep their place in the order.
+    /// Writes nothing, and has no effect that depends on a write of the same batch. Its memory
+    /// changes and effects are kept, in order, even if the commit fails.
     Free,
     /// Joins the open transaction, and must read from it or from staged memory.
     Shared,
-    /// Commits what is open first, then runs and commits on its own, so it sees committed memory only.
+    /// Commits the open batch first, then runs and commits on its own, so it sees only committed
+    /// state.
     Alone,
 }
 
-/// A synchronous state machine over a store: inputs in, rows and effects out. It asks for nothing: time, randomness and rows
-/// are lent.
+/// A synchronous state machine over a store: inputs in, rows and effects out. It does no I/O of its
+/// own: the loop provides time, randomness and rows.
 ///
-/// Its memory is a cache of committed rows. What an input changes there because of a write is *staged*, and applied by
-/// [`settle`](Machine::settle).
+/// Its memory is a cache of committed rows. A memory change that depends on a write is *staged*,
+/// and applied by [`settle`](Machine::settle).
 pub trait Machine {
-    /// What can happen to it.
+    /// The input type.
     type In;
-    /// What it can wish for.
+    /// The effect type.
     type Out;
-    /// What is kept of an input, to answer it when its writes fail.
+    /// The part of an input that is kept in order to answer it if its writes fail.
     type Ticket;
 
     /// How an input joins a batch.
@@ -45,18 +46,20 @@ pub trait Machine {
 
     /// Whether the input's writes are undone together when one of them fails, by a savepoint around them.
     ///
-    /// A savepoint copies every page that the input touches; the first of a batch that writes needs none.
-    /// Without one, an input whose first write fails is still refused
-    /// alone, since a statement undoes itself; one that fails after a write of its own takes the batch with it, unless it
-    /// took the write back ([`Tx::undone`]). A full disk or an I/O error ends the whole transaction either way.
+    /// A savepoint copies every page that the input touches; a batch's first writing input needs
+    /// none. Without a savepoint, an input whose first write fails is still refused alone, since a
+    /// failed statement undoes itself. An input that fails after a successful write fails the whole
+    /// batch, unless it reverted that write ([`Tx::undone`]). A full disk or an I/O error ends the
+    /// whole transaction either way.
     fn guarded(_input: &Self::In) -> bool {
         true
     }
 
-    /// Reads in one round trip what the inputs of a turn will ask one by one. Only a remote store calls it.
+    /// Reads in one round trip the rows that a turn's inputs would otherwise read one by one.
+    /// Called only for a remote store.
     fn prefetch(&mut self, _rows: View<'_>, _inputs: &[Self::In]) {}
 
-    /// What [`refused`](Machine::refused) will need to answer this input.
+    /// Returns the data that [`refused`](Machine::refused) needs to answer this input.
     fn ticket(&self, input: &Self::In) -> Self::Ticket;
 
     /// Handles one input. A refusal is an effect; only a failed read or write is an `Err`, and then every write and effect of
@@ -68,10 +71,11 @@ pub trait Machine {
         out: &mut Effects<Self::Out>,
     ) -> Result<(), StoreError>;
 
-    /// An input whose writes are undone: drop what it staged and answer it.
+    /// Handles an input whose writes were undone: drops its staged changes and answers it.
     ///
-    /// Called once: right after `handle` failed, or when the whole batch is lost, in order, for each of its inputs that is
-    /// not free and had not been refused alone.
+    /// Called once per input: right after its `handle` failed, or when the whole batch is lost. In
+    /// the latter case it is called in order for each input that is not free and was not already
+    /// refused.
     fn refused(
         &mut self,
         ticket: Self::Ticket,
@@ -80,17 +84,17 @@ pub trait Machine {
         out: &mut Effects<Self::Out>,
     );
 
-    /// The batch is over: apply what was staged, or drop it.
+    /// Ends a batch: applies the staged changes, or drops them.
     ///
     /// Effects made here are released with the batch's. After a failure the machine also forgets every cached row that the
     /// batch touched and reads it again: a commit that reports failure may have been applied.
     fn settle(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Self::Out>);
 
-    /// When the machine wants its tick, if nothing else happens before.
+    /// Returns when the machine next needs a tick, if no other input arrives first.
     fn deadline(&self) -> Option<Mono>;
 }
 
-/// What a machine is lent while it handles one input.
+/// The context for handling one input.
 pub struct Turn<'a> {
     /// The clocks, read once for the whole turn.
     pub now: Now,
@@ -100,7 +104,7 @@ pub struct Turn<'a> {
     pub tx: Tx<'a>,
 }
 
-/// What a machine is lent when its batch is over.
+/// The context for settling a batch.
 pub struct Settled<'a> {
     /// The clocks of the turn.
     pub now: Now,
@@ -108,7 +112,7 @@ pub struct Settled<'a> {
     pub rng: &'a mut dyn Random,
     /// The committed rows.
     pub rows: View<'a>,
-    /// Whether the batch counts.
+    /// Whether the batch was committed.
     pub outcome: Outcome,
 }
 
@@ -117,11 +121,11 @@ pub struct Settled<'a> {
 pub enum Outcome {
     /// Its writes, if any, are on disk.
     Committed(Commit),
-    /// None of its writes counts.
+    /// Its writes are treated as lost.
     Failed(StoreError),
 }
 
-/// What a commit held.
+/// Statistics of a commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Commit {
     /// Writing statements; 0 means that nothing was written and nothing synced.
@@ -132,7 +136,7 @@ pub struct Commit {
     pub nanos: u64,
 }
 
-/// Drives one machine over one store. It owns both, so nobody takes a lock.
+/// Drives one machine over one store. It owns both, so no locking is needed.
 pub struct Loop<M> {
     machine: M,
     store: Store,
@@ -151,7 +155,8 @@ impl<M: Machine> Loop<M> {
         Self { machine, store, rng, ledger, room, stopwatch: None }
     }
 
-    /// Takes inputs in order, batch by batch, and returns what they led to, in order, once it is durable.
+    /// Handles inputs in order, batch by batch, and returns their effects in order once the writes
+    /// are durable.
     ///
     /// A batch holds at most [`MAX_BATCH`] inputs. Cost: one sync for each batch that wrote.
     pub fn turn(&mut self, now: Now, inputs: impl IntoIterator<Item = M::In>) -> Released<M::Out> {
@@ -185,13 +190,13 @@ impl<M: Machine> Loop<M> {
         out.release()
     }
 
-    /// Makes room for the commits to come. For when everything that the last turn released is on its way: it takes some ms, once
-    /// after the log was emptied.
+    /// Preallocates WAL space for future commits. Call it after sending the last turn's effects: it
+    /// takes a few ms, once after each time the log was emptied.
     pub fn make_room(&mut self) {
         self.room.make();
     }
 
-    /// When the machine wants its tick.
+    /// Returns when the machine next needs a tick.
     pub fn deadline(&self) -> Option<Mono> {
         self.machine.deadline()
     }
@@ -201,12 +206,12 @@ impl<M: Machine> Loop<M> {
         &self.machine
     }
 
-    /// The machine, for what needs no transaction (settings, counters).
+    /// Returns the machine, for changes that need no transaction (settings, counters).
     pub fn machine_mut(&mut self) -> &mut M {
         &mut self.machine
     }
 
-    /// The machine with the committed rows, for a question that fills its caches.
+    /// Returns the machine and the committed rows, for a query that fills its caches.
     pub fn machine_and_view(&mut self) -> (&mut M, View<'_>) {
         (&mut self.machine, self.store.view())
     }
@@ -221,12 +226,12 @@ impl<M: Machine> Loop<M> {
         &self.store
     }
 
-    /// Lets others read a store that had to be opened alone; see [`Store::share`].
+    /// Lets other processes read a store that had to be opened exclusively; see [`Store::share`].
     pub fn share(&mut self, layout: &Layout) -> Result<bool, StoreError> {
         self.store.share(layout)
     }
 
-    /// Writes the store's files again when they were deleted under it; see [`Store::put_back`].
+    /// Rewrites the store's files if they were deleted while open; see [`Store::put_back`].
     pub fn put_back(&mut self, layout: &Layout) -> Result<bool, StoreError> {
         self.store.put_back(layout)
     }
@@ -242,12 +247,13 @@ impl<M: Machine> Loop<M> {
         self.ledger.steps
     }
 
-    /// Lends a monotonic clock, ns, with which commits are timed ([`Commit::nanos`]).
+    /// Sets the monotonic clock, in ns, that times commits ([`Commit::nanos`]).
     pub fn set_stopwatch(&mut self, stopwatch: fn() -> u64) {
         self.stopwatch = Some(stopwatch);
     }
 
-    /// Ends the loop. The store is as the last commit left it: dropping the machine here is a crash between two turns.
+    /// Ends the loop and returns the store as the last commit left it. Dropping the machine here is
+    /// equivalent to a crash between two turns.
     pub fn into_store(self) -> Store {
         self.store
     }
@@ -278,7 +284,7 @@ impl<M: Machine> Loop<M> {
             return Some(error);
         }
         self.machine.refused(ticket, error, now, out);
-        // Its answer stands whatever becomes of the batch.
+        // Keep its refusal whether or not the batch commits.
         batch.inputs.push(Input { ticket: None, how: Batch::Free, effects: out.len() - start });
         None
     }
@@ -299,7 +305,7 @@ impl<M: Machine> Loop<M> {
         self.settle(now, Outcome::Committed(commit), batch, out);
     }
 
-    /// The batch is lost: each of its inputs is refused, in order, and what was free stays.
+    /// Handles a lost batch: refuses each input in order, and keeps the effects of free inputs.
     fn lose(
         &mut self,
         now: Now,

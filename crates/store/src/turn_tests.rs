@@ -39,9 +39,9 @@ enum In {
     Put(Vec<(i64, i64)>),
     Alone(i64, i64),
     Ping(i64),
-    /// A free input that writes all the same.
+    /// A free input that writes anyway.
     Cheat,
-    /// Writes without a savepoint; `true`: takes back what it wrote when a later write fails.
+    /// Writes without a savepoint. With `true`, reverts its writes when a later one fails.
     Bare(Vec<(i64, i64)>, bool),
 }
 
@@ -50,7 +50,7 @@ enum Out {
     Put(i64),
     Pong(i64),
     Refused(i64, StoreError),
-    /// Made by settle: how many rows the memory holds.
+    /// Emitted by `settle`: the number of rows in memory.
     Held(usize),
 }
 
@@ -399,8 +399,8 @@ fn how() -> impl Strategy<Value = How> {
 }
 
 proptest! {
-    /// Whatever fails, every input is answered exactly once, an input that was told "written" is on disk after a restart, and
-    /// memory equals the rows (asserted in `settle`).
+    /// Whatever fails, every input is answered exactly once, every acknowledged write is on disk
+    /// after a restart, and memory equals the rows (asserted in `settle`).
     #[test]
     fn nothing_is_promised_that_is_not_on_disk(
         inputs in prop::collection::vec(input(), 1..30),
@@ -444,7 +444,7 @@ proptest! {
         }
     }
 
-    /// The same over whole batches: answers keep the order of their inputs, each input has one.
+    /// The same for whole batches: each input gets one answer, in input order.
     #[test]
     fn answers_keep_the_order_of_inputs(
         inputs in prop::collection::vec((1i64..1_000).prop_map(|k| if k % 7 == 0 { In::Ping(k) } else { put(k * 10 % 990) }), 1..40),

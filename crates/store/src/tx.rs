@@ -1,4 +1,5 @@
-//! Reading and writing rows: every statement is prepared once and cached, every error is a kind.
+//! Reads and writes rows. Every statement is prepared once and cached, and every error is reduced
+//! to its kind.
 //! Spec: §7 "Group commit"
 
 use std::ops::Deref;
@@ -9,7 +10,7 @@ use crate::error::StoreError;
 use crate::fault::{FaultPlan, How};
 use crate::remote::{self, Remote};
 
-/// A way to read rows.
+/// A read handle to a store.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
     pub(crate) conn: &'a Connection,
@@ -40,7 +41,7 @@ impl<'a> View<'a> {
         self.conn
     }
 
-    /// How many rows were changed since the store was opened, those of undone writes too.
+    /// Returns the number of rows changed since the store was opened, including rolled-back writes.
     #[must_use]
     pub fn changes(&self) -> u64 {
         self.conn.total_changes()
@@ -77,7 +78,7 @@ impl<'a> View<'a> {
         Ok(all)
     }
 
-    /// Shows each row to `see` until it answers `false`.
+    /// Calls `see` for each row until it returns `false`.
     pub fn each(
         &self,
         sql: &str,
@@ -99,7 +100,7 @@ impl<'a> View<'a> {
     }
 }
 
-/// The open transaction of a batch, as one input sees it: what it reads holds the writes of the inputs before it.
+/// A batch's open transaction, as one input sees it. Reads include the writes of earlier inputs.
 ///
 /// The transaction begins with the batch's first write; each guarded input that writes after that has a savepoint of its own.
 pub struct Tx<'a> {
@@ -114,8 +115,8 @@ impl<'a> Tx<'a> {
 
     /// Runs one writing statement and returns how many rows it changed.
     ///
-    /// Errors: the kind of failure. The caller hands it on (`?`): the loop then undoes every write of this input and has the
-    /// machine answer it as refused.
+    /// Errors: the kind of failure. The caller should propagate it (`?`). The loop then undoes
+    /// every write of this input and has the machine refuse it.
     pub fn execute(&mut self, sql: &str, params: impl Params) -> Result<usize, StoreError> {
         self.write(sql, params, false)
     }
@@ -140,7 +141,8 @@ impl<'a> Tx<'a> {
         if let Some((How::AppliedButReportedLost, error)) = fault
             && self.ledger.undo == Undo::Nothing
         {
-            // Unguarded, nothing undoes it: a statement that fails in earnest has undone itself.
+            // Nothing could undo an unguarded write, so skip it. A statement that really fails
+            // undoes itself.
             return Err(error);
         }
         let conn = self.view.conn;
@@ -158,14 +160,16 @@ impl<'a> Tx<'a> {
         Ok(changed)
     }
 
-    /// The caller has taken back, by other writes, all that this input wrote: should it fail now, it fails alone.
+    /// Declares that the caller has reverted all of this input's writes with other writes. If the
+    /// input now fails, the rest of the batch is unaffected.
     pub fn undone(&mut self) {
         self.ledger.undone();
     }
 
-    /// Whether what is deleted from now on is overwritten, so that the file holds nothing of it. It lasts beyond the transaction.
+    /// Sets whether deleted data is overwritten in the file from now on. The setting outlasts the
+    /// transaction.
     pub fn overwrite_deleted(&self, on: bool) -> Result<(), StoreError> {
-        // Never a cached statement: it works when it is prepared.
+        // Never use a cached statement: this pragma takes effect when it is prepared.
         let on = if on { "ON" } else { "OFF" };
         Ok(self.view.conn.pragma_update(None, "secure_delete", on)?)
     }
@@ -185,7 +189,7 @@ impl<'a> Deref for Tx<'a> {
     }
 }
 
-/// What the loop knows of its transaction.
+/// The loop's transaction state.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     pub(crate) faults: FaultPlan,
@@ -201,26 +205,27 @@ pub(crate) struct Ledger {
     mark: (u64, u64),
 }
 
-/// What undoes the writes of the present input.
+/// How to undo the current input's writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Undo {
-    /// It has not written, or is not guarded.
+    /// The input has not written, or is not guarded.
     #[default]
     Nothing,
-    /// The transaction holds nothing else. A savepoint would copy every page that is touched, for no use.
+    /// Roll back the transaction, which contains nothing else. A savepoint would needlessly copy
+    /// every touched page.
     Transaction,
     Savepoint,
 }
 
 impl Ledger {
-    /// An input begins. One that is free may not write; what a guarded one writes can be undone.
+    /// Starts an input. A free input may not write, and a guarded input's writes can be undone.
     pub(crate) fn begin_input(&mut self, may_write: bool, guarded: bool) {
         self.may_write = may_write;
         self.guarded = guarded;
         self.mark = (self.writes, self.changed);
     }
 
-    /// An input is through: its writes join the batch.
+    /// Ends an input, adding its writes to the batch.
     pub(crate) fn end_input(&mut self, view: View<'_>) -> Result<(), StoreError> {
         if self.undo == Undo::Savepoint {
             run(view, "RELEASE input")?;
@@ -229,7 +234,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Undoes the writes of the present input. `false`: the transaction is gone, and with it the whole batch.
+    /// Undoes the current input's writes. Returns `false` if the whole batch is lost.
     pub(crate) fn undo_input(&mut self, view: View<'_>) -> bool {
         let wrote = self.writes > self.mark.0;
         self.undone();
@@ -251,12 +256,12 @@ impl Ledger {
         }
     }
 
-    /// Nothing is left of what the present input wrote.
+    /// Resets the counters to exclude the current input's writes.
     fn undone(&mut self) {
         (self.writes, self.changed) = self.mark;
     }
 
-    /// Ends the transaction. After an error nothing of the batch counts as written.
+    /// Commits the transaction. After an error, none of the batch counts as written.
     pub(crate) fn commit(&mut self, view: View<'_>) -> Result<(), StoreError> {
         if !self.open {
             return Ok(());
@@ -273,10 +278,10 @@ impl Ledger {
         done
     }
 
-    /// Gives the transaction up.
+    /// Rolls back the transaction.
     pub(crate) fn abandon(&mut self, view: View<'_>) {
         if view.in_transaction() || view.is_remote() {
-            // It can only fail when there is no transaction any more, which is what is wanted.
+            // This can fail only if no transaction is open, which is the goal anyway.
             let _ = run(view, "ROLLBACK");
         }
         self.open = false;
@@ -337,7 +342,7 @@ mod tests {
     use crate::open::Store;
 
     proptest! {
-        /// An input is how often it writes, and whether it fails after that.
+        /// Each input is a number of writes, and whether it fails after them.
         #[test]
         fn a_guarded_input_is_undone_alone_wherever_it_stands_in_its_batch(
             inputs in prop::collection::vec((0..3_usize, any::<bool>()), 0..5),

@@ -1,9 +1,10 @@
-//! Room in the write-ahead log, made ahead of the commits that need it.
+//! Preallocates space in the write-ahead log before commits need it.
 //! Spec: §7 "Group commit"
 //!
-//! A commit that makes the log's file longer also syncs where the file ends, which takes longer than its rows do. A new store
-//! would pay that for its first thousands of pages, which is a small team's day. So a log that has begun is filled up with zeros
-//! to the length at which it begins anew: SQLite writes over them, and ends its reading where no frame follows.
+//! A commit that extends the log file must also sync the file's length, which takes longer than its
+//! rows. A new store would pay that for its first few thousand pages, which is a day for a small
+//! team. So once a log is in use, it is padded with zeros to the length at which it restarts.
+//! SQLite overwrites the zeros, and stops reading at the last valid frame.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -14,12 +15,13 @@ use rusqlite::Connection;
 use crate::open::beside;
 use crate::stat::{free_bytes, stat};
 
-/// How much is written at once. The system caches a file in parts as large as it was written in, and walks a whole part
-/// for each later write into it.
+/// Bytes per write. The OS caches a file in chunks as large as the writes that created it, and
+/// walks a whole chunk for each later write into it.
 const WRITE: usize = 1 << 16;
 /// Bytes in front of each page in the log.
 const FRAME_HEADER: u64 = 24;
-/// So many whole logs have to fit the disk. Zeros must not take its last bytes from a checkpoint, a key file or a replica.
+/// How many full logs must fit on the disk before preallocating. The zeros must not take the last
+/// free bytes from a checkpoint, a key file or a replica.
 const AMPLE: u64 = 8;
 
 /// The log's file, and how long it is known to be.
@@ -27,12 +29,12 @@ const AMPLE: u64 = 8;
 pub(crate) struct WalReserve {
     log: Option<PathBuf>,
     length: u64,
-    /// The length at which it begins anew.
+    /// The length at which the log restarts.
     most: u64,
 }
 
 impl WalReserve {
-    /// Of an open store; none for one in memory.
+    /// Creates the reserve for an open store. It does nothing for an in-memory store.
     pub(crate) fn of(conn: &Connection) -> Self {
         let path = conn.path().filter(|path| !path.is_empty());
         let setting = |name| {
@@ -42,7 +44,8 @@ impl WalReserve {
         Self { log: path.map(|path| beside(Path::new(path), "-wal")), length: 0, most }
     }
 
-    /// Makes room, if a commit has used up what there was. On a disk that is nearly full the log grows commit by commit.
+    /// Preallocates space if a commit has used up the previous reserve. On a nearly full disk the
+    /// log grows commit by commit instead.
     pub(crate) fn make(&mut self) {
         self.make_within(free_bytes);
     }
@@ -52,11 +55,11 @@ impl WalReserve {
         let measure = || stat(log).map_or(0, |found| found.bytes);
         let before = std::mem::replace(&mut self.length, measure());
         if self.length > before && self.length < self.most && free(log) >= Some(AMPLE * self.most) {
-            // Behind everything, whoever else writes to it.
+            // Open in append mode, so that the zeros follow anything that another writer adds.
             let _ = OpenOptions::new().append(true).open(log).and_then(|mut file| {
                 let zeros = vec![0; WRITE];
                 (self.length..self.most).step_by(WRITE).try_for_each(|_| file.write_all(&zeros))?;
-                // Now, so that no commit waits for it.
+                // Sync now, so that no commit has to wait for it.
                 file.sync_data()
             });
             self.length = measure();
@@ -70,7 +73,8 @@ mod tests {
     use crate::layout::Layout;
     use crate::open::Store;
 
-    /// Rows are added, and room is made behind each; how often the log's file got longer, and how long it was at most.
+    /// Adds rows, preallocating after each. Returns how often the log file grew, and its maximum
+    /// length.
     fn add(store: &Store, room: &mut WalReserve, rows: u32) -> (u32, u64) {
         let mut grew = 0;
         let mut longest = store.view().log_bytes();
@@ -93,7 +97,7 @@ mod tests {
         let mut room = WalReserve::of(store.conn());
         let (grew, _) = add(&store, &mut room, 500);
         assert!((1..4).contains(&grew), "{grew} of 500");
-        // It is emptied and grows anew.
+        // The log is emptied and grows again.
         assert!(store.view().fold_log().unwrap());
         let (grew, longest) = add(&store, &mut room, 5_000);
         assert!((1..6).contains(&grew), "{grew} of 5,000");

@@ -1,14 +1,15 @@
-//! One look at a directory after another: what to ask, and what the answers show.
+//! The auditor's state machine: which requests each check of a directory makes, and what the
+//! answers prove.
 //! Spec: §15.6 "Adopting an STH", §15.7, §7 "Directory frames"
 //!
 //! ```text
 //! the latest head ─▶ each new epoch ─▶ the followed persons, wherever the map changed ─▶ done, until the next look
 //! ```
 //!
-//! A client asks for the proof that a new head continues the one it holds. An auditor reads every epoch as well, so it
-//! knows the root of the log at every size, and any head that the directory ever signed for somebody else can be held
-//! against it. Of an epoch's map it knows what the directory says of the persons it follows; when nobody else changed, it
-//! makes the map's root again from that.
+//! A client only asks for proof that a new head extends the one that it has. An auditor also reads
+//! every epoch, so it knows the log's root at every size, and can check any head that the directory
+//! signed for anyone else. Of each epoch's map it knows the persons that it follows. If no one else
+//! changed, it recomputes the map's root from them.
 
 mod head;
 mod persons;
@@ -25,19 +26,19 @@ use messaging_core::time::Ms;
 use crate::evidence::{Committed, Evidence, Lie};
 use crate::history::{History, Record};
 
-/// What the directory is to be asked.
+/// A request to the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ask {
     /// A tree head: `dir.sth`.
     Head {
-        /// Of this size; the latest without one.
+        /// The head's size, or `None` for the latest.
         size: Option<u64>,
-        /// With the proof that it continues the head of this size.
+        /// Also request a consistency proof from the head of this size.
         from: Option<u64>,
-        /// With this epoch.
+        /// Also request this epoch.
         epoch: Option<u64>,
     },
-    /// What a tree head commits persons to: `dir.heads`.
+    /// The values that a tree head commits for persons: `dir.heads`.
     Persons {
         /// The persons.
         persons: Vec<HostedPerson>,
@@ -46,7 +47,7 @@ pub enum Ask {
     },
 }
 
-/// What the directory answered.
+/// The directory's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// `dir.sthIs`.
@@ -55,11 +56,11 @@ pub enum Answer {
         sth: TreeHead,
         /// Its last epoch.
         head: EpochProof,
-        /// The proof that it continues the head that was named.
+        /// The consistency proof from the requested size.
         consistency: Option<Path>,
         /// The epoch that was asked for.
         epoch: Option<EpochProof>,
-        /// How the signing key was handed on, oldest first.
+        /// The rotations of the signing key, oldest first.
         rotations: Vec<KeyRotation>,
     },
     /// `dir.headsAre`.
@@ -68,32 +69,32 @@ pub enum Answer {
         sth: TreeHead,
         /// Its last epoch.
         head: EpochProof,
-        /// As many of the persons as went into the frame, in the order asked.
+        /// As many of the persons as fit in the frame, in the requested order.
         persons: Vec<PersonHead>,
     },
-    /// A refusal that will not pass by itself.
+    /// A refusal that is not temporary.
     Refused(Code),
 }
 
-/// What an answer brought.
+/// The result of processing an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Heard {
-    /// Lines for the file.
+    /// Records to append to the audit file.
     pub records: Vec<Record>,
-    /// A lie: the look ends with it.
+    /// Evidence of misbehaviour, which ends the check.
     pub evidence: Option<Evidence>,
 }
 
-/// What was seen since the auditor began.
+/// Counters since the auditor started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Looks that went through.
+    /// Completed checks.
     pub looks: u64,
     /// Epochs read.
     pub epochs: u64,
     /// Epochs whose new map root follows from the followed persons alone.
     pub derived: u64,
-    /// Epochs in which somebody else changed too.
+    /// Epochs in which other persons changed too.
     pub others: u64,
     /// Epochs at which the followed persons could not be read any more.
     pub missed: u64,
@@ -105,9 +106,9 @@ pub struct Auditor {
     history: History,
     followed: Vec<HostedPerson>,
     stage: Stage,
-    /// Sizes at which the followed persons are to be read.
+    /// Tree head sizes at which the followed persons still have to be read.
     changed: VecDeque<u64>,
-    /// What was read of them at the first of those, so far.
+    /// The persons read so far at the current size.
     read: Vec<Committed>,
     tally: Tally,
 }
@@ -115,7 +116,7 @@ pub struct Auditor {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Head,
-    /// The latest head alone: the directory's log does not reach the one that is held.
+    /// Request only the latest head, because the directory's log is shorter than the known head.
     Bare,
     Epoch(u64),
     Persons(u64),
@@ -123,7 +124,8 @@ enum Stage {
 }
 
 impl Auditor {
-    /// An auditor that goes on from what was seen. `followed` are the persons it reads at every change of the map.
+    /// Creates an auditor that resumes from `history`. It reads the `followed` persons at every
+    /// change of the map.
     #[must_use]
     pub fn new(history: History, mut followed: Vec<HostedPerson>) -> Self {
         followed.sort_unstable();
@@ -138,26 +140,27 @@ impl Auditor {
         }
     }
 
-    /// Begins another look.
+    /// Starts another check.
     pub fn look(&mut self) {
         self.changed.clear();
         self.read.clear();
         self.stage = Stage::Head;
     }
 
-    /// What was seen.
+    /// Returns the recorded history.
     #[must_use]
     pub fn history(&self) -> &History {
         &self.history
     }
 
-    /// What was counted.
+    /// Returns the counters.
     #[must_use]
     pub fn tally(&self) -> Tally {
         self.tally
     }
 
-    /// What to ask now; nothing when the look is done. Until it is answered, it stays the same.
+    /// Returns the next request, or `None` when the check is done. It stays the same until it is
+    /// answered.
     #[must_use]
     pub fn ask(&self) -> Option<Ask> {
         let latest = self.history.latest().map(|(sth, _)| sth);
@@ -180,10 +183,10 @@ impl Auditor {
         }
     }
 
-    /// Takes the answer to what was asked.
+    /// Handles the answer to the current request.
     ///
-    /// Errors: the code of a refusal; `invalid_request` for an answer to something else. Both end the look, and neither
-    /// says anything against the directory.
+    /// Errors: the code of a refusal; `invalid_request` for an answer to a different request. Both
+    /// end the check, and neither is evidence against the directory.
     pub fn answer(&mut self, answer: Answer, now: Ms) -> Result<Heard, Failure> {
         let mut heard = Heard::default();
         let judged = match (self.stage, answer) {
@@ -196,7 +199,8 @@ impl Auditor {
             (Stage::Head, Answer::Refused(Code::InvalidRequest))
                 if self.history.latest().is_some() =>
             {
-                // So answers a directory that was restored from an old copy: its own head tells.
+                // This is the answer of a directory restored from an old backup. Its own head will
+                // show whether that is so.
                 self.stage = Stage::Bare;
                 Ok(())
             }
@@ -234,7 +238,7 @@ impl Auditor {
         Ok(heard)
     }
 
-    /// Whether a head is of a longer log than the one that is held: it needs its proof.
+    /// Whether an answer's head is larger than the known one, and so needs a consistency proof.
     fn is_longer(&self, answer: &Answer) -> bool {
         match (answer, self.history.latest()) {
             (Answer::Head { sth, .. }, Some((held, _))) => sth.size > held.size,
@@ -247,7 +251,7 @@ impl Auditor {
         heard.records.push(record);
     }
 
-    /// Goes on to the next epoch that was not read, then to the persons.
+    /// Advances to the next unread epoch, or to the persons once all epochs are read.
     fn next_epoch(&mut self, after: u64) {
         let latest = self.history.latest().map_or(0, |(sth, _)| sth.last_epoch());
         let unread = self.history.unread(after);
@@ -260,8 +264,8 @@ impl Auditor {
     }
 }
 
-/// A lie found.
+/// The result of a verification: an error is a lie that was found.
 type Judged = Result<(), Box<Lie>>;
 
-/// Persons of one question: a frame before `hello` has 32 KiB, and the answer a megabyte.
+/// Maximum persons per request. A frame before `hello` may have 32 KiB, and the answer a megabyte.
 const ASKED_AT_ONCE: usize = messaging_core::limits::DIR_LOOKUP_PERSONS;

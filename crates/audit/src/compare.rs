@@ -1,4 +1,4 @@
-//! Two auditors' files side by side: what a directory told only one of them.
+//! Compares two auditors' files to find whether a directory showed them different histories.
 //! Spec: §15.6
 
 use messaging_core::code::Failure;
@@ -7,18 +7,18 @@ use messaging_core::time::Ms;
 use crate::evidence::{Evidence, Lie};
 use crate::history::{History, Known};
 
-/// What came of it.
+/// The result of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Comparison {
-    /// How many tree heads of either file were held against the other.
+    /// The number of tree heads from either file that were checked against the other.
     pub compared: usize,
-    /// How many could not be: the other auditor read nothing of that time.
+    /// The number that could not be checked, because the other file does not cover that period.
     pub apart: usize,
-    /// The first lie that shows.
+    /// Evidence of the first lie found.
     pub evidence: Option<Evidence>,
 }
 
-/// Holds every tree head of each file against the other file.
+/// Checks every tree head of each file against the other file.
 ///
 /// Cost: one path a head. Errors: `invalid_request` for files of two directories.
 pub fn compare(ours: &History, theirs: &History, now: Ms) -> Result<Comparison, Failure> {
@@ -28,7 +28,7 @@ pub fn compare(ours: &History, theirs: &History, now: Ms) -> Result<Comparison, 
     let mut comparison = Comparison { compared: 0, apart: 0, evidence: None };
     let one = ours.signers().rotations();
     let other = theirs.signers().rotations();
-    // Whoever saw more rotations names all the keys that signed.
+    // The history with more rotations has all the signing keys.
     let longer = if one.len() >= other.len() { ours } else { theirs };
     let found = |lie: Lie| Evidence::new(ours.pin(), longer.signers(), now, lie);
     if let Some((one, other)) = one.iter().zip(other).find(|(one, other)| one != other) {
@@ -65,7 +65,7 @@ mod tests {
 
     const URL: &str = "wss://relay.example/v1/connect";
 
-    /// What an auditor saw who looked after each of these numbers of epochs.
+    /// Returns the history of an auditor that checked after each of these numbers of epochs.
     fn seen(mut realm: Realm, looks: &[u64]) -> History {
         let pin = Pin {
             url: RelayUrl::parse(URL).unwrap(),
@@ -99,7 +99,8 @@ mod tests {
         let theirs = seen(realm(), &[3, 1, 9]);
         let compared = compare(&ours, &theirs, realm().clock).unwrap();
         assert_eq!(compared.evidence, None);
-        // Theirs begins later and ends later: one head of ours is before it, two of theirs are after us.
+        // Their history starts and ends later: one of our heads is before it, and two of theirs are
+        // after ours.
         assert_eq!((compared.compared, compared.apart), (4, 2));
         let url = RelayUrl::parse("wss://other.example").unwrap();
         let other = History::new(Pin { url, ..ours.pin().clone() }).unwrap();

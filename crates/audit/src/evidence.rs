@@ -1,10 +1,11 @@
-//! Proof that a directory lied, as a file that anybody can check without asking anyone.
+//! Proof that a directory lied, as a file that anyone can verify offline.
 //! Spec: §15.6, §15.7 "carries its evidence"
 //!
-//! A directory signs its tree heads and nothing else, and every head commits to all that it ever said of anyone. So two
-//! heads, or one head and what it commits to, can contradict each other: that is [`Weight::Proven`], whoever made the file.
-//! That something was *served*, or was served late, no signature shows: such a file is [`Weight::Reported`], and is worth
-//! what its author's word is worth; what can be checked of it is checked all the same.
+//! A directory signs only its tree heads, and every head commits to its whole history. So two
+//! heads, or a head and the data that it commits to, can contradict each other. Such evidence is
+//! [`Weight::Proven`], regardless of who made the file. No signature can show that something was
+//! *served*, or served late. Such evidence is [`Weight::Reported`] and only as credible as its
+//! author, although its verifiable parts are still checked.
 
 mod check;
 mod shape;
@@ -24,25 +25,26 @@ use crate::realm::{Pin, Signers};
 pub(crate) use check::{follows, is_of, leaf_of, rewrites};
 pub(crate) use shape::{part, some};
 
-/// A lie, and all that it takes to check it.
+/// A lie, with everything needed to verify it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evidence {
     /// The directory.
     pub realm: Pin,
-    /// The statements that lead from the pinned key to those that signed.
+    /// The key rotations from the pinned key to the keys that signed.
     pub rotations: Vec<KeyRotation>,
-    /// When it was found, by the clock of who found it.
+    /// When the lie was found, by the finder's clock.
     pub found_at: Ms,
     /// What was found.
     pub lie: Lie,
 }
 
-/// How much a piece of evidence shows.
+/// The strength of a piece of evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Weight {
     /// The directory's signatures contradict each other.
     Proven,
-    /// The parts are genuine and do not fit; that the directory served them is the word of who made the file.
+    /// The parts are authentic and inconsistent, but only the file's author claims that the
+    /// directory served them.
     Reported,
 }
 
@@ -55,7 +57,7 @@ pub struct Placed {
     pub epoch: EpochProof,
 }
 
-/// What a tree head commits a person to.
+/// The value that a tree head commits for a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed {
     /// The tree head.
@@ -66,7 +68,7 @@ pub struct Committed {
     pub person: PersonHead,
 }
 
-/// What was served of a person at a tree head.
+/// The data served for a person at a tree head.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Served {
     /// Their log and statements.
@@ -75,62 +77,64 @@ pub enum Served {
     Head(Box<PersonHead>),
 }
 
-/// What a directory can do that its signatures show.
+/// The kinds of directory misbehaviour that evidence can show.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lie {
-    /// Two logs: the newer head's does not go on from the older one's.
+    /// Two logs: the newer head's log does not extend the older head's.
     Fork {
-        /// The smaller head, or one of two of a size.
+        /// The smaller head, or either of two heads of equal size.
         older: TreeHead,
-        /// The other one.
+        /// The other head.
         newer: TreeHead,
         /// The older head's last epoch, as the newer one's log has it; not needed between equal sizes.
         epoch: Option<EpochProof>,
     },
-    /// Two epochs that cannot be of one log: time goes back, or a map comes from nowhere.
+    /// Two epochs that cannot belong to one log: time goes backwards, or a map does not follow from
+    /// the previous one.
     Epochs {
-        /// The earlier one.
+        /// The earlier epoch.
         earlier: Box<Placed>,
-        /// The later one; the earlier one again when that alone cannot be.
+        /// The later epoch, or the earlier one again if that is invalid by itself.
         later: Box<Placed>,
     },
-    /// A head that is dated otherwise than its last epoch.
+    /// A head whose timestamp differs from its last epoch's.
     Date {
         /// The head.
         sth: TreeHead,
         /// Its last epoch.
         head: EpochProof,
     },
-    /// A person's past was changed: their log went back, was rewritten, or they left the map or came back from erasure.
+    /// A person's history was changed: their log was truncated or rewritten, they vanished from the
+    /// map, or their erasure was undone.
     Person {
-        /// What they were committed to first.
+        /// The person's earlier committed value.
         earlier: Box<Committed>,
-        /// What they were committed to later.
+        /// The person's later committed value.
         later: Box<Committed>,
-        /// The entries between the two, when it takes them to see that the log was rewritten.
+        /// The entries between the two, if they are needed to show that the log was rewritten.
         log: Vec<LogEntry>,
     },
-    /// A device's older encryption key took the place of a newer one.
+    /// A device's encryption key was replaced with an older one.
     Keys {
-        /// What the person was committed to first.
+        /// The person's earlier committed value.
         earlier: Box<Committed>,
-        /// What they were committed to later.
+        /// The person's later committed value.
         later: Box<Committed>,
         /// The statement that the earlier head commits to.
         held: Box<KeysStatement>,
         /// The statement that the later head commits to.
         served: Box<KeysStatement>,
     },
-    /// The epoch key was handed on twice.
+    /// The same epoch key was rotated twice.
     Rotation {
-        /// To one key.
+        /// One rotation.
         one: KeyRotation,
-        /// To another, or from another size on.
+        /// A conflicting rotation, to another key or from another size.
         other: KeyRotation,
     },
-    /// What was served of a person is not what the head commits to.
+    /// The data served for a person differs from what the head commits to.
     Uncommitted {
-        /// Who was asked for.
+        /// The requested person.
         asked: HostedPerson,
         /// The head.
         sth: TreeHead,
@@ -139,11 +143,11 @@ pub enum Lie {
         /// What was served.
         served: Served,
     },
-    /// An entry that the directory had taken in was left out of a later epoch.
+    /// An entry that the directory had accepted was left out of a later epoch.
     Withheld {
         /// The entry, which its device signed.
         entry: Box<LogEntry>,
-        /// What the later head commits its person to.
+        /// The value that the later head commits for the entry's person.
         committed: Box<Committed>,
     },
     /// An old head was served as the latest one.
@@ -153,7 +157,7 @@ pub enum Lie {
         /// The one that was served after it.
         served: TreeHead,
     },
-    /// The latest head is not of the time at which it was served.
+    /// The latest head's timestamp is too far from the time at which it was served.
     Clock {
         /// The head.
         sth: TreeHead,
@@ -163,7 +167,7 @@ pub enum Lie {
         /// The head.
         sth: TreeHead,
     },
-    /// A head without the proof that it continues the held one, or of its own last epoch.
+    /// A head without a valid proof that it extends the known head, or of its own last epoch.
     Unproven {
         /// The head that was known.
         held: Option<TreeHead>,
@@ -177,10 +181,10 @@ pub enum Lie {
 }
 
 impl Evidence {
-    /// A lie of the directory whose keys these are.
+    /// Creates evidence of a lie by the directory with these keys.
     #[must_use]
     pub fn new(pin: &Pin, signers: &Signers, found_at: Ms, lie: Lie) -> Self {
-        // Where the key was handed on twice, the keys up to there are undisputed.
+        // If a key was rotated twice, only the keys up to that point are undisputed.
         let disputed = |known: &KeyRotation| matches!(&lie, Lie::Rotation { one, other } if one == known || other == known);
         let rotations = signers.rotations().iter().take_while(|known| !disputed(known));
         Self { realm: pin.clone(), rotations: rotations.cloned().collect(), found_at, lie }
@@ -188,8 +192,9 @@ impl Evidence {
 
     /// Checks everything that can be checked offline.
     ///
-    /// Cost: a few signature checks, and 257 hashes for each person. Errors: `invalid_request` at the part that does not
-    /// show what the evidence claims; `directory_inconsistent` at a part that is not the directory's.
+    /// Cost: a few signature checks, and 257 hashes for each person. Errors: `invalid_request` for
+    /// a part that does not show what the evidence claims; `directory_inconsistent` for a part that
+    /// does not come from the directory.
     pub fn verify(&self) -> Result<Weight, Failure> {
         let signers = Signers::new(&self.realm, &self.rotations)?;
         check::lie(&self.lie, &signers, self.found_at)?;
@@ -217,7 +222,7 @@ impl Lie {
         }
     }
 
-    /// How much evidence of it shows.
+    /// Returns the strength of evidence for this kind of lie.
     #[must_use]
     pub fn weight(&self) -> Weight {
         match self {

@@ -1,4 +1,4 @@
-//! The auditor's questions and their answers as relay frames.
+//! Converts the auditor's requests and answers to and from relay frames.
 //! Spec: §7 "Directory frames", §15.10
 
 use messaging_core::code::{Code, Failure};
@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 use crate::auditor::{Answer, Ask};
 use crate::evidence::{part, some};
 
-/// What a frame of the relay is to somebody who waits for an answer.
+/// A relay frame, classified for a client that waits for an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reply {
     /// The connection's first frame.
     Challenge,
     /// The answer.
     Answer(Box<Answer>),
-    /// Too many questions: the same one again after this time, ms.
+    /// Rate-limited: repeat the request after this many ms.
     Later(u64),
     /// Something else.
     Other,
@@ -29,7 +29,7 @@ impl Reply {
     }
 }
 
-/// The frame that asks.
+/// Builds the frame for a request.
 pub(crate) fn request(ask: &Ask, req: &str) -> String {
     let mut frame = match ask {
         Ask::Head { size, from, epoch } => {
@@ -45,9 +45,9 @@ pub(crate) fn request(ask: &Ask, req: &str) -> String {
     json::print(&frame)
 }
 
-/// Reads a frame as the answer to the question `req`.
+/// Parses a frame as the answer to the request `req`.
 ///
-/// Errors: `invalid_request` for a text that is no frame, and for an answer of another shape.
+/// Errors: `invalid_request` for a text that is not a frame, and for a malformed answer.
 pub(crate) fn reply(text: &[u8], req: &str) -> Result<Reply, Failure> {
     let frame = json::parse(text, FRAME_BYTES)?;
     let is = |name: &str, value: &str| frame.get(name).and_then(Value::as_str) == Some(value);
@@ -76,7 +76,7 @@ pub(crate) fn reply(text: &[u8], req: &str) -> Result<Reply, Failure> {
     })
 }
 
-/// All rotations when there are several, else the one.
+/// Reads `rotations` if present, otherwise the single `rotation`.
 fn rotations(frame: &Value) -> Result<Vec<KeyRotation>, Failure> {
     match some(frame, "rotations")? {
         Some(all) => Ok(all),
@@ -91,7 +91,7 @@ fn refusal(frame: &Value) -> Result<Reply, Failure> {
     }
 }
 
-/// After a refusal that does not say when to come back, ms.
+/// Default retry delay after a rate limit refusal, in ms.
 const LATER_MS: u64 = 10_000;
 
 #[cfg(test)]

@@ -8,8 +8,8 @@
 //! {"person": …}            what a head commits somebody to
 //! ```
 //!
-//! Reading a file checks all of it, so one that another auditor hands over is worth as much as one's own. Cost: about
-//! 1 KB and one signature check a head, and as much without the check an epoch.
+//! Reading a file verifies all of it, so another auditor's file is as trustworthy as a local one.
+//! Cost: about 1 KB and one signature check per head, and about 1 KB per epoch.
 
 use std::collections::BTreeMap;
 
@@ -24,10 +24,10 @@ use serde_json::{Value, json};
 use crate::evidence::{Committed, Lie, part};
 use crate::realm::{Pin, Signers};
 
-/// One line.
+/// One line of an audit file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// The signing key was handed on.
+    /// The signing key was rotated.
     Rotation(KeyRotation),
     /// A tree head was served.
     Head {
@@ -48,7 +48,7 @@ pub enum Record {
 }
 
 impl Record {
-    /// The line, with its end.
+    /// Serializes the record as a line, including the newline.
     #[must_use]
     pub fn line(&self) -> String {
         let object = match self {
@@ -74,7 +74,7 @@ impl Record {
     }
 }
 
-/// A file that does not read.
+/// The error for an invalid audit file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Torn {
     /// The line at fault, from 1.
@@ -83,18 +83,18 @@ pub struct Torn {
     pub failure: Failure,
 }
 
-/// How a tree head stands to what is held.
+/// How a tree head relates to the recorded history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Known {
-    /// It belongs to the log that is held.
+    /// The head belongs to the recorded log.
     Same,
-    /// Nothing is held that says so or says otherwise.
+    /// The history neither confirms nor contradicts the head.
     Unknown,
-    /// It belongs to another log.
+    /// The head belongs to another log.
     Other(Box<Lie>),
 }
 
-/// What was seen of one directory.
+/// The recorded history of one directory.
 #[derive(Clone, Debug)]
 pub struct History {
     pin: Pin,
@@ -105,9 +105,9 @@ pub struct History {
 }
 
 impl History {
-    /// Nothing was seen yet.
+    /// Creates an empty history.
     ///
-    /// Errors: none for a pin that was read.
+    /// Errors: none for a pin that was parsed successfully.
     pub fn new(pin: Pin) -> Result<Self, Failure> {
         let signers = Signers::new(&pin, &[])?;
         Ok(Self {
@@ -125,9 +125,9 @@ impl History {
         format!("{}\n", json!({"realm": self.pin}))
     }
 
-    /// Reads a file and checks it. A last line without its end was cut off, and is left out.
+    /// Parses and verifies a file. A last line without a newline was cut off, and is ignored.
     ///
-    /// Errors: the first line that is not what it should be.
+    /// Errors: the first invalid line.
     pub fn read(text: &str) -> Result<Self, Torn> {
         let torn = |at: usize| move |failure| Torn { line: at.saturating_add(1), failure };
         let whole = text.rfind('\n').map_or("", |end| text.get(..end).unwrap_or_default());
@@ -145,7 +145,7 @@ impl History {
         Ok(history)
     }
 
-    /// Whether a record is the directory's.
+    /// Checks that a record comes from the directory.
     fn check(&self, record: &Record) -> Result<(), Failure> {
         let unsigned = Failure::new(Code::DirectoryInconsistent, "head.sig");
         match record {
@@ -171,11 +171,11 @@ impl History {
         }
     }
 
-    /// Takes in what was checked.
+    /// Adds a verified record.
     pub(crate) fn take(&mut self, record: Record) {
         match record {
             Record::Rotation(rotation) => {
-                // Checked before: it cannot fail.
+                // The rotation was already verified, so this cannot fail.
                 let _ = self.signers.rotate(&rotation);
             }
             Record::Head { sth, last } => {
@@ -234,7 +234,7 @@ impl History {
         self.epoch(*later)
     }
 
-    /// The first epoch from this one on that was not read. Cost: by those before it that were.
+    /// Returns the first unread epoch at or after `from`. Cost: linear in the epochs skipped.
     pub(crate) fn unread(&self, from: u64) -> u64 {
         let read = self.epochs.range(from..).map(|(index, _)| *index);
         let in_a_row = read.zip(from..).take_while(|(index, due)| index == due).count();
@@ -247,13 +247,13 @@ impl History {
         self.epochs.len()
     }
 
-    /// What a person was last seen committed to.
+    /// Returns a person's most recently seen committed value.
     #[must_use]
     pub fn person(&self, person: &HostedPerson) -> Option<&Committed> {
         self.persons.get(person)
     }
 
-    /// Holds a signed tree head against everything held. Cost: the hashes of one path.
+    /// Checks a signed tree head against the whole history. Cost: the hashes of one path.
     #[must_use]
     pub fn against(&self, sth: &TreeHead) -> Known {
         let other = |newer: &TreeHead, epoch: Option<&EpochProof>| {
@@ -274,5 +274,5 @@ impl History {
     }
 }
 
-/// Longest line: a person's value with its proofs is some 30 KB at most.
+/// Maximum line length. A person's value with its proofs is at most about 30 KB.
 const LINE_BYTES: usize = 262_144;

@@ -1,9 +1,11 @@
-//! A key directory that lies, and who notices: every lie that its keys allow, told to a client and to an auditor.
+//! A dishonest key directory: tells a client and an auditor every lie that its keys allow, and
+//! records who notices.
 //! Spec: §15.6, §15.7
 //!
-//! The directory is the core's honest double, cloned where it tells two stories and bent where it breaks its word; all of
-//! its signatures are good. [`LIES`] is also the page `docs/security/directory.md`: a test plays each, checks the evidence
-//! as a stranger would, and compares the page.
+//! The directory is the core's honest test double, cloned to fork its history and modified to
+//! misbehave. All of its signatures are valid. [`LIES`] is also the source of the page
+//! `docs/security/directory.md`: a test runs each lie, verifies the evidence as a third party
+//! would, and compares the page.
 
 mod client;
 mod stories;
@@ -14,19 +16,19 @@ use crate::Evidence;
 
 pub use client::{Client, Disbelief, accounts, answer};
 
-/// A lie, by what the directory does.
+/// A scenario in which the directory lies.
 pub struct Told {
-    /// What it does.
+    /// What the directory does.
     pub does: &'static str,
-    /// Tells it, and says who noticed.
+    /// Runs the scenario, and returns who noticed.
     pub tell: fn() -> Vec<Noticed>,
 }
 
-/// Somebody who was not deceived.
+/// A party that detected the lie.
 pub struct Noticed {
-    /// Who.
+    /// Who detected the lie.
     pub who: &'static str,
-    /// When.
+    /// When they detected it.
     pub when: &'static str,
     /// What they can show.
     pub evidence: Evidence,

@@ -1,4 +1,5 @@
-//! The auditor of a key directory: it follows what the directory signs, and keeps what shows that it lied.
+//! The auditor of a key directory: it follows what the directory signs, and keeps evidence of any
+//! lie.
 //! Spec: §15.6, §15.7
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
@@ -11,10 +12,10 @@
 //!              └─────────────────┘
 //! ```
 //!
-//! [`Auditor`] decides and holds no socket, no file and no clock. [`History`] is what it has seen, as a file of lines that
-//! another auditor can be given: [`compare`] finds what the directory told only one of the two. [`Evidence`] stands alone:
-//! whoever has the file can check it offline, with the realm's pinned key and nothing else. [`main`] is the program around
-//! them.
+//! [`Auditor`] has the logic, and uses no socket, file or clock. [`History`] is what it has seen,
+//! as a file of lines that can be given to another auditor; [`compare`] finds where the directory
+//! showed the two different histories. [`Evidence`] is self-contained: anyone with the file can
+//! verify it offline, using only the realm's pinned key. [`main`] is the command-line program.
 #![forbid(unsafe_code)]
 
 mod auditor;

@@ -1,4 +1,4 @@
-//! Which directory is audited, and which keys speak for it.
+//! The audited directory's identity and signing keys.
 //! Spec: §15.6 "Rotation", §15.8, §7
 
 use messaging_core::code::{Code, Failure};
@@ -6,7 +6,7 @@ use messaging_core::directory::{KeyRotation, TreeHead, directory_realm_id};
 use messaging_core::ids::{Hash, MachineId, RelayUrl};
 use serde::{Deserialize, Serialize};
 
-/// What a home pins of its realm, and an auditor too. Everything else follows from signatures.
+/// The realm settings that a home or an auditor pins. Everything else is verified by signatures.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pin {
     /// The relay's connect URL.
@@ -20,7 +20,7 @@ pub struct Pin {
 impl Pin {
     /// The realm's id.
     ///
-    /// Errors: none for a URL that was read as one.
+    /// Errors: none for a URL that was parsed successfully.
     pub fn realm(&self) -> Result<Hash, Failure> {
         directory_realm_id(self.url.as_str(), &self.issuer, &self.key)
     }
@@ -35,18 +35,20 @@ pub struct Signers {
 }
 
 impl Signers {
-    /// The pinned key, and those that these statements lead to, oldest first.
+    /// Builds the key chain from the pinned key and these rotations, oldest first.
     ///
-    /// Cost: two signature checks a statement. Errors: `directory_inconsistent` for a chain that does not hold.
+    /// Cost: two signature checks per rotation. Errors: `directory_inconsistent` for an invalid
+    /// chain.
     pub fn new(pin: &Pin, rotations: &[KeyRotation]) -> Result<Self, Failure> {
         let mut signers = Self { realm: pin.realm()?, first: pin.key, rotations: Vec::new() };
         rotations.iter().try_for_each(|rotation| signers.rotate(rotation))?;
         Ok(signers)
     }
 
-    /// Takes the next statement.
+    /// Applies the next rotation.
     ///
-    /// Errors: `directory_inconsistent` unless both keys signed it, it starts at the latest key, and lies above the last.
+    /// Errors: `directory_inconsistent` unless both keys signed the rotation, it starts from the
+    /// latest key, and its size is above the previous rotation's.
     pub fn rotate(&mut self, rotation: &KeyRotation) -> Result<(), Failure> {
         let above = self.rotations.last().map_or(0, |last| last.from_size);
         let fault = if rotation.realm != self.realm {
@@ -70,7 +72,7 @@ impl Signers {
         &self.realm
     }
 
-    /// The statements so far.
+    /// Returns the rotations so far.
     #[must_use]
     pub fn rotations(&self) -> &[KeyRotation] {
         &self.rotations

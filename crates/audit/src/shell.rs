@@ -1,4 +1,4 @@
-//! The program `messaging-audit`: files, a terminal, and the way to a relay.
+//! The program `messaging-audit`: file, terminal and network I/O.
 
 mod args;
 mod dial;
@@ -20,13 +20,13 @@ use args::{Args, Command};
 use trouble::Trouble;
 use words::Voice;
 
-/// Nothing speaks against the directory; of `verify`: the evidence proves a lie.
+/// No misbehaviour was found. For `verify`: the evidence proves a lie.
 const GOOD: u8 = 0;
-/// It could not be done: a file, the network, two files without a time in common.
+/// The command failed: a file or network error, or two files that cover no common period.
 const FAILED: u8 = 1;
 /// The directory lied, and the evidence proves it.
 const LIED: u8 = 3;
-/// Something was served that does not fit; that it was served is the word of who made the evidence.
+/// The directory served inconsistent data, but only according to the author of the evidence.
 const DOUBTED: u8 = 4;
 
 /// Runs the auditor. `args` begins with the program's name.
@@ -52,7 +52,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
                 let compared = compare(&ours, &theirs, now).map_err(|_| Trouble::OtherDirectory)?;
                 voice.compared(&compared);
                 if compared.compared == 0 && compared.evidence.is_none() {
-                    // A script must not take it for agreement.
+                    // A script must not mistake this for agreement.
                     return Ok(FAILED);
                 }
                 report(compared.evidence.as_ref(), &evidence, voice)
@@ -76,7 +76,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }))
 }
 
-/// Writes down what was found, if anything was, and gives the status to end with.
+/// Saves the evidence, if there is any, and returns the exit status.
 fn report(found: Option<&Evidence>, path: &std::path::Path, voice: Voice) -> Result<u8, Trouble> {
     let Some(evidence) = found else { return Ok(GOOD) };
     let path = files::keep_evidence(path, evidence)?;

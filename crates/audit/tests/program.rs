@@ -1,4 +1,5 @@
-//! The program as a person runs it, against a relay that speaks for the core's directory double: first honest, then not.
+//! End-to-end tests of the program against a relay backed by the core's directory double, first
+//! honest and then dishonest.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -24,7 +25,7 @@ use tokio_tungstenite::tungstenite::http::HeaderValue;
 
 type Shared = Arc<Mutex<Realm>>;
 
-/// A relay's two doors, for as long as the test's runtime lives.
+/// Serves a relay's HTTP and WebSocket endpoints for as long as the test's runtime lives.
 async fn serve() -> (String, Shared) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("ws://{}/v1/connect", listener.local_addr().unwrap());
@@ -147,7 +148,7 @@ async fn a_directory_is_followed_until_it_lies_and_a_stranger_can_check_it() {
     assert_eq!(status, 0, "{said}");
     assert!(said.contains("10 epochs"), "all of them, over several connections: {said}");
 
-    // Somebody else is shown another history.
+    // Another auditor is shown a different history.
     realm.lock().unwrap().bind("mallory", 9);
     for _ in 0..2 {
         realm.lock().unwrap().epoch();
@@ -169,20 +170,20 @@ async fn a_directory_is_followed_until_it_lies_and_a_stranger_can_check_it() {
     let verified: Value = serde_json::from_str(&said).unwrap();
     assert_eq!((status, &verified["kind"], &verified["proven"]), (0, &json!("fork"), &json!(true)));
 
-    // And to the same one.
+    // The same auditor is shown a different history.
     let (status, said) =
         run(folder, &["follow", &url, "--once", "--file", "theirs.jsonl", "--json"]).await;
     assert_eq!(status, 3, "{said}");
     let found: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
     assert_eq!(found["evidence"], "evidence-2.json", "no evidence is written over");
 
-    // Restored from an old copy, it cannot prove anything from the head that was seen.
+    // A directory restored from an old backup cannot prove consistency with the head that was seen.
     *realm.lock().unwrap() = copy;
     let (status, said) = run(folder, &follow).await;
     assert_eq!(status, 4, "{said}");
     assert!(said.contains("old tree head"), "{said}");
 
-    // A file that was only just begun has nothing in common with any other.
+    // A newly created file has no period in common with any other.
     let seen = std::fs::read_to_string(folder.join("audit.jsonl")).unwrap();
     let begun = format!("{}\n", seen.lines().next().unwrap());
     std::fs::write(folder.join("begun.jsonl"), begun).unwrap();

@@ -1,4 +1,4 @@
-//! Tree heads and epochs: does the directory go on from what it said?
+//! Checks that tree heads and epochs are consistent with what the directory signed earlier.
 //! Spec: §15.6, §15.7
 
 use messaging_core::directory::{EpochProof, KeyRotation, Path, TreeHead, verify_consistency};
@@ -10,7 +10,7 @@ use crate::evidence::{Lie, Placed, follows, is_of};
 use crate::history::{Known, Record};
 
 impl Auditor {
-    /// The answer to "what is your latest head?".
+    /// Verifies the answer to a request for the latest head.
     pub(super) fn latest(&mut self, answer: Answer, now: Ms, heard: &mut Heard) -> Judged {
         let Answer::Head { sth, head, consistency, epoch, rotations } = answer else {
             return Ok(());
@@ -45,7 +45,7 @@ impl Auditor {
         if self.history.latest().is_none_or(|(held, _)| held.size < sth.size) {
             self.keep(Record::Head { sth, last: head }, heard);
         }
-        // From the first one ever read: a look that was cut short left epochs behind.
+        // Start from the first epoch ever read, because an interrupted check may have left gaps.
         let first = self.history.heads().next().map_or(0, TreeHead::last_epoch);
         self.next_epoch(first);
         Ok(())
@@ -64,7 +64,7 @@ impl Auditor {
                 let other = rotation.clone();
                 return Err(Box::new(Lie::Rotation { one, other }));
             }
-            // One that does not hold leads to no key, and the head is then unsigned.
+            // An invalid rotation adds no key, so the head then counts as unsigned.
             if self.history.signers().clone().rotate(rotation).is_ok() {
                 self.keep(Record::Rotation(rotation.clone()), heard);
             }
@@ -72,7 +72,7 @@ impl Auditor {
         Ok(())
     }
 
-    /// Whether a larger head's log goes on from the held one's.
+    /// Checks that a larger head's log extends the known head's log.
     fn continues(
         &self,
         held: &TreeHead,
@@ -88,7 +88,8 @@ impl Auditor {
         let proven = verify_consistency(held.size.get(), sth.size.get(), &old, &new, &path);
         let epoch = epoch.filter(|epoch| epoch.index == held.last_epoch());
         match epoch.as_ref().map(|epoch| epoch.root_then(sth)) {
-            // The path of the held head's last epoch tells what the log was then: the directory convicts itself.
+            // The proof for the known head's last epoch yields the root at that size, so the
+            // directory's own proof shows the fork.
             Some(Ok(root)) if root != held.root => {
                 return Err(Box::new(Lie::Fork { older: held.clone(), newer: sth.clone(), epoch }));
             }
@@ -103,7 +104,7 @@ impl Auditor {
         self.in_order(sth, head)
     }
 
-    /// Whether an epoch can come after the last one that was read before it.
+    /// Checks that an epoch can follow the nearest earlier epoch that was read.
     fn in_order(&self, sth: &TreeHead, epoch: &EpochProof) -> Judged {
         let later = Placed { sth: sth.clone(), epoch: epoch.clone() };
         let earlier = match self.history.before(epoch.index) {
@@ -117,7 +118,7 @@ impl Auditor {
         }
     }
 
-    /// The answer to "show me this epoch".
+    /// Verifies the answer to a request for an epoch.
     pub(super) fn epoch(&mut self, sth: &TreeHead, epoch: EpochProof, heard: &mut Heard) -> Judged {
         self.same_log(sth)?;
         let index = epoch.index;
@@ -140,7 +141,8 @@ impl Auditor {
         Ok(())
     }
 
-    /// Whether a head that was served beside an answer is the directory's, and of the log that is held.
+    /// Checks that a head served with an answer is signed by the directory and belongs to the known
+    /// log.
     pub(super) fn same_log(&self, sth: &TreeHead) -> Judged {
         if !self.history.signers().signed(sth) {
             return Err(Box::new(Lie::Unsigned { sth: sth.clone() }));

@@ -1,4 +1,5 @@
-//! The followed persons: does the map go on from what it held of them, and does its root follow from them?
+//! Checks the followed persons: their map values must extend the earlier ones, and the map's root
+//! is recomputed from them.
 //! Spec: §15.5, §15.7
 
 use messaging_core::directory::{
@@ -14,7 +15,8 @@ use crate::history::Record;
 const RETAINED: u64 = 32;
 
 impl Auditor {
-    /// Lists the sizes at which the map changed since the persons were read last, as far as they can be read still.
+    /// Lists the sizes at which the map changed since the persons were last read, limited to those
+    /// that the directory still serves.
     pub(super) fn plan_persons(&mut self, latest: u64) {
         let Some(first) = self.followed.first() else { return };
         let known = self.history.person(first).map(|known| known.sth.size.get());
@@ -35,7 +37,7 @@ impl Auditor {
         self.changed = sizes.filter(changed).collect();
     }
 
-    /// Goes on to the next of those sizes.
+    /// Advances to the next size at which the map changed.
     pub(super) fn next_change(&mut self) {
         self.read.clear();
         self.stage = match self.changed.pop_front() {
@@ -47,7 +49,7 @@ impl Auditor {
         };
     }
 
-    /// The answer to "what do you commit these persons to?".
+    /// Verifies the answer to a request for persons' committed values.
     pub(super) fn persons(
         &mut self,
         sth: &TreeHead,
@@ -91,7 +93,8 @@ impl Auditor {
         Ok(())
     }
 
-    /// Makes the epoch's map root again from the persons, if the map before it is the one they were last read at.
+    /// Recomputes the epoch's map root from the followed persons, if they were last read at the
+    /// previous map.
     fn derive(&mut self, head: &EpochProof) {
         let before: Option<Vec<&Committed>> = self
             .read

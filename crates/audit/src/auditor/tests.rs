@@ -1,4 +1,4 @@
-//! The auditor at a directory that keeps its word, and at some that do not.
+//! Tests of the auditor against honest and dishonest directories.
 
 use messaging_core::directory::testing::{ISSUER, Realm, START};
 use messaging_core::directory::{KeyRotation, TreeHead};
@@ -28,7 +28,8 @@ fn auditor(realm: &Realm, followed: &[&str]) -> Auditor {
     Auditor::new(History::new(pin(realm)).unwrap(), followed)
 }
 
-/// An honest answer. Persons are read at the latest head: a test makes one epoch between two looks then.
+/// Returns an honest answer. Persons are read only at the latest head, so a test that follows
+/// persons makes one epoch between two checks.
 fn answer(realm: &Realm, accounts: &[&str], ask: &Ask) -> Answer {
     match ask {
         Ask::Head { size, .. } => {
@@ -48,7 +49,7 @@ fn answer(realm: &Realm, accounts: &[&str], ask: &Ask) -> Answer {
 
 const ACCOUNTS: [&str; 3] = ["alice", "bob", "nobody"];
 
-/// One look, until it is done or a lie shows.
+/// Runs one check until it is done or finds a lie.
 fn look(auditor: &mut Auditor, realm: &Realm) -> (Vec<Record>, Option<Evidence>) {
     auditor.look();
     let mut records = Vec::new();
@@ -66,7 +67,7 @@ fn look(auditor: &mut Auditor, realm: &Realm) -> (Vec<Record>, Option<Evidence>)
 fn caught(found: (Vec<Record>, Option<Evidence>), kind: &str, weight: Weight) {
     let evidence = found.1.expect("a lie shows");
     assert_eq!(evidence.lie.kind(), kind);
-    // What a third party does with the file.
+    // Verify the file as a third party would.
     let text = evidence.to_value().to_string();
     let read = Evidence::read(text.as_bytes()).unwrap();
     assert_eq!(read, evidence);
@@ -105,7 +106,7 @@ fn an_honest_directory_is_followed_epoch_by_epoch_and_its_map_made_again() {
     assert_eq!((tally.derived, tally.others), (3, 1), "carol is nobody this auditor follows");
     assert_eq!(auditor.history().heads().len(), 6);
 
-    // Away for a while: every epoch between is read.
+    // After the auditor was away for a while, it reads every epoch in between.
     for _ in 0..3 {
         realm.epoch();
     }
@@ -140,7 +141,7 @@ fn a_look_that_was_cut_short_leaves_no_epoch_unread() {
         }
     }
     assert_eq!(look(&mut auditor, &realm).1, None);
-    // It began with the second one.
+    // The auditor began with the second epoch.
     assert_eq!(auditor.history().epochs() as u64, realm.sth().size.get() - 1);
 }
 
@@ -225,7 +226,7 @@ fn time_goes_forward() {
     realm.epoch();
     realm.clock = now;
     caught(look(&mut auditor.clone(), &realm), "epochs", Weight::Proven);
-    // Under a head of the right time too: every epoch is read.
+    // It is also caught under a correctly dated head, because every epoch is read.
     realm.epoch();
     caught(look(&mut auditor.clone(), &realm), "epochs", Weight::Proven);
 
@@ -238,7 +239,7 @@ fn time_goes_forward() {
     caught(look(&mut self::auditor(&early, &[]), &early), "clock", Weight::Reported);
 }
 
-/// The answer to the first question of a look, changed.
+/// Returns the result of a modified answer to a check's first request.
 fn changed(realm: &Realm, change: impl Fn(&mut TreeHead, &mut Vec<KeyRotation>)) -> Heard {
     let mut auditor = auditor(realm, &[]);
     let Answer::Head { mut sth, head, .. } = answer(realm, &[], &auditor.ask().unwrap()) else {
@@ -313,7 +314,7 @@ fn an_epoch_that_is_missing_is_no_answer_and_one_that_is_not_proven_is_a_lie() {
         change(&mut epoch);
         Answer::Head { sth, head, consistency, epoch, rotations }
     };
-    // That the log goes on is proven without it.
+    // Consistency is proven without the epoch.
     let first = told(&auditor, &|epoch| *epoch = None);
     assert_eq!(auditor.answer(first, realm.clock).unwrap().evidence, None);
     let missing = told(&auditor, &|epoch| *epoch = None);

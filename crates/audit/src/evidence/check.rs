@@ -1,4 +1,4 @@
-//! What each lie rests on, checked with the realm's keys alone.
+//! Verifies the evidence for each kind of lie, using only the realm's keys.
 //! Spec: §15.5, §15.6, §15.7
 
 use messaging_core::code::Failure;
@@ -13,10 +13,10 @@ use messaging_core::time::Ms;
 use super::{Committed, Lie, Served};
 use crate::realm::Signers;
 
-/// A head older than this is not the latest of a directory that works, ms.
+/// The maximum age of a working directory's latest head, in ms.
 pub(crate) const STALE_MS: u64 = 2 * EPOCH_HEARTBEAT_MS + CLOCK_SKEW_MS;
 
-/// Whether a lie is one.
+/// Checks that the evidence really shows a lie.
 pub(super) fn lie(lie: &Lie, signers: &Signers, found_at: Ms) -> Result<(), Failure> {
     match lie {
         Lie::Fork { older, newer, epoch } => {
@@ -67,7 +67,8 @@ pub(super) fn lie(lie: &Lie, signers: &Signers, found_at: Ms) -> Result<(), Fail
             genuine(signers, committed)?;
             let place = &committed.person;
             shows(entry.is_signed() && *entry.person() == place.person, "evidence.entry")?;
-            // An epoch takes in what waits every few seconds; the skew leaves room for two clocks.
+            // Pending entries are committed every few seconds. The skew allows for the difference
+            // between two clocks.
             let late = committed.sth.ts > entry.ts().plus(CLOCK_SKEW_MS);
             shows(late && is_left_out(entry, &place.committed), "evidence.committed")
         }
@@ -105,7 +106,8 @@ fn signed(signers: &Signers, sth: &TreeHead) -> Result<(), Failure> {
     shows(signers.signed(sth), "evidence.sth.sig")
 }
 
-/// Two heads of one log have the same root at the smaller one's size.
+/// Checks that two heads show a fork. Two heads of one log would have the same root at the smaller
+/// size.
 fn fork(older: &TreeHead, newer: &TreeHead, epoch: Option<&EpochProof>) -> Result<(), Failure> {
     if older.size == newer.size {
         return shows(older.root != newer.root, "evidence.newer");
@@ -145,7 +147,8 @@ fn pair(signers: &Signers, earlier: &Committed, later: &Committed) -> Result<(),
     shows(earlier.sth.size < later.sth.size, "evidence.later.sth")
 }
 
-/// Whether a person's later value takes back an earlier one. `log` holds the entries after the earlier head.
+/// Whether a person's later value contradicts an earlier one. `log` contains the entries after the
+/// earlier head.
 pub(crate) fn rewrites(
     earlier: &CommittedPerson,
     later: &CommittedPerson,
@@ -191,7 +194,7 @@ fn is_left_out(entry: &LogEntry, committed: &CommittedPerson) -> bool {
     }
 }
 
-/// Whether the map at an epoch holds what was served, and holds it of the person who was asked for.
+/// Whether the served data is for the requested person and matches the map at this epoch.
 fn is_committed(asked: &HostedPerson, head: &EpochProof, served: &Served) -> Result<bool, Failure> {
     let (person, leaf, proof) = match served {
         Served::Head(served) => (&served.person, leaf_of(served)?, &served.map_proof),
@@ -201,7 +204,7 @@ fn is_committed(asked: &HostedPerson, head: &EpochProof, served: &Served) -> Res
     Ok(person == asked && Hash::from_bytes(&root) == head.leaf.map_root)
 }
 
-/// What the map has to hold for a person's head.
+/// Returns the map leaf that a person's head implies.
 pub(crate) fn leaf_of(head: &PersonHead) -> Result<MapLeaf, Failure> {
     match &head.committed {
         CommittedPerson::Live { value } => MapLeaf::of(value),
@@ -210,7 +213,8 @@ pub(crate) fn leaf_of(head: &PersonHead) -> Result<MapLeaf, Failure> {
     }
 }
 
-/// What the map has to hold for a view: its last entry, and its statements by device.
+/// Returns the map leaf that a view implies, from its last entry and its statements sorted by
+/// device.
 fn leaf_of_view(view: &PersonView) -> Result<MapLeaf, Failure> {
     if view.tombstone {
         return Ok(MapLeaf::erased());

@@ -9,18 +9,19 @@ use serde_json::{Map, Value, json};
 
 use super::{Committed, Evidence, Lie, Served};
 
-/// Largest file that is read: a person's whole view is at most a frame, and everything else is small.
+/// Maximum evidence file size. A person's whole view is at most one frame, and everything else is
+/// small.
 const EVIDENCE_BYTES: usize = 8 * 1_048_576;
 
 impl Evidence {
-    /// Reads a file. Whether it shows anything is said by [`verify`](Self::verify).
+    /// Parses an evidence file. Use [`verify`](Self::verify) to check what it proves.
     ///
     /// Errors: `invalid_request`.
     pub fn read(text: &[u8]) -> Result<Self, Failure> {
         Self::from_value(&json::parse(text, EVIDENCE_BYTES)?)
     }
 
-    /// Reads evidence that stands in another document.
+    /// Parses evidence that is embedded in another document.
     ///
     /// Errors: `invalid_request`.
     pub fn from_value(raw: &Value) -> Result<Self, Failure> {
@@ -34,7 +35,7 @@ impl Evidence {
         })
     }
 
-    /// The evidence as a file holds it.
+    /// Serializes the evidence in its file format.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut members = parts(&self.lie);
@@ -126,7 +127,7 @@ fn parts(lie: &Lie) -> Map<String, Value> {
             json!({"held": held, "sth": sth, "head": head, "consistency": consistency})
         }
     };
-    // What is not there is left out.
+    // Omit null members.
     match object {
         Value::Object(members) => members.into_iter().filter(|(_, part)| !part.is_null()).collect(),
         _ => Map::new(),
@@ -134,7 +135,7 @@ fn parts(lie: &Lie) -> Map<String, Value> {
 }
 
 impl Committed {
-    /// Reads one.
+    /// Parses a committed value from JSON.
     ///
     /// Errors: `invalid_request`.
     pub fn read(raw: &Value) -> Result<Self, Failure> {
@@ -142,7 +143,7 @@ impl Committed {
         Ok(Self { sth: part(raw, "sth")?, head: part(raw, "head")?, person })
     }
 
-    /// It as JSON.
+    /// Serializes the committed value to JSON.
     #[must_use]
     pub fn to_value(&self) -> Value {
         json!({"sth": self.sth, "head": self.head, "person": self.person})
@@ -173,12 +174,12 @@ fn member<'a>(raw: &'a Value, name: &'static str) -> Result<&'a Value, Failure> 
     raw.get(name).ok_or(Failure::invalid(name))
 }
 
-/// A member as its type.
+/// Decodes a required member.
 pub(crate) fn part<T: DeserializeOwned>(raw: &Value, name: &'static str) -> Result<T, Failure> {
     json::decode(member(raw, name)?).map_err(|_| Failure::invalid(name))
 }
 
-/// A member that may be missing.
+/// Decodes an optional member.
 pub(crate) fn some<T: DeserializeOwned>(
     raw: &Value,
     name: &'static str,

@@ -30,7 +30,7 @@ fn committed(realm: &Realm, account: &str) -> Committed {
     Committed { sth: realm.sth(), head: realm.head(), person: realm.person_head(account) }
 }
 
-/// One good piece of each kind that an auditor alone does not find.
+/// Returns one valid piece of evidence of each kind that an auditor alone does not find.
 fn all() -> Vec<Evidence> {
     let mut realm = realm();
     let first = realm.clone();
@@ -50,7 +50,7 @@ fn all() -> Vec<Evidence> {
         served: statement(&realm),
     };
 
-    // The log goes on from another second entry.
+    // The log is rewritten from its second entry on.
     let mut rewritten = first.clone();
     rewritten.link("alice", 2, 1);
     rewritten.epoch();
@@ -158,7 +158,8 @@ fn an_honest_directory_cannot_be_accused() {
     assert_eq!(first.index, 0);
 }
 
-/// No changed byte makes proven evidence against anybody else, and none makes the check panic.
+/// Changing a byte never yields proven evidence against another directory, and never makes
+/// verification panic.
 #[test]
 fn every_changed_byte_is_refused_or_says_the_same() {
     for good in all().into_iter().filter(|evidence| evidence.lie.weight() == Weight::Proven) {
@@ -170,7 +171,8 @@ fn every_changed_byte_is_refused_or_says_the_same() {
             let Ok(raw) = json::parse(&bytes, 1 << 20) else { continue };
             let Ok(changed) = Evidence::from_value(&raw) else { continue };
             judged += 1;
-            // When it was found proves nothing, nor does the path of the URL; the rest is signed or hashed.
+            // The discovery time and the URL's path are not authenticated. The rest is signed or
+            // hashed.
             let realm = Pin { url: good.realm.url.clone(), ..changed.realm.clone() };
             let same = Evidence { found_at: good.found_at, realm, ..changed.clone() } == good;
             let around = &text[at.saturating_sub(60)..(at + 60).min(text.len())];

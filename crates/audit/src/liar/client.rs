@@ -1,4 +1,5 @@
-//! A small client of a directory: it adopts heads, verifies persons, and writes down what it cannot believe.
+//! A minimal directory client: adopts heads, verifies persons, and records evidence for anything
+//! that it rejects.
 //! Spec: §15.6 "Adopting an STH", §15.7
 
 use std::collections::BTreeMap;
@@ -14,16 +15,16 @@ use messaging_core::time::Ms;
 
 use crate::{Answer, Ask, Auditor, Committed, Evidence, History, Lie, Pin, Served};
 
-/// The relay of every story.
+/// The relay URL of every scenario.
 pub(super) const URL: &str = "wss://relay.example/v1/connect";
 
-/// The accounts that a story can be about.
+/// Returns the accounts that scenarios may use.
 #[must_use]
 pub fn accounts() -> [&'static str; 3] {
     ["alice", "bob", "mallory"]
 }
 
-/// What an honest directory answers. It refuses proofs of what its log does not have.
+/// Returns an honest directory's answer. It refuses proofs beyond the end of its log.
 #[must_use]
 pub fn answer(realm: &Realm, ask: &Ask) -> Answer {
     let latest = realm.sth().size.get();
@@ -52,14 +53,14 @@ pub fn answer(realm: &Realm, ask: &Ask) -> Answer {
     }
 }
 
-/// What the directory of a realm is to whoever pins it.
+/// Returns the pin of a realm's directory.
 pub(super) fn pin(realm: &Realm) -> Pin {
     #[allow(clippy::expect_used, reason = "a fixture fails loudly")]
     let url = RelayUrl::parse(URL).expect("a relay's URL");
     Pin { url, issuer: ISSUER.to_owned(), key: realm.epoch_key() }
 }
 
-/// Something was refused; with what shows that it was no accident, if anything does.
+/// A rejection, with evidence of misbehaviour if there is any.
 pub type Disbelief = Option<Box<Evidence>>;
 
 /// A client, with what it verified.
@@ -91,18 +92,18 @@ impl Client {
         }
     }
 
-    /// Takes the latest tree head, or says why not.
+    /// Adopts the latest tree head, or returns why it was rejected.
     pub fn adopt(&mut self, realm: &Realm, now: Ms) -> Result<(), Disbelief> {
         self.notes.look();
         let told = match self.notes.ask().map(|ask| answer(realm, &ask)) {
             Some(told @ Answer::Head { .. }) => told,
-            // Its log does not reach the head that is held: it is asked for its own.
+            // The directory's log is shorter than the known head, so request its own latest head.
             _ => answer(realm, &Ask::Head { size: None, from: None, epoch: None }),
         };
         self.hear(told, now)
     }
 
-    /// Judges an answer to "what is your latest tree head?".
+    /// Verifies an answer to a request for the latest tree head.
     pub fn hear(&mut self, answer: Answer, now: Ms) -> Result<(), Disbelief> {
         self.notes.look();
         let heard = self.notes.answer(answer.clone(), now).unwrap_or_default();
@@ -150,7 +151,7 @@ impl Client {
                 let found = lies(held.map(|(state, it)| (state, it)), &asked, (sth, head), view);
                 let signers = self.notes.history().signers();
                 let found = found.map(|lie| Evidence::new(&self.pin, signers, now, lie));
-                // The one that needs nobody's word comes first.
+                // Prefer proven evidence over reported evidence.
                 let found = found.filter(|evidence| evidence.verify().is_ok());
                 Err(found.min_by_key(|evidence| evidence.lie.weight()).map(Box::new))
             }
@@ -158,7 +159,7 @@ impl Client {
     }
 }
 
-/// What the head would commit to, were the view true.
+/// Returns the value that the head would commit to if the view were true.
 fn committed(sth: &TreeHead, head: &EpochProof, view: &PersonView) -> Committed {
     let mut statements: Vec<_> = view.keys.iter().collect();
     statements.sort_by_key(|statement| statement.device);
@@ -171,7 +172,7 @@ fn committed(sth: &TreeHead, head: &EpochProof, view: &PersonView) -> Committed 
     Committed { sth: sth.clone(), head: head.clone(), person }
 }
 
-/// Everything that a refused view might show.
+/// Returns every lie that a rejected view might show.
 fn lies<'a>(
     held: Option<(&'a PersonState, &'a Committed)>,
     asked: &HostedPerson,

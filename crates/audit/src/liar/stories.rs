@@ -1,4 +1,5 @@
-//! How each lie is told. Every story ends with those who noticed; nobody may have believed it.
+//! The scenario for each lie. Each returns the parties that noticed, and none may have accepted the
+//! lie.
 
 #![allow(clippy::expect_used, reason = "a story that cannot be told fails loudly")]
 
@@ -18,7 +19,7 @@ const NEXT_HEAD: &str = "at the next tree head it is offered";
 const NEXT_LOOK: &str = "at its next look";
 const NEXT_READ: &str = "when it reads the person";
 
-/// A directory with a past: alice at one machine, bob at another.
+/// Creates a directory with some history: alice on one device, and bob on another.
 fn grown() -> Realm {
     let mut realm = Realm::at(URL);
     realm.epoch();
@@ -30,7 +31,7 @@ fn grown() -> Realm {
     realm
 }
 
-/// A client that believes everything so far, alice's devices included.
+/// Creates a client that has verified everything so far, including alice's devices.
 fn client(realm: &Realm) -> Client {
     let mut client = Client::new(realm);
     client.adopt(realm, realm.clock).expect("an honest head");
@@ -38,7 +39,7 @@ fn client(realm: &Realm) -> Client {
     client
 }
 
-/// An auditor that believes everything so far and follows alice.
+/// Creates an auditor that has verified everything so far and follows alice.
 fn auditor(realm: &Realm) -> Auditor {
     let history = History::new(pin(realm)).expect("a realm");
     let mut auditor = Auditor::new(history, vec![realm.person("alice")]);
@@ -46,7 +47,7 @@ fn auditor(realm: &Realm) -> Auditor {
     auditor
 }
 
-/// One look.
+/// Runs one check.
 fn look(auditor: &mut Auditor, realm: &Realm) -> Option<Evidence> {
     auditor.look();
     while let Some(ask) = auditor.ask() {
@@ -62,12 +63,12 @@ fn noticed(who: &'static str, when: &'static str, evidence: Option<Evidence>) ->
     Noticed { who, when, evidence: evidence.expect("somebody noticed") }
 }
 
-/// What a client writes down about something that it must have refused.
+/// Asserts that a client rejected something, and returns its evidence.
 fn refused(judged: Result<(), Disbelief>) -> Option<Evidence> {
     judged.expect_err("nobody believes it").map(|evidence| *evidence)
 }
 
-/// What a client and an auditor who know the latest heads of all `before` say to that of `after`.
+/// Shows the head of `after` to a client and an auditor that know the latest heads of all `before`.
 fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<Noticed> {
     let (first, more) = before.split_first().expect("a past");
     let mut client = client(first);
@@ -80,7 +81,7 @@ fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<Noticed> {
     vec![noticed(CLIENT, NEXT_HEAD, refused), noticed(AUDITOR, NEXT_LOOK, found)]
 }
 
-/// What a client who adopted the latest head says to a view of alice.
+/// Shows a view of alice to a client that has adopted the latest head.
 fn at_the_view(mut client: Client, realm: &Realm, view: &PersonView) -> Noticed {
     client.adopt(realm, realm.clock).expect("a head that continues");
     noticed(CLIENT, NEXT_READ, refused(client.read(realm, "alice", view)))
@@ -113,7 +114,8 @@ pub(super) fn two_histories() -> Vec<Noticed> {
         assert!(look(&mut first, &one).is_none() && look(&mut second, &other).is_none());
     }
     let told = compare(first.history(), second.history(), one.clock).expect("one directory");
-    // An envelope names its sender's head: the recipient asks to be shown that the two belong together.
+    // An envelope names its sender's head, and the recipient requests proof that the two heads are
+    // consistent.
     let asked = Ask::Head { size: None, from: None, epoch: None };
     let anchor = DirectoryView::new(&one.sth()).relate(&other.sth().anchor());
     assert!(matches!(anchor, Relation::Diverged { .. }), "bob's envelope shows it to alice");
@@ -166,7 +168,7 @@ pub(super) fn misdated() -> Vec<Noticed> {
     changed(&realm, sign)
 }
 
-/// What a new client and a new auditor say to a changed first answer.
+/// Shows a modified first answer to a new client and a new auditor.
 fn changed(realm: &Realm, change: impl Fn(Answer) -> Answer) -> Vec<Noticed> {
     let mut auditor = Auditor::new(History::new(pin(realm)).expect("a realm"), Vec::new());
     let first = change(answer(realm, &auditor.ask().expect("a question")));

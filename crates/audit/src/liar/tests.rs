@@ -1,4 +1,5 @@
-//! No lie is believed, each leaves evidence that a stranger can check, and the page says so.
+//! Tests that every lie is rejected, leaves evidence that a third party can verify, and is listed
+//! on the docs page.
 
 use std::fmt::Write as _;
 

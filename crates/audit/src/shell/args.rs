@@ -1,4 +1,4 @@
-//! What the program is told.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 
@@ -100,7 +100,7 @@ mod tests {
         assert!(read("messaging-audit follow wss://relay.example --every 1").is_err());
         assert!(read("messaging-audit compare a b").is_ok());
         assert!(read("messaging-audit verify").is_err());
-        // One key of 64 begins like an option.
+        // One key in 64 starts with a hyphen, like an option.
         let key = format!("-{}", "A".repeat(42));
         assert!(read(&format!("messaging-audit follow wss://r/v1/connect --key {key}")).is_ok());
     }

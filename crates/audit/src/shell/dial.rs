@@ -1,4 +1,4 @@
-//! A bare connection to the relay's host, encrypted unless it is this machine.
+//! A raw connection to the relay's host. It uses TLS unless the host is localhost.
 //! Spec: §7 "TLS"
 
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use url::{Host, Url};
 
 use super::trouble::Trouble;
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 

@@ -1,4 +1,4 @@
-//! The directory's own word for itself: `/.well-known/messaging.json`.
+//! The directory's description of itself: `/.well-known/messaging.json`.
 //! Spec: §15.10 "The realm", §7
 
 use std::pin::pin;
@@ -22,11 +22,11 @@ use crate::evidence::part;
 use crate::realm::Pin;
 
 const PATH: &str = "/.well-known/messaging.json";
-/// Largest document, bytes.
+/// Maximum document size, in bytes.
 const BYTES: usize = 65_536;
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Reads what the directory says of itself.
+/// Fetches the directory's description and returns its pin.
 pub(super) async fn pin_of(url: &RelayUrl) -> Result<Pin, Trouble> {
     let parsed = Url::parse(url.as_str()).map_err(|_| Trouble::Unreachable("the URL"))?;
     let text = timeout(PATIENCE, fetch(&parsed))
@@ -35,7 +35,8 @@ pub(super) async fn pin_of(url: &RelayUrl) -> Result<Pin, Trouble> {
     read(&text, url).map_err(|_| Trouble::NoDirectory)
 }
 
-/// The pin of a document. Its realm has to follow from the URL that was dialled, and not from one that it names.
+/// Parses a document into a pin. The realm ID must match the URL that was connected to, not a URL
+/// that the document names.
 fn read(text: &[u8], url: &RelayUrl) -> Result<Pin, Failure> {
     let document = json::parse(text, BYTES)?;
     let pin =
@@ -63,7 +64,7 @@ async fn fetch(url: &Url) -> Result<Bytes, Trouble> {
         let body = Limited::new(answer.into_body(), BYTES).collect().await;
         body.map(|body| body.to_bytes()).map_err(|_| Trouble::NoDirectory)
     };
-    // The connection only moves while it is asked to.
+    // The connection makes progress only while it is polled.
     let mut asking = pin!(asking);
     let mut connection = pin!(connection);
     tokio::select! {

@@ -1,4 +1,4 @@
-//! The two kinds of files: everything that was seen, and evidence.
+//! The two kinds of files: audit histories and evidence.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -13,7 +13,7 @@ fn at(path: &Path) -> impl Fn(io::Error) -> Trouble {
     move |error| Trouble::File(path.clone(), error.kind())
 }
 
-/// Reads and checks what an auditor saw.
+/// Reads and verifies an audit file.
 pub(super) fn history(path: &Path) -> Result<History, Trouble> {
     let text = fs::read_to_string(path).map_err(at(path))?;
     History::read(&text).map_err(|torn| Trouble::Torn(path.to_path_buf(), torn))
@@ -27,7 +27,8 @@ pub(super) fn evidence(path: &Path) -> Result<Evidence, Trouble> {
         .map_err(|failure| Trouble::NoEvidence(path.to_path_buf(), failure))
 }
 
-/// Writes a piece of evidence into a new file: one that is there already may be the only copy of another lie.
+/// Writes evidence to a new file. Never overwrites one, which may be the only evidence of another
+/// lie.
 pub(super) fn keep_evidence(path: &Path, evidence: &Evidence) -> Result<PathBuf, Trouble> {
     let text = format!("{}\n", evidence.to_value());
     for number in 1..=MOST_NAMES {
@@ -61,14 +62,14 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    /// Opens the file of a history that was read, and cuts off a last line without its end.
+    /// Opens an existing audit file for appending, and truncates an incomplete last line.
     pub(super) fn go_on(path: &Path) -> Result<Self, Trouble> {
         let file = OpenOptions::new().append(true).open(path).map_err(at(path))?;
         let text = fs::read(path).map_err(at(path))?;
         let whole =
             text.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end.saturating_add(1));
         if whole < text.len() {
-            // On Windows a handle that appends cannot cut.
+            // On Windows an append handle cannot truncate.
             let writable = OpenOptions::new().write(true).open(path);
             writable.and_then(|file| file.set_len(whole as u64)).map_err(at(path))?;
         }
@@ -83,7 +84,7 @@ impl Lines {
         Ok(lines)
     }
 
-    /// Adds what was seen.
+    /// Appends records.
     pub(super) fn add(&mut self, records: &[Record]) -> Result<(), Trouble> {
         if records.is_empty() {
             return Ok(());

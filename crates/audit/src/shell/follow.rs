@@ -1,4 +1,4 @@
-//! `messaging-audit follow`: look after look, until the directory lies or somebody stops the program.
+//! `messaging-audit follow`: checks repeatedly, until the directory lies or the program is stopped.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::auditor::Auditor;
 use crate::evidence::Evidence;
 use crate::history::History;
 
-/// Runs it on a runtime of its own.
+/// Runs the command on its own runtime.
 pub(super) fn run(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|_| Trouble::Unreachable("cannot start a thread"))?;
@@ -37,7 +37,7 @@ async fn go(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
         match look(&mut auditor, &mut link, &mut lines).await {
             Ok(None) => voice.looked(&auditor),
             Ok(found) => return report(found.as_ref(), &follow.evidence, voice),
-            // An answer that did not arrive says nothing: the next look asks again.
+            // A missing answer proves nothing, and the next check asks again.
             Err(trouble) if trouble.passes() && !follow.once => voice.trouble(&trouble),
             Err(trouble) => return Err(trouble),
         }
@@ -48,7 +48,7 @@ async fn go(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
     }
 }
 
-/// What was seen before, or a first line.
+/// Loads the existing audit file, or creates a new one.
 async fn open(follow: &Follow, voice: Voice) -> Result<(History, Lines), Trouble> {
     let pinned = |history: &History| follow.key.is_none_or(|key| key == history.pin().key);
     if follow.file.exists() {
@@ -72,7 +72,7 @@ async fn open(follow: &Follow, voice: Voice) -> Result<(History, Lines), Trouble
     Ok((history, lines))
 }
 
-/// One look: what was seen is on disk before the next question.
+/// Runs one check. Each answer's records are written before the next request.
 async fn look(
     auditor: &mut Auditor,
     link: &mut Link,

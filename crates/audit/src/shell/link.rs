@@ -1,4 +1,5 @@
-//! A relay's WebSocket as somebody without a name uses it: a few questions a connection, a few connections a minute.
+//! An unauthenticated client of a relay's WebSocket, limited to a few requests per connection and a
+//! few connections per minute.
 //! Spec: §7 "Before `hello`"
 
 use std::time::Duration;
@@ -21,17 +22,17 @@ use crate::frames::{self, Reply};
 
 type Socket = WebSocketStream<Box<dyn Stream>>;
 
-/// The way to one relay.
+/// A client for one relay, which reconnects as needed.
 pub(super) struct Link {
     url: RelayUrl,
     open: Option<Open>,
     asked: u64,
 }
 
-/// A connection that a relay still listens to.
+/// A connection that the relay still accepts requests on.
 struct Open {
     socket: Socket,
-    /// Questions it has room for.
+    /// The number of requests still allowed.
     left: u32,
     until: Instant,
 }
@@ -41,9 +42,9 @@ impl Link {
         Self { url: url.clone(), open: None, asked: 0 }
     }
 
-    /// Asks until it is answered; a relay that is asked too often says when to come back.
+    /// Sends a request until it is answered, waiting as long as the relay asks when rate-limited.
     pub(super) async fn ask(&mut self, ask: &Ask) -> Result<Answer, Trouble> {
-        for _ in 0..MOST_TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let mut open = match self.open.take() {
                 Some(open) if open.left > 0 && Instant::now() < open.until => open,
                 _ => timeout(PATIENCE, connect(&self.url)).await.map_err(|_| LATE)??,
@@ -57,9 +58,9 @@ impl Link {
                     return Ok(*answer);
                 }
                 Ok(Ok(Reply::Later(ms))) => {
-                    sleep(Duration::from_millis(ms.clamp(1, LONGEST_MS))).await
+                    sleep(Duration::from_millis(ms.clamp(1, MAX_RETRY_DELAY_MS))).await
                 }
-                // The relay closed between two questions: another connection will do.
+                // The relay closed the connection between two requests, so reconnect.
                 Ok(Ok(_)) => {}
                 Ok(Err(trouble)) => return Err(trouble),
                 Err(_) => return Err(LATE),
@@ -71,10 +72,10 @@ impl Link {
 
 const LATE: Trouble = Trouble::Unreachable("the request timed out");
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Longest wait that a relay can ask for, ms.
-const LONGEST_MS: u64 = 60_000;
-/// A relay that puts somebody off this often is not going to answer.
-const MOST_TRIES: u32 = 8;
+/// Maximum retry delay that a relay can impose, in ms.
+const MAX_RETRY_DELAY_MS: u64 = 60_000;
+/// Maximum attempts per request, after which the relay is assumed never to answer.
+const MAX_ATTEMPTS: u32 = 8;
 
 async fn connect(url: &RelayUrl) -> Result<Open, Trouble> {
     const NO_RELAY: Trouble = Trouble::Unreachable("there is no relay at this URL");
@@ -101,7 +102,7 @@ async fn exchange(socket: &mut Socket, ask: &Ask, req: &str) -> Result<Reply, Tr
     next(socket, req).await
 }
 
-/// The next frame that is an answer; [`Reply::Other`] at the connection's end.
+/// Returns the next relevant frame, or [`Reply::Other`] when the connection closes.
 async fn next(socket: &mut Socket, req: &str) -> Result<Reply, Trouble> {
     while let Some(Ok(message)) = socket.next().await {
         let Message::Text(text) = message else { continue };

@@ -1,4 +1,4 @@
-//! Why something could not be done, and what to do then. None of it says anything about a directory's honesty.
+//! The program's errors and the next step for each. None of them is evidence against a directory.
 
 use std::fmt;
 use std::io;
@@ -8,22 +8,22 @@ use messaging_core::code::{Code, Failure};
 
 use crate::history::Torn;
 
-/// Something that stands in the way.
+/// An error that prevents a command from completing.
 #[derive(Debug)]
 pub(super) enum Trouble {
     /// A file cannot be read or written.
     File(PathBuf, io::ErrorKind),
-    /// A file is not one of ours, or was changed.
+    /// An audit file is invalid or was modified.
     Torn(PathBuf, Torn),
-    /// A file holds no evidence.
+    /// A file is not an evidence file.
     NoEvidence(PathBuf, Failure),
-    /// The file is of another directory.
+    /// The file belongs to another directory.
     OtherDirectory,
-    /// The directory names another key than the one given.
+    /// The directory's key differs from the one given.
     OtherKey,
     /// The relay cannot be reached.
     Unreachable(&'static str),
-    /// The relay keeps no directory, or says something else than an auditor understands.
+    /// The relay serves no directory, or sent an answer that the auditor cannot parse.
     NoDirectory,
     /// The relay refused.
     Refused(Code),
@@ -35,7 +35,7 @@ impl Trouble {
         matches!(self, Self::Unreachable(_) | Self::Refused(_))
     }
 
-    /// The code of §13 that is nearest.
+    /// Returns the closest error code of §13.
     pub(super) fn code(&self) -> Code {
         match self {
             Self::File(_, io::ErrorKind::NotFound) => Code::NotFound,
@@ -49,7 +49,7 @@ impl Trouble {
         }
     }
 
-    /// The next step.
+    /// Returns the next step to suggest to the user.
     pub(super) fn next(&self) -> &'static str {
         match self {
             Self::File(..) => "check the path and its permissions",

@@ -1,4 +1,4 @@
-//! What a person reads, and the same for scripts.
+//! The program's output, as text for people or JSON for scripts.
 
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -12,21 +12,21 @@ use crate::auditor::Auditor;
 use crate::compare::Comparison;
 use crate::evidence::{Evidence, Weight};
 
-/// How the program speaks.
+/// The output printer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Voice {
-    /// In JSON.
+    /// Whether to print JSON.
     pub(super) json: bool,
 }
 
 impl Voice {
     fn say(self, words: &str, value: &Value) {
         let line = if self.json { value.to_string() } else { words.to_owned() };
-        // A closed stdout ends no audit: the files count.
+        // A closed stdout must not end the audit: the files are what matters.
         let _ = writeln!(io::stdout(), "{line}");
     }
 
-    /// Whose word was taken for the key.
+    /// Reports the directory's key, and whether it was verified.
     pub(super) fn began(self, key: &MachineId, trusted: bool) {
         let words = if trusted {
             format!("Following the directory with key {}.", key.as_str())
@@ -40,7 +40,7 @@ impl Voice {
         self.say(&words, &json!({"event": "began", "key": key, "trusted": trusted}));
     }
 
-    /// One look went through.
+    /// Reports a completed check.
     pub(super) fn looked(self, auditor: &Auditor) {
         let history = auditor.history();
         let tally = auditor.tally();
@@ -71,7 +71,7 @@ impl Voice {
         self.say(&words, &value);
     }
 
-    /// Two files were compared.
+    /// Reports the result of comparing two files.
     pub(super) fn compared(self, comparison: &Comparison) {
         let Comparison { compared, apart, evidence } = comparison;
         let mut words = match evidence {
@@ -91,7 +91,7 @@ impl Voice {
         self.say(&words, &value);
     }
 
-    /// A lie was found and written down.
+    /// Reports a lie and where its evidence was saved.
     pub(super) fn found(self, evidence: &Evidence, path: &Path) {
         let weight = evidence.lie.weight();
         let words = format!(
@@ -108,7 +108,7 @@ impl Voice {
         self.say(&words, &value);
     }
 
-    /// Evidence holds.
+    /// Reports that the evidence is valid.
     pub(super) fn verified(self, evidence: &Evidence, weight: Weight) {
         let words = format!(
             "{}\n{}\nThe evidence is about {}, whose first key is {}.",
@@ -124,7 +124,7 @@ impl Voice {
         self.say(&words, &value);
     }
 
-    /// Evidence shows nothing.
+    /// Reports that the evidence proves nothing.
     pub(super) fn refuted(self, evidence: &Evidence, failure: Failure) {
         let words = format!(
             "The evidence proves nothing against the directory: {} is invalid.",
@@ -134,7 +134,7 @@ impl Voice {
         self.say(&words, &value);
     }
 
-    /// Something stands in the way.
+    /// Reports an error on stderr.
     pub(super) fn trouble(self, trouble: &Trouble) {
         let mut stderr = io::stderr();
         let _ = if self.json {

@@ -1,4 +1,4 @@
-//! The method table as types: which parameters a method takes and which result it gives.
+//! The method table as types: each method's parameters and result.
 //! Spec: §8.2
 
 use serde::Serialize;
@@ -9,11 +9,11 @@ use crate::params::Params;
 
 /// One method as a type.
 pub trait Call {
-    /// Which.
+    /// The method.
     const METHOD: Method;
-    /// What it takes.
+    /// The method's parameters.
     type Params: Params;
-    /// What it gives.
+    /// The method's result.
     type Result: Serialize + DeserializeOwned + schemars::JsonSchema;
 }
 

@@ -1,4 +1,4 @@
-//! The error object, and the one function that says which number and words a refusal has.
+//! The JSON-RPC error object, and the conversion that gives each refusal its number and message.
 //! Spec: §8.2, §13
 
 mod reason;
@@ -12,25 +12,27 @@ use serde::{Deserialize, Serialize};
 
 pub use reason::Reason;
 
-/// The longest message, characters.
+/// The maximum message length, in characters.
 pub const MESSAGE_CHARS: usize = 300;
 
-/// The error of an answer. A client decides by `data.code` and [`reason`](Self::reason), never by the message.
+/// The error in a response. Clients must match on `data.code` and [`reason`](Self::reason), never
+/// on the message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RpcError {
     /// The JSON-RPC number.
     pub code: i64,
-    /// One line in our own words: no value, key, token, body or peer text.
+    /// A one-line message written by the daemon. It contains no value, key, token, body or peer
+    /// text.
     pub message: String,
-    /// What a program needs.
+    /// Machine-readable details.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub data: Option<ErrorData>,
 }
 
-/// The refusal of any other method on the agent socket, in every version.
+/// The message for a non-agent method on the agent socket. It is the same in every version.
 pub const AGENT_METHODS_ONLY: &str = "this socket serves only agent methods";
 
-/// What a program needs to know about an error.
+/// The machine-readable details of an error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ErrorData {
@@ -39,7 +41,7 @@ pub struct ErrorData {
     /// The parameter at fault, for example `parts[1].text`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
-    /// When to try again, ms; at least 1. With `rate_limited`.
+    /// With `rate_limited`, the milliseconds to wait before retrying (at least 1).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
     /// With `secret_refused`, the detector that found a credential. With another code, the name of a [`Reason`].
@@ -55,33 +57,33 @@ pub const RETRY_UNTIMED: &str =
 /// The next step after the recipient's device refused a message as `rate_limited`. A receipt has no time.
 pub const RETRY_REJECTED: &str =
     "wait a minute, then send it again. If the recipient's limit refuses it again, wait an hour.";
-/// The refusal of an act on a device that was restored from a backup.
+/// The message for an action on a device that was restored from a backup.
 pub const RESTORED: &str = "this device was restored from an older backup; replace its keys first";
 /// The refusal of a call that needs the key directory while its relay is down.
 pub const RELAY_DOWN: &str = "the relay is unreachable, so the key directory is unavailable";
 
-/// Why a call is refused, before it is put into numbers and words.
+/// The reason for refusing a call, before conversion to a JSON-RPC error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The line is no wire JSON.
+    /// The line is not valid wire JSON.
     NotJson,
-    /// The value is no request.
+    /// The value is not a JSON-RPC request.
     NotARequest,
-    /// The line is longer than a line may be; the connection ends.
+    /// The line exceeds the length limit, which closes the connection.
     LineTooLong,
-    /// The method is in no table.
+    /// The method is unknown.
     UnknownMethod,
-    /// The parameters do not have the method's shape.
+    /// The parameters are invalid for the method.
     Params(Misshape),
     /// Anything that §13 has a code for.
     Call {
         /// The code.
         code: Code,
-        /// What happened, in our own words; empty for the code's own meaning.
+        /// The error message. If empty, the code's default description is used.
         message: Cow<'static, str>,
         /// The parameter at fault.
         field: Option<String>,
-        /// When to try again, ms.
+        /// The milliseconds to wait before retrying.
         retry_after_ms: Option<u64>,
         /// The detector that found a credential, or the name of a [`Reason`].
         kind: Option<&'static str>,
@@ -89,12 +91,12 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// A refusal with a code and our own words.
+    /// Creates a refusal with a code and a message.
     pub fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Self {
         Self::Call { code, message: message.into(), field: None, retry_after_ms: None, kind: None }
     }
 
-    /// A refusal with a code alone.
+    /// Creates a refusal with the code's default message.
     pub fn code(code: Code) -> Self {
         Self::new(code, "")
     }
@@ -108,7 +110,7 @@ impl Refusal {
         self
     }
 
-    /// `rate_limited`, with when to try again.
+    /// Creates a `rate_limited` refusal with a retry delay.
     pub fn rate_limited(retry_after_ms: u64) -> Self {
         let retry_after_ms = retry_after_ms.max(1);
         let seconds = retry_after_ms.div_ceil(1_000);
@@ -127,8 +129,8 @@ impl Refusal {
         }
     }
 
-    /// `secret_refused`, with the field that holds a credential and the detector that found it; `message` says the same in
-    /// words, without the value.
+    /// Creates a `secret_refused` refusal with the field that contains a credential and the
+    /// detector that found it. `message` describes both, without the value.
     pub fn secret(field: String, kind: &'static str, message: String) -> Self {
         Self::Call {
             code: Code::SecretRefused,
@@ -139,7 +141,7 @@ impl Refusal {
         }
     }
 
-    /// `invalid_request` at a parameter that has the right shape and the wrong meaning.
+    /// Creates an `invalid_request` refusal for a parameter that is well formed but not acceptable.
     pub fn field(field: impl Into<String>, message: impl Into<Cow<'static, str>>) -> Self {
         Self::Call {
             code: Code::InvalidRequest,
@@ -163,7 +165,7 @@ impl Refusal {
 }
 
 impl From<Failure> for Refusal {
-    /// A field's name alone tells nobody what happened.
+    /// Expands a bare field name into a readable message.
     fn from(failure: Failure) -> Self {
         let is_field = failure.words() != failure.at && !failure.at.is_empty();
         match failure.code {
@@ -201,7 +203,7 @@ impl From<Refusal> for RpcError {
                 None,
                 None,
             ),
-            // Whatever went wrong inside, a client learns only that it did: details stay in local logs.
+            // Clients get no details of internal errors. Those stay in local logs.
             Refusal::Call { code: Code::Internal, .. } => plain(-32_603, "internal error"),
             Refusal::Call { code, message, field, retry_after_ms, kind } => {
                 let message = if message.is_empty() { code.meaning().into() } else { message };
@@ -216,26 +218,27 @@ impl From<Refusal> for RpcError {
     }
 }
 
-/// The message of whatever needs the keys of a home that was set up and has lost them; with `no_identity`.
+/// The message of `no_identity` when a home that was set up has lost its keys.
 pub const KEYS_MISSING: &str = "this device's keys are missing";
 
-/// The message of whatever needs a team, on a machine that was removed from its own, or left it; with `not_member`.
+/// The message of `not_member` on a device that left its team or was removed from it.
 pub const REMOVED: &str = "this device was removed from its team";
 
-/// The message of whatever needs an account, on a device of a key directory that never had one; with `no_identity`.
+/// The message of `no_identity` on a key directory device that has never had an account.
 pub const NOT_BOUND: &str =
     "this device has no account yet; sign in, or approve it from another device";
 
-/// A device of a key directory that its person, or the account's end, removed.
+/// The message for a key directory device that was removed by its person or by account deletion.
 pub const UNBOUND: &str = "this device was removed from its account";
 
-/// The message of a call that names a person of a key directory as one of a team, by a name; with `no_recipients` or `not_found`.
+/// The message of `no_recipients` or `not_found` when a call identifies a key directory's person by
+/// name rather than by id.
 pub const BY_ID: &str = "in a key directory, an address starts with the person's id (p_ and 26 characters), not their name";
 
 /// The error shown while a duplicate instance runs.
 pub const TWIN: &str = "another copy of this home is running with the same keys";
 
-/// The message of an act of the person that was called from an agent's shell; with `forbidden`.
+/// The message of `forbidden` when a person-only method is called from an agent's shell.
 pub const AGENTS_SHELL: &str = "only the person can do this, and this shell belongs to an agent";
 
 /// The message of `invalid_state` for a late answer to a permission prompt.
@@ -246,10 +249,10 @@ pub const ALREADY_ANSWERED: &str =
 pub const WORKER_ENDED: &str =
     "that worker has ended; `messaging spawn --resume NAME PROMPT` continues its conversation";
 
-/// The message of an act that is for the admins of the team, to everybody else; with `forbidden`.
+/// The message of `forbidden` when a non-admin calls a method that only team admins may call.
 pub const ADMINS_ONLY: &str = "only a team admin can do this";
 
-/// The message of an act that would leave a team without an admin; with `forbidden`.
+/// The message of `forbidden` for an action that would leave a team without an admin.
 pub const LAST_ADMIN: &str = "a team must keep at least one admin";
 
 /// `relay.lastError`, and the message of `not_member` for a send, while the relay does not accept this device as a member.
@@ -261,10 +264,11 @@ pub const HAS_KEYS: &str = "this home has the keys of a team, but not its databa
 /// The message of `invalid_state` when a personal team is asked for something that needs a relay.
 pub const NO_RELAY: &str = "this is a personal team, which has no relay yet";
 
-/// The message of a new machine whose label another machine of the person has; with `forbidden`.
+/// The message of `forbidden` for a new device whose label another of the person's devices already
+/// has.
 pub const LABEL_TAKEN: &str = "this person already has a device with that label";
 
-/// The message of a task that was asked of a person's terminal; with `refused`.
+/// The message of `refused` for a task sent to a person's command-line mailbox.
 pub const NO_TASKS: &str =
     "the address is a person's command-line mailbox, which does not accept tasks";
 

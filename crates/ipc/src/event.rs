@@ -1,4 +1,4 @@
-//! What a daemon tells a connection that subscribed.
+//! The events that a daemon sends to subscribed connections.
 //! Spec: §8.2
 
 use messaging_core::code::Code;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::scalars::{Room, SessionKey, True};
 use crate::shapes::{A2aObject, InboxItem, LoginPurpose, Notice, TaskRecord, TaskStatus};
 
-/// One event. It holds no key of another session, no line's text, no token, no code of a sign-in.
+/// An event. It never contains another session's key, chat message text, a token or a sign-in code.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", rename_all_fields = "camelCase")]
 #[allow(clippy::large_enum_variant, reason = "an event is made once and written out")]
@@ -23,7 +23,7 @@ pub enum Event {
         /// The item.
         item: InboxItem,
     },
-    /// A task record came to be or changed.
+    /// A task record was created or changed.
     Task {
         /// The subscriber's own key.
         key: SessionKey,
@@ -35,7 +35,7 @@ pub enum Event {
         #[serde(skip_serializing_if = "Option::is_none")]
         update: Option<TaskChange>,
     },
-    /// A sent envelope went a step further.
+    /// A sent envelope reached a new delivery stage.
     Delivery {
         /// The subscriber's own key.
         key: SessionKey,
@@ -46,32 +46,33 @@ pub enum Event {
         /// Why it was rejected.
         #[serde(skip_serializing_if = "Option::is_none")]
         code: Option<Code>,
-        /// When.
+        /// The time of the change.
         at: Ms,
     },
     /// A conversation changed.
     Conv {
-        /// Which.
+        /// The conversation.
         conversation: Room,
-        /// The line; absent when the channel is gone.
+        /// The chat message's id. Absent if the channel was deleted.
         #[serde(skip_serializing_if = "Option::is_none")]
         id: Option<Ulid>,
-        /// Whose line; the own person for a delivery state.
+        /// The message's author, or the own person for a delivery state change.
         person: PersonId,
-        /// The number of the change.
+        /// The change's sequence number.
         seq: u64,
         /// What happened.
         change: ConvChange,
-        /// The channel is gone from this device.
+        /// Set if the channel was deleted from this device.
         #[serde(skip_serializing_if = "Option::is_none")]
         deleted: Option<True>,
     },
-    /// A notice was filed.
+    /// A notification was stored.
     Notice {
-        /// The notice.
+        /// The notification.
         notice: Notice,
     },
-    /// A session sent or received a message, or one of its tasks changed. After `agents.subscribe`.
+    /// A session sent or received a message, or one of its tasks changed. Requires
+    /// `agents.subscribe`.
     Agent {
         /// The session.
         agent: messaging_core::ids::SessionName,
@@ -82,7 +83,7 @@ pub enum Event {
     Login {
         /// Its state.
         state: LoginWord,
-        /// What it is for.
+        /// The sign-in's purpose.
         #[serde(skip_serializing_if = "Option::is_none")]
         purpose: Option<LoginPurpose>,
         /// Why it failed.
@@ -101,7 +102,7 @@ pub enum Origin {
     Peer,
 }
 
-/// What an update of a task brought.
+/// The content of a task update.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum TaskChange {
@@ -113,13 +114,13 @@ pub enum TaskChange {
         #[serde(skip_serializing_if = "Option::is_none")]
         metadata: Option<A2aObject>,
     },
-    /// An artifact or a piece of one.
+    /// An artifact or a chunk of one.
     Artifact {
-        /// The piece.
+        /// The chunk.
         artifact: A2aObject,
-        /// Whether it follows what was there.
+        /// Whether to append it to the earlier chunks.
         append: bool,
-        /// Whether the artifact is whole now.
+        /// Whether this is the last chunk.
         last_chunk: bool,
     },
 }
@@ -128,9 +129,9 @@ pub enum TaskChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConvChange {
-    /// A line was filed.
+    /// A chat message was stored.
     Line,
-    /// An outgoing line's delivery state changed.
+    /// An outgoing chat message's delivery state changed.
     State,
     /// A channel changed.
     Channel,
@@ -140,7 +141,7 @@ pub enum ConvChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LoginWord {
-    /// None was begun.
+    /// No sign-in has started.
     Idle,
     /// Waiting for the person.
     Pending,
@@ -153,7 +154,7 @@ pub enum LoginWord {
 }
 
 impl Event {
-    /// The event as its line, with the line feed.
+    /// Serializes the event as a line, including the line feed.
     pub fn line(&self) -> Vec<u8> {
         crate::line::print(
             &serde_json::json!({ "jsonrpc": "2.0", "method": "event", "params": self }),

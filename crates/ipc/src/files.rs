@@ -7,12 +7,12 @@ use messaging_core::code::Code;
 use messaging_core::file::{FileId, Hex};
 use serde::{Deserialize, Serialize};
 
-/// The socket's name in the folder of sockets.
+/// The socket's file name in the socket directory.
 pub const SOCKET: &str = "files.sock";
-/// The longest line.
+/// The maximum line length, in bytes.
 pub const LINE_BYTES: u64 = 4_096;
 
-/// What a client asks for.
+/// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "op", rename_all = "camelCase", deny_unknown_fields)]
 pub enum Request {
@@ -36,7 +36,7 @@ pub enum Request {
         key: Hex<32>,
         /// Its size.
         size: u64,
-        /// The first segment that is wanted.
+        /// The first segment to fetch.
         from: u32,
     },
     /// Deletes a file whose message was not sent: `done`.
@@ -46,7 +46,7 @@ pub enum Request {
     },
 }
 
-/// What the daemon answers.
+/// A reply from the daemon.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "camelCase")]
 pub enum Reply {
@@ -59,9 +59,9 @@ pub enum Reply {
         /// Its key.
         key: Hex<32>,
     },
-    /// The relay has the file's start.
+    /// Part of the file has been uploaded to the relay.
     Progress {
-        /// How much.
+        /// The number of bytes uploaded.
         bytes: u64,
     },
     /// The transfer is stalled, and the daemon tries again.
@@ -71,7 +71,7 @@ pub enum Reply {
     },
     /// Authenticated plaintext follows this line.
     Segment {
-        /// How much.
+        /// The number of bytes that follow.
         bytes: u32,
     },
     /// The request is complete.
@@ -92,7 +92,7 @@ pub struct Error {
 }
 
 impl Error {
-    /// Creates one.
+    /// Creates an error.
     pub fn new(code: Code, message: impl Into<String>, next: impl Into<String>) -> Self {
         Self { code, message: message.into(), next: next.into() }
     }

@@ -9,17 +9,17 @@ use serde_json::{Value, json};
 use crate::error::{AGENT_METHODS_ONLY, RpcError};
 use crate::methods::Method;
 
-/// The IPC protocol of this release.
+/// The IPC protocol version of this build.
 pub const PROTOCOL: u64 = 1;
 
-/// The oldest version whose clients and daemons work with this one. Its clients accept no other `version` in a hello, so the
-/// hello names this one there, and the true one as `release`.
+/// The oldest version whose clients and daemons work with this build. Its clients accept no other
+/// `version` in a hello, so the hello puts this value there and the real version in `release`.
 pub const OLDEST_COMPATIBLE: &str = "0.1.0";
 
 /// The version of this build.
 ///
-/// A build with debug assertions may be told by `MESSAGING_TEST_RELEASE` to be another release, so that two can meet in a
-/// test; one that ships cannot.
+/// With debug assertions, `MESSAGING_TEST_RELEASE` overrides the version, so that tests can run two
+/// versions together. Release builds ignore it.
 #[must_use]
 pub fn release() -> &'static str {
     #[cfg(debug_assertions)]
@@ -32,30 +32,31 @@ pub fn release() -> &'static str {
     env!("CARGO_PKG_VERSION")
 }
 
-/// Where a test says which release to be.
+/// The environment variable with which tests override the version.
 #[cfg(debug_assertions)]
 const RELEASE_VARIABLE: &str = "MESSAGING_TEST_RELEASE";
 
-/// The longest hello line, bytes.
+/// The maximum length of a hello line, in bytes.
 pub const HELLO_BYTES: usize = 4_096;
 
-/// Who answers on the socket. Every release keeps this shape, so any client can name the daemon that it found.
+/// The daemon's identification. Every version keeps this format, so that any client can identify
+/// the daemon.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Hello {
     /// The program.
     pub daemon: Program,
-    /// Its release.
+    /// The daemon's version.
     pub version: String,
-    /// Its IPC protocol.
+    /// The daemon's IPC protocol version.
     pub protocol: u64,
-    /// Its process.
+    /// The daemon's process id.
     pub pid: u32,
     /// Set under a host that must grant human and admin calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deployment: Option<Deployment>,
 }
 
-/// The one program that says hello.
+/// The program that sends the hello.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Program {
     /// The daemon.
@@ -63,7 +64,7 @@ pub enum Program {
     Messagingd,
 }
 
-/// What runs the daemon, where it is not the person.
+/// The host that runs the daemon, if the person does not run it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Deployment {
@@ -71,20 +72,20 @@ pub enum Deployment {
     Jelly,
 }
 
-/// Why a client does not talk to the daemon it found. Each is `daemon_mismatch`.
+/// The reason why a client cannot use a daemon. All are reported as `daemon_mismatch`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mismatch {
-    /// The first line is no hello.
+    /// The first line is not a hello.
     NotAHello,
-    /// Another release, or another protocol.
+    /// The daemon's version or protocol is incompatible.
     Release {
-        /// The daemon's release, made safe to show.
+        /// The daemon's version, sanitized for display.
         daemon: String,
     },
 }
 
 impl Hello {
-    /// This release's hello.
+    /// Creates this build's hello.
     pub fn new(pid: u32, deployment: Option<Deployment>) -> Self {
         Self {
             daemon: Program::Messagingd,
@@ -95,7 +96,7 @@ impl Hello {
         }
     }
 
-    /// The hello as its line, with the line feed.
+    /// Serializes the hello as a line, including the line feed.
     pub fn line(&self) -> Vec<u8> {
         let mut params = json!(self);
         if self.version == env!("CARGO_PKG_VERSION") {
@@ -104,7 +105,7 @@ impl Hello {
         crate::line::print(&json!({ "jsonrpc": "2.0", "method": "hello", "params": params }))
     }
 
-    /// Reads the first line of a connection, of any release.
+    /// Parses the first line of a connection, from a daemon of any version.
     ///
     /// Errors: [`Mismatch::NotAHello`].
     pub fn parse(line: &[u8]) -> Result<Self, Mismatch> {
@@ -129,7 +130,8 @@ impl Hello {
         self.version == OLDEST_COMPATIBLE
     }
 
-    /// Explains a refusal of a method that an older daemon does not know. On its agent socket, it calls such a method forbidden.
+    /// Returns a version mismatch if `error` means that an older daemon does not know `method`. On
+    /// its agent socket, such a daemon reports the method as forbidden.
     #[must_use]
     pub fn lacks(&self, method: Method, error: &RpcError) -> Option<Mismatch> {
         let is_unknown =
@@ -137,9 +139,10 @@ impl Hello {
         (self.is_older() && is_unknown).then(|| Mismatch::Release { daemon: self.version.clone() })
     }
 
-    /// Whether this build may talk to the daemon.
+    /// Checks that this build is compatible with the daemon.
     ///
-    /// Errors: [`Mismatch::Release`], unless it has this protocol, and is of this version or of [`OLDEST_COMPATIBLE`].
+    /// Errors: [`Mismatch::Release`], unless the daemon has the same protocol and either this
+    /// version or [`OLDEST_COMPATIBLE`].
     pub fn admit(self) -> Result<Self, Mismatch> {
         if (self.version == release() || self.is_older()) && self.protocol == PROTOCOL {
             Ok(self)

@@ -1,15 +1,17 @@
 //! The contract between the daemon and its clients: one method table, and the lines they exchange.
 //!
-//! This crate knows nothing of sockets, files or clocks.
+//! This crate uses no sockets, files or clocks.
 //!
 //! # The table
-//! [`methods`] one row for each of the 77 methods, and of our own; [`call`] the same as types.
+//! [`methods`] has one row for each of the 77 specified methods and for each of our own. [`call`]
+//! has the same table as types.
 //! # What travels
 //! [`params`], [`results`], [`shapes`], [`scalars`], [`event`], [`hello`], [`error`].
 //! # How it travels
-//! [`mod@line`] framing, [`request`] what a client sends, [`reply`] what a daemon sends.
+//! [`mod@line`] handles framing, [`request`] is what a client sends, and [`reply`] is what a daemon
+//! sends.
 //! # For readers elsewhere
-//! [`schema`] JSON Schemas of all of it.
+//! [`schema`] generates JSON Schemas for all of these.
 #![forbid(unsafe_code)]
 
 pub mod call;

@@ -1,28 +1,29 @@
-//! Framing: one JSON value a line, with a bound on the line.
+//! Framing: one JSON value per line, with a length limit.
 //! Spec: §8.2
 
 use serde::Serialize;
 
-/// The longest line in either direction, bytes, without its line feed.
+/// The maximum line length in either direction, in bytes, excluding the line feed.
 pub const LINE_BYTES: usize = 4_194_304;
-/// Requests that one connection may have under way; reading pauses there.
+/// The maximum number of in-flight requests per connection. Reading pauses at this limit.
 pub const IN_FLIGHT: usize = 64;
-/// Connections that one socket serves at a time.
+/// The maximum number of concurrent connections per socket.
 pub const CONNECTIONS: usize = 256;
-/// Bytes that may wait for one connection before it is closed.
+/// The maximum number of bytes queued for a connection before it is closed.
 pub const BACKLOG_BYTES: usize = 8_388_608;
 
-/// Room for lines that an idle reader may keep, bytes.
+/// The buffer capacity that an idle reader may keep, in bytes.
 const SPARE: usize = 65_536;
 
-/// A value as its line, with the line feed. A value that JSON cannot hold is an empty object, which no reader takes.
+/// Serializes a value as a line, including the line feed. A value that fails to serialize becomes
+/// an empty object, which every reader rejects.
 pub fn print(value: &impl Serialize) -> Vec<u8> {
     let mut line = serde_json::to_vec(value).unwrap_or_else(|_| b"{}".to_vec());
     line.push(b'\n');
     line
 }
 
-/// A line is longer than its reader takes. The rest of the stream has no meaning any more.
+/// A line exceeded the reader's limit. The rest of the stream is unusable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LineTooLong;
 
@@ -34,7 +35,8 @@ impl core::fmt::Display for LineTooLong {
 
 impl std::error::Error for LineTooLong {}
 
-/// Cuts a byte stream into lines. It holds at most one line and what was read with it.
+/// Splits a byte stream into lines. It buffers at most one line, plus any bytes that were read with
+/// it.
 ///
 /// ```
 /// # use messaging_ipc::line::Lines;
@@ -50,26 +52,27 @@ pub struct Lines {
     buffer: Vec<u8>,
     /// Where the next line begins in the buffer.
     start: usize,
-    /// Up to where the buffer holds no line feed.
+    /// The offset up to which the buffer has been searched for a line feed.
     scanned: usize,
     max: usize,
     broken: bool,
 }
 
 impl Lines {
-    /// A reader of lines of at most `max` bytes.
+    /// Creates a reader for lines of at most `max` bytes.
     pub fn new(max: usize) -> Self {
         Self { buffer: Vec::new(), start: 0, scanned: 0, max, broken: false }
     }
 
-    /// The same reader, what it holds included, with another bound: the first line of a connection has a lower one.
+    /// Changes the length limit and keeps the buffered data. A connection's first line has a lower
+    /// limit.
     #[must_use]
     pub fn widened(mut self, max: usize) -> Self {
         self.max = max;
         self
     }
 
-    /// Takes what was read.
+    /// Appends bytes that were read.
     pub fn push(&mut self, bytes: &[u8]) {
         if self.broken {
             return;
@@ -78,7 +81,7 @@ impl Lines {
             self.buffer.drain(..self.start);
             self.scanned -= self.start;
             self.start = 0;
-            // One long line in a connection's life is no reason to keep its room for good.
+            // Release the memory after an unusually long line.
             if self.buffer.capacity() > SPARE && self.buffer.len() < SPARE {
                 self.buffer.shrink_to(SPARE);
             }
@@ -86,9 +89,10 @@ impl Lines {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next whole line that is not blank, without its line feed; `None` when more must be read first.
+    /// Returns the next complete, non-blank line without its line feed, or `None` if more input is
+    /// needed.
     ///
-    /// Errors: [`LineTooLong`], from then on for good.
+    /// Errors: [`LineTooLong`], on this and every later call.
     pub fn next_line(&mut self) -> Result<Option<Vec<u8>>, LineTooLong> {
         loop {
             if self.broken {
@@ -116,7 +120,7 @@ impl Lines {
         }
     }
 
-    /// Whether a part of a line waits for its end.
+    /// Whether an incomplete line is buffered.
     pub fn is_partial(&self) -> bool {
         self.start < self.buffer.len()
     }

@@ -1,32 +1,34 @@
-//! The method table: every fact about every method, written once.
+//! The method table: the single definition of every method's properties.
 //! Spec: §8.2
 //!
-//! A row reads
+//! Each row has the form
 //!
 //! ```text
 //! Variant "name" [Tiers] Class Key Scope Realm Caller Params => Result, module::handler, "spec";
 //! ```
 //!
-//! and [`for_each_method!`](crate::for_each_method) hands all of them to a macro of its caller's. The daemon makes its
-//! dispatch from them, so a row without a handler does not compile.
+//! and [`for_each_method!`](crate::for_each_method) passes all rows to a macro supplied by the
+//! caller. The daemon generates its dispatch from them, so a row without a handler does not
+//! compile.
 
 use std::fmt;
 
-/// Who may call a method, from which socket: `agent.sock` serves the agent tier, `admin.sock` all three.
+/// Who may call a method. `agent.sock` serves only the agent tier; `admin.sock` serves all three.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tier {
     /// An agent's client.
     Agent,
     /// The person, through a client of theirs.
     Human,
-    /// Whoever administers this device.
+    /// The administrator of this device.
     Admin,
 }
 
-/// What a host's grant must be for, when a Jelly host runs the daemon. Agent-tier calls need none.
+/// The action class that a host's grant must have when a Jelly host runs the daemon. Agent-tier
+/// calls need no grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// Looking.
+    /// Reading data.
     View,
     /// Chatting.
     Chat,
@@ -37,27 +39,27 @@ pub enum Class {
 /// Whether a call belongs to a session that its connection registered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyScope {
-    /// To none.
+    /// The call belongs to no session.
     Free,
-    /// To the session of its `key`.
+    /// The call belongs to the session of its `key`.
     Key,
-    /// To the session of its `key`, when it names one.
+    /// The call belongs to the session of its `key`, if it has one.
     KeyIfGiven,
 }
 
-/// Which grant of a Jelly host admits a call.
+/// The kind of Jelly host grant that authorizes a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// One for this very call.
+    /// Only a grant for this exact call.
     Grant,
-    /// One for the call, or one of host scope.
+    /// A grant for this call, or a host-scope grant.
     Host,
 }
 
-/// In which realm a method exists; in another it is `invalid_state`.
+/// The realms in which a method is available. Elsewhere it fails with `invalid_state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RealmRule {
-    /// In any, and before there is one.
+    /// In any realm, and before joining one.
     Any,
     /// Not in a directory realm.
     Roster,
@@ -65,19 +67,22 @@ pub enum RealmRule {
     Directory,
 }
 
-/// What the caller's device must be; otherwise `no_identity` or `unknown_device`.
+/// The device state that a method requires. Otherwise it fails with `no_identity` or
+/// `unknown_device`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caller {
-    /// Anything.
+    /// No requirement.
     Anyone,
-    /// Set up once: what the home keeps is read after a removal too, and without its keys.
+    /// The device was set up at some point. Stored data stays readable after a removal, and without
+    /// the keys.
     Kept,
-    /// Set up: a member of a realm.
+    /// The device is set up and is a member of a realm.
     Device,
 }
 
-/// Hands every row of the method table to a macro: `for_each_method!(callback)` or `for_each_method!(callback, extra…)`,
-/// which becomes `callback! { rows… }` or `callback! { (extra…) rows… }`.
+/// Passes every row of the method table to a macro: `for_each_method!(callback)` or
+/// `for_each_method!(callback, extra…)`, which becomes `callback! { rows… }` or `callback! {
+/// (extra…) rows… }`.
 #[macro_export]
 macro_rules! for_each_method {
     ($callback:ident) => {
@@ -132,7 +137,7 @@ macro_rules! for_each_method {
             DaemonHealth "daemon.health" [Agent] Local Free Grant Any Anyone
                 $crate::params::Nothing => $crate::shapes::DaemonHealth, daemon::health, "§8.2";
 
-            // This implementation's own; the specification does not have them.
+            // Extensions of this implementation, which are not in the specification.
             SentList "sent.list" [Agent] Local Key Grant Any Anyone
                 $crate::params::inbox::ListSent => $crate::results::inbox::SentPage, sent::list, "ours, §8.4";
             OutboxStatus "outbox.status" [Agent] Local Free Grant Any Anyone
@@ -327,7 +332,8 @@ macro_rules! for_each_method {
                 $crate::params::identity::Replace => $crate::results::identity::Replaced, identity::replace, "§8.9, §8.2";
             DirectoryErase "directory.erase" [Admin] Local Free Grant Directory Device
                 $crate::params::identity::Erase => $crate::results::identity::Erased, directory::erase, "§15.10, §8.2";
-            // Ours: the specification pins a directory in the settings, and does not say how it comes there.
+            // Our extensions: the specification pins a directory in the settings, but does not say
+            // how it gets there.
             DirectoryFind "directory.find" [Admin] Local Free Grant Any Anyone
                 $crate::params::directory::Find => $crate::results::directory::Directory, directory::find, "ours, §15.8";
             DirectoryJoin "directory.join" [Admin] Local Free Grant Any Anyone
@@ -378,7 +384,7 @@ macro_rules! for_each_method {
     };
 }
 
-/// Everything the table says about a method but its types.
+/// A method's properties, except for its parameter and result types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
     /// The name on the wire.
@@ -389,11 +395,11 @@ pub struct Row {
     pub class: Class,
     /// Whether it belongs to a session.
     pub key: KeyScope,
-    /// Which grants admit it.
+    /// The grants that authorize the method.
     pub scope: Scope,
-    /// In which realm it exists.
+    /// The realms in which the method is available.
     pub realm: RealmRule,
-    /// What the caller's device must be.
+    /// The device state that the method requires.
     pub caller: Caller,
     /// Where the specification describes it.
     pub spec: &'static str,
@@ -412,7 +418,7 @@ macro_rules! method_enum {
             /// Every method, in the table's order.
             pub const ALL: &'static [Method] = &[$(Method::$variant,)*];
 
-            /// What the table says about it.
+            /// Returns the method's row in the table.
             pub const fn row(self) -> &'static Row {
                 match self {
                     $(Method::$variant => &Row {
@@ -428,7 +434,7 @@ macro_rules! method_enum {
                 }
             }
 
-            /// The method of a name; `None` for a name that the table does not have.
+            /// Looks up a method by name. Returns `None` if it is unknown.
             pub fn parse(name: &str) -> Option<Method> {
                 match name {
                     $($name => Some(Method::$variant),)*
@@ -451,15 +457,16 @@ impl Method {
         self.row().tiers.contains(&Tier::Agent)
     }
 
-    /// Whether a command in an agent's shell may call it. The tools filter what the excluded agent
-    /// methods return, and a shell would get all of it.
+    /// Whether a command in an agent's shell may call the method. Some agent methods are excluded
+    /// because the tools filter their results, and a shell would get them unfiltered.
     pub fn is_open_to_agents_shell(self) -> bool {
         // A directory's handle is resolved by a search, as the tools do with `contacts.find`.
         (self.is_agent() || self == Self::PeopleSearch)
             && !matches!(self, Self::Search | Self::ConvRead | Self::ConvLine | Self::DeviceBind)
     }
 
-    /// Whether it is an act of the person: no agent may call it, and it does more than look or copy.
+    /// Whether the method is a person-only action: no agent may call it, and it does more than read
+    /// or copy data.
     pub fn is_persons_act(self) -> bool {
         let looks = matches!(
             self,
@@ -468,12 +475,12 @@ impl Method {
         !self.is_agent() && self.row().class != Class::View && !looks && self != Self::GuestRegister
     }
 
-    /// Whether it is this implementation's own, and in no other.
+    /// Whether the method is an extension of this implementation.
     pub fn is_ours(self) -> bool {
         self.row().spec.starts_with("ours")
     }
 
-    /// Whether a daemon that stops still serves it.
+    /// Whether the daemon still serves the method while it is shutting down.
     pub const fn is_served_while_stopping(self) -> bool {
         matches!(self, Self::DaemonHealth | Self::DaemonStatus | Self::DaemonStop)
     }

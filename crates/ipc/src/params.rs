@@ -1,8 +1,8 @@
 //! The parameters of every method, one module for each noun.
 //! Spec: §8.2
 //!
-//! Parameters are strict: every member is declared, nested ones too, and a member nobody declared is
-//! `invalid_request` before the handler runs. [`decode`] is the only way from a request to a value.
+//! Parameters are strict: an undeclared field at any depth is `invalid_request` before the handler
+//! runs. [`decode`] is the only way to parse a request's parameters.
 
 pub mod activity;
 pub mod archive;
@@ -36,7 +36,7 @@ use crate::scalars::SessionKey;
 
 /// The parameters of one method.
 pub trait Params: Serialize + DeserializeOwned + JsonSchema {
-    /// The rules between members, which no member's own type can hold.
+    /// Checks cross-field rules, which the fields' own types cannot express.
     ///
     /// Errors: the path of the member at fault.
     fn check(&self) -> Result<(), &'static str> {
@@ -49,7 +49,7 @@ pub trait Params: Serialize + DeserializeOwned + JsonSchema {
     }
 }
 
-/// Reads a request's `params`; left out means `{}`.
+/// Parses a request's `params`, which default to `{}`.
 ///
 /// Errors: a [`Misshape`] that names the member at fault, never the text of the request.
 pub fn decode<P: Params>(params: Option<&Value>) -> Result<P, Misshape> {
@@ -61,14 +61,14 @@ pub fn decode<P: Params>(params: Option<&Value>) -> Result<P, Misshape> {
     }
 }
 
-/// A method that takes nothing.
+/// The parameters of a method that has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}
 
 impl Params for Nothing {}
 
-/// A method that takes a session key alone.
+/// The parameters of a method that needs only a session key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KeyOnly {
@@ -82,7 +82,7 @@ impl Params for KeyOnly {
     }
 }
 
-/// [`Params::key`] for parameters whose `key` is required.
+/// Implements [`Params::key`] for parameters whose `key` is required.
 macro_rules! keyed {
     ($($name:ident),+) => {$(
         impl $crate::params::Params for $name {

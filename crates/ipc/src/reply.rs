@@ -1,4 +1,4 @@
-//! What a daemon sends after its hello: answers and events.
+//! The lines that a daemon sends after its hello: responses and events.
 //! Spec: §8.2
 
 use messaging_core::json;
@@ -25,11 +25,11 @@ enum Outcome<T> {
     Error(RpcError),
 }
 
-/// An answer's line, with the line feed. A result whose line would be too long becomes `too_large`.
+/// Serializes a response, including the line feed. An oversized result becomes a `too_large` error.
 pub fn result_line(id: &RequestId, result: &impl Serialize) -> Vec<u8> {
     let line =
         line::print(&Answer { jsonrpc: "2.0", id: Some(id), outcome: Outcome::Result(result) });
-    // The bound counts a line without its line feed.
+    // The limit excludes the line feed.
     if line.len() > LINE_BYTES + 1 {
         let error =
             Refusal::new(messaging_core::code::Code::TooLarge, "the result is longer than 4 MiB");
@@ -38,7 +38,8 @@ pub fn result_line(id: &RequestId, result: &impl Serialize) -> Vec<u8> {
     line
 }
 
-/// A refusal's line, with the line feed. `id` is `None` when the request's could not be read.
+/// Serializes an error response, including the line feed. `id` is `None` if the request's id could
+/// not be parsed.
 pub fn error_line(id: Option<&RequestId>, error: RpcError) -> Vec<u8> {
     line::print(&Answer::<()> { jsonrpc: "2.0", id, outcome: Outcome::Error(error) })
 }
@@ -48,18 +49,18 @@ pub fn error_line(id: Option<&RequestId>, error: RpcError) -> Vec<u8> {
 pub enum Incoming {
     /// The answer to a request.
     Answer {
-        /// Whose; `None` for a line that the daemon could not read.
+        /// The request's id, or `None` if the daemon could not parse the request.
         id: Option<RequestId>,
-        /// The result, not yet read, or the error.
+        /// The undecoded result, or the error.
         outcome: Result<Value, RpcError>,
     },
     /// An event.
     Event(Box<Event>),
-    /// Something of a later release, to be skipped.
+    /// An unknown message from a later version, which should be skipped.
     Other,
 }
 
-/// A line that no daemon of this release sends.
+/// The error for a line that no daemon of this version would send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotAnAnswer;
 
@@ -75,7 +76,7 @@ impl Incoming {
         }
         if members.get("method").and_then(Value::as_str) == Some("event") {
             let params = members.get("params").ok_or(NotAnAnswer)?;
-            // An event type of a later release is no reason to hang up.
+            // Skip an event type from a later version instead of disconnecting.
             return Ok(
                 json::decode(params).map_or(Self::Other, |event| Self::Event(Box::new(event)))
             );

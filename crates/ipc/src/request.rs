@@ -1,4 +1,4 @@
-//! What a client sends: one request a line.
+//! The requests that a client sends, one per line.
 //! Spec: §8.2
 
 use messaging_core::json;
@@ -12,7 +12,7 @@ use crate::line::LINE_BYTES;
 /// The longest `grant`, bytes.
 pub const GRANT_BYTES: usize = 8_192;
 
-/// What a request is answered by: the client's own word for it.
+/// A request id, chosen by the client and echoed in the response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RequestId {
     /// 1 to 64 characters.
@@ -49,30 +49,30 @@ impl<'de> Deserialize<'de> for RequestId {
     }
 }
 
-/// One request, its shape checked, its method and parameters not yet read.
+/// A well-formed request whose method and parameters have not been parsed yet.
 #[derive(Clone, PartialEq)]
 pub struct Request {
-    /// What to answer by.
+    /// The id to echo in the response.
     pub id: RequestId,
-    /// The method's name; it may name none.
+    /// The method's name, which may be unknown.
     pub method: String,
-    /// The parameters; left out means `{}`. Anything but an object is refused when they are read.
+    /// The parameters, which default to `{}`. A non-object is rejected when they are parsed.
     pub params: Option<Value>,
-    /// A host's grant, unread: only a daemon under a host looks at it, and nobody logs it.
+    /// A host's unparsed grant. Only a daemon under a host reads it, and it is never logged.
     pub grant: Option<Value>,
 }
 
-/// A line that is no request.
+/// A line that is not a valid request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BadRequest {
-    /// It is no wire JSON: -32700.
+    /// The line is not valid wire JSON: -32700.
     NotJson,
-    /// It is no request object: -32600. Answered by the id, when it had one.
+    /// The value is not a request object: -32600. The response uses the id, if there was one.
     NotARequest(Option<RequestId>),
 }
 
 impl BadRequest {
-    /// What to answer by.
+    /// Returns the id for the response.
     pub fn id(&self) -> Option<&RequestId> {
         match self {
             Self::NotJson => None,
@@ -80,7 +80,7 @@ impl BadRequest {
         }
     }
 
-    /// What to answer.
+    /// Returns the error for the response.
     pub fn error(&self) -> RpcError {
         match self {
             Self::NotJson => Refusal::NotJson.into(),
@@ -92,8 +92,8 @@ impl BadRequest {
 impl Request {
     /// Reads one line.
     ///
-    /// Errors: [`BadRequest`] for a line that is no wire JSON, and for one that is no request: an array, a member that no
-    /// request has, a missing, null or fractional id.
+    /// Errors: [`BadRequest`] for invalid wire JSON, an array, an unknown field, or a missing, null
+    /// or fractional id.
     pub fn parse(line: &[u8]) -> Result<Self, BadRequest> {
         let value = json::parse(line, LINE_BYTES).map_err(|_| BadRequest::NotJson)?;
         let Value::Object(mut members) = value else {
@@ -115,7 +115,7 @@ impl Request {
         }
     }
 
-    /// The request as its line, with the line feed.
+    /// Serializes the request as a line, including the line feed.
     pub fn line(&self) -> Vec<u8> {
         let mut members = Map::new();
         members.insert("jsonrpc".to_owned(), "2.0".into());

@@ -1,7 +1,7 @@
 //! The results of every method, one module for each noun.
 //! Spec: §8.2
 //!
-//! Results are open when read: a later release may add optional members.
+//! Unknown fields in results are ignored, because a later version may add optional ones.
 
 pub mod activity;
 pub mod archive;
@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::scalars::True;
 
-/// A method that has nothing to say but that it was done.
+/// The result of a method that only reports success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Done {
     /// Always true; a failure is an error.
@@ -36,6 +36,6 @@ pub struct Done {
 }
 
 impl Done {
-    /// The one value.
+    /// The only value.
     pub const OK: Self = Self { ok: True };
 }

@@ -1,4 +1,4 @@
-//! Values with a rule of their own that only the IPC uses: bounded text, counts, lists, keys.
+//! Validated types that only the IPC protocol uses: length-limited text, counts, lists and keys.
 //! Spec: §8.2
 //!
 //! A value of one of these types has passed its check. The identifiers that the wire protocol
@@ -18,7 +18,7 @@ pub(crate) use nullable::or_null;
 pub use nullable::{Nullable, OrNull};
 pub use target::{Conversation, Room, Target};
 
-/// Why a string is not a value of its type. Holds the rule, never the text.
+/// A validation error. It contains the violated rule, never the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rule(pub &'static str);
 

@@ -1,7 +1,7 @@
-//! JSON Schemas of every method's parameters and result, and of what else travels.
+//! JSON Schemas of every method's parameters and result, and of the other IPC messages.
 //! Spec: §8.2
 //!
-//! A schema describes; only the types check.
+//! The schemas are only descriptive; the types do the validation.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn every_method_has_a_document_and_strict_params() {
         let documents = documents();
-        // The hello, the event and the error stand beside the methods.
+        // The three extra documents are the hello, the event and the error.
         assert_eq!(documents.len(), Method::ALL.len() + 3);
         for (name, document) in &documents {
             if let Some(params) = document.get("params") {

@@ -1,8 +1,8 @@
-//! The shapes that several results, events and parameters share.
+//! Types shared by several results, events and parameters.
 //! Spec: §8.2
 //!
-//! An absent member means unknown or not applicable. Results may gain optional members in a later
-//! release, so these shapes are open when read. Text that another person chose is [`PeerText`].
+//! An absent field means unknown or not applicable. A later version may add optional fields, so
+//! these types ignore unknown ones. Text that another person chose is [`PeerText`].
 //!
 //! [`PeerText`]: messaging_core::peer_text::PeerText
 

@@ -25,7 +25,7 @@ fn decode(method: Method, params: &Value) -> Result<Value, Misshape> {
     for_each_method!(pick, method, params)
 }
 
-/// A call of every method that uses every parameter it has.
+/// Returns example parameters for a method, using every field.
 fn example(method: Method) -> Value {
     use Method::*;
     let key = "k".repeat(22);
@@ -209,9 +209,10 @@ fn example(method: Method) -> Value {
     }
 }
 
-/// Every object inside a value that the table closes, as paths of member names and indices.
+/// Collects the path of every object in a value that rejects unknown fields. Paths consist of field
+/// names and indices.
 fn closed_objects(value: &Value, at: String, out: &mut Vec<String>) {
-    // A2A objects are open.
+    // A2A objects allow unknown fields.
     let open =
         ["/metadata", "/parts/0", "/parts/1", "/message/0"].iter().any(|end| at.ends_with(end));
     if open {

@@ -1,4 +1,4 @@
-//! The reasons that tell refusals with the same code apart.
+//! Reasons that distinguish refusals with the same code.
 //! Spec: §8.2
 
 use messaging_core::code::Code;
@@ -7,7 +7,8 @@ use super::Refusal;
 
 macro_rules! reasons {
     ($($(#[$doc:meta])* $variant:ident $name:literal $message:expr;)*) => {
-        /// Why a call was refused, where the code is not specific enough. It travels in `data.kind`.
+        /// Why a call was refused, where the code is not specific enough. It is sent in
+        /// `data.kind`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum Reason {

@@ -16,9 +16,9 @@ use crate::shapes::{Change, EditedFile, TmuxPane};
 pub const INPUT_BYTES: usize = 65_536;
 /// The longest wait for an answer, in seconds.
 pub const MOST_WAIT_SECONDS: u32 = 3_600;
-/// The most files and git commands of one tool call that are checked or recorded.
+/// The maximum number of files and git commands that are checked or recorded for one tool call.
 pub const MOST_CHANGES: usize = 256;
-/// The most edits that are kept for one agent, and that one change is checked against.
+/// The maximum number of edits that are kept for one agent, and that one change is checked against.
 pub const MOST_EDITS: usize = 2_000;
 
 /// A tool's name.
@@ -32,11 +32,11 @@ pub type Digest = Printable<1, 64>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ReportActivity {
-    /// The session. Knowing its key is the permission, so that a hook needs one call.
+    /// The session. Knowing its key authorizes the call, so that a hook needs only one call.
     pub key: SessionKey,
     /// What happened.
     pub event: ActivityEvent,
-    /// Takes the collisions that the agent has not been told about.
+    /// Whether to return and clear the collisions that the agent has not seen yet.
     #[serde(default)]
     pub take_collisions: bool,
 }
@@ -78,21 +78,21 @@ pub enum ActivityEvent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConfirmCollisions {
-    /// The session. Knowing its key is the permission.
+    /// The session. Knowing its key authorizes the call.
     pub key: SessionKey,
-    /// The changes that meet unfinished work.
+    /// The changes that collide with unfinished work.
     pub confirmed: List<Confirmed, 0, MOST_CHANGES>,
     /// The ids of the edits that were committed or undone.
     pub ended: List<u64, 0, MOST_EDITS>,
 }
 
-/// A change that meets unfinished work.
+/// A change that collides with unfinished work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmed {
     /// The change.
     pub change: Change,
-    /// The ids of the edits that it meets.
+    /// The ids of the edits that it collides with.
     pub edits: List<u64, 1, MOST_EDITS>,
 }
 
@@ -100,7 +100,7 @@ pub struct Confirmed {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListEdits {
-    /// Only this agent's.
+    /// Lists only this agent's edits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<SessionName>,
 }
@@ -109,11 +109,12 @@ pub struct ListEdits {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct AskApproval {
-    /// The session. Knowing its key is the permission.
+    /// The session. Knowing its key authorizes the call.
     pub key: SessionKey,
     /// The tool.
     pub tool: ToolName,
-    /// Its whole input. `null`, or more than 64 KiB, can only be denied.
+    /// The tool's whole input. A prompt with `null` or more than 64 KiB of input can only be
+    /// denied.
     pub input: Value,
     /// The folder in which it would run.
     pub folder: Str<0, 4_096>,
@@ -163,7 +164,7 @@ pub struct AnswerApproval {
     pub reason: Option<Str<1, 2_000>>,
 }
 
-/// Makes every hook that can pass an answer on wait for one, or ends that.
+/// Turns away mode on or off. While it is on, every hook that can forward an answer waits for one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetAway {

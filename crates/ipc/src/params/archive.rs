@@ -1,5 +1,5 @@
-//! `mail.search` and `mail.export`: everything that this machine holds of its person's correspondence. These methods are
-//! this implementation's own.
+//! `mail.search` and `mail.export`: search and export all of the person's correspondence on this
+//! device. These methods are extensions of this implementation.
 //! Spec: §8.2
 
 use messaging_core::time::Ms;
@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use super::Params;
 use crate::scalars::{Count, Str, Target};
 
-/// Finds mail, received or sent, by what it says.
+/// Searches received and sent mail by its text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SearchMail {
-    /// Words that all stand in it, in any order, whatever their case.
+    /// Words that must all occur, in any order. Case is ignored.
     pub query: Str<1, 256>,
     /// Only with this person, this agent, or in this channel.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -21,17 +21,17 @@ pub struct SearchMail {
     /// Only from this time on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Ms>,
-    /// Where the page before ended.
+    /// The cursor from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<Str<1, 128>>,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 100, 20>,
 }
 
 impl Params for SearchMail {}
 
-/// Reads everything once, oldest first, page by page.
+/// Exports all correspondence page by page, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExportMail {
@@ -41,10 +41,10 @@ pub struct ExportMail {
     /// Only from this time on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Ms>,
-    /// Where the page before ended.
+    /// The cursor from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<Str<1, 128>>,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 200, 100>,
 }

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use super::Params;
 use crate::scalars::List;
 
-/// Founds a channel.
+/// Creates a channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Create {
     /// Its name.
     pub name: ChannelName,
-    /// Its members beside the creator.
+    /// The members other than the creator.
     pub persons: List<PersonId, 0, 31>,
 }
 
@@ -26,7 +26,7 @@ impl Params for Create {}
 pub struct Members {
     /// The channel.
     pub name: ChannelName,
-    /// Whom.
+    /// The persons to add or remove.
     pub persons: List<PersonId, 1, 31>,
 }
 

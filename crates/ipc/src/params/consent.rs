@@ -1,4 +1,4 @@
-//! `grant.*` and `request.*`: what the person allows, and their answers.
+//! `grant.*` and `request.*`: the person's permissions, and their answers to requests.
 //! Spec: §8.2
 
 use messaging_core::ids::{ChannelName, PersonId, Ulid};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Params;
 use crate::shapes::{AgentMail, Ask, ChatLevel};
 
-/// Whom a grant is about: exactly one of the two.
+/// The subject of a grant. Exactly one field must be set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Subject {
@@ -27,7 +27,7 @@ impl Subject {
     }
 }
 
-/// The grants of this person.
+/// Lists this person's grants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListGrants {
@@ -42,28 +42,29 @@ impl Params for ListGrants {
     }
 }
 
-/// The whole new grant for a subject; no level at all is a clear.
+/// Replaces the whole grant for a subject. Setting no level clears the grant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct SetGrant {
-    /// Whom it is about.
+    /// The person or channel that the grant applies to.
     pub subject: Subject,
-    /// Lines.
+    /// The level for chat messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chat: Option<ChatLevel>,
-    /// Agents' lines.
+    /// The level for chat messages from agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_mail: Option<AgentMail>,
-    /// Requests.
+    /// The level for requests to agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ask: Option<Ask>,
-    /// Trust until then.
+    /// Trusts the subject until this time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
-    /// Trust for the usual time.
+    /// Trusts the subject for the default duration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trust: Option<bool>,
-    /// Whether an exact email finds the person; the own grant only.
+    /// Whether the person can be found by exact email address. Valid only in the person's grant
+    /// about themselves.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discoverable: Option<bool>,
 }
@@ -74,13 +75,13 @@ impl Params for SetGrant {
     }
 }
 
-/// The answers to what is held.
+/// The possible answers to a request that is waiting for approval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// Deliver this one.
+    /// Deliver only this request.
     Once,
-    /// Deliver, and ask no more.
+    /// Deliver, and do not ask again.
     Always,
     /// Accept a message request.
     Accept,
@@ -94,11 +95,11 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AnswerRequest {
-    /// What is answered.
+    /// The request's id.
     pub id: Ulid,
     /// The answer.
     pub answer: Answer,
-    /// Whether it goes to every request of the kind from that person.
+    /// Whether the answer applies to all requests of the same kind from that person.
     #[serde(default)]
     pub all: bool,
 }

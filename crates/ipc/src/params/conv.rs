@@ -11,7 +11,7 @@ use crate::line::LINE_BYTES;
 use crate::scalars::{Conversation, Count, Printable, Room, SessionKey, Str};
 use crate::shapes::EntryCursor;
 
-/// One page of a conversation, oldest first.
+/// Reads one page of a conversation, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Read {
@@ -20,21 +20,22 @@ pub struct Read {
     pub key: Option<SessionKey>,
     /// The conversation.
     pub conversation: Conversation,
-    /// One thread of it, by its first line or any other.
+    /// Limits the page to one thread, given by the id of any of its messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub thread: Option<Ulid>,
-    /// The latest before this place.
+    /// Returns the latest entries before this position.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<PageCursor>,
-    /// The earliest after this place.
+    /// Returns the earliest entries after this position.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<PageCursor>,
-    /// At most this many; 50 lines or 30 entries when left out.
+    /// The page size. Defaults to 50 chat messages or 30 entries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<Count<1, 100, 50>>,
 }
 
-/// A place in a conversation: a line's number, or an entry's time and id with `agent:`.
+/// A position in a conversation: a chat message's sequence number, or an entry's time and id for
+/// `agent:`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum PageCursor {
@@ -85,7 +86,7 @@ impl Params for Read {
     }
 }
 
-/// Finds lines.
+/// Searches chat messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Search {
@@ -94,7 +95,7 @@ pub struct Search {
     /// Only in this conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<Room>,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 100, 20>,
 }
@@ -105,7 +106,7 @@ impl Params for Search {}
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListConversations {
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 200, 100>,
 }
@@ -118,13 +119,13 @@ impl Params for ListConversations {}
 pub struct MarkRead {
     /// The conversation.
     pub conversation: Room,
-    /// The newest line that was read.
+    /// The sequence number of the newest message that was read.
     pub up_to: u64,
 }
 
 impl Params for MarkRead {}
 
-/// Follows every conversation of the person.
+/// Subscribes to all of the person's conversations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Subscribe {
@@ -135,18 +136,19 @@ pub struct Subscribe {
 
 impl Params for Subscribe {}
 
-/// The person writes a line.
+/// Sends a chat message from the person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct PersonSend {
-    /// Where.
+    /// The conversation to send to.
     pub conversation: Room,
-    /// What. More than a chat line may hold is `too_large`, which the handler says, so the bound here is the request's.
+    /// The message text. The handler refuses text over the chat limit with `too_large`, so this
+    /// type has only the request's size limit.
     pub text: Str<1, LINE_BYTES>,
     /// Files that were stored through `files.sock`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub files: Option<crate::scalars::List<StoredFile, 0, FILES_PER_LINE>>,
-    /// A line of the thread it belongs to.
+    /// The id of a message in the thread to reply in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub thread: Option<Ulid>,
     /// Makes a repeated call return the first call's result.

@@ -9,34 +9,34 @@ use serde::{Deserialize, Serialize};
 use super::Params;
 use crate::scalars::{List, Secret, Str, True};
 
-/// Whether a window of the person is visible on this host.
+/// Reports whether the person has a visible window on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Attached {
-    /// Whether it is.
+    /// Whether a window is visible.
     pub attached: bool,
 }
 
 impl Params for Attached {}
 
-/// Takes a snapshot of the home, or lets it go.
+/// Takes or releases a snapshot of the home.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Snapshot {
-    /// The caller is done with it.
+    /// Set to release the snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub done: Option<True>,
 }
 
 impl Params for Snapshot {}
 
-/// Leaves a wake ticket at the relay.
+/// Registers a wake ticket with the relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ArmWake {
-    /// Whom the relay calls.
+    /// The URL that the relay calls.
     pub url: Str<1, 512>,
-    /// The ticket it presents.
+    /// The ticket that the relay presents.
     pub ticket: Secret<TICKET_CHARS>,
     /// The agents whose tasks wait for answers.
     pub agents: List<SessionName, 0, 64>,

@@ -19,30 +19,30 @@ pub type Token = Secret<8_192>;
 pub struct Bind {
     /// The token.
     pub token: Token,
-    /// The label; the current one, else `device`, when left out.
+    /// The device's label. Defaults to the current label, or else `device`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub label: Option<Label>,
-    /// What the device is; `laptop` when left out.
+    /// The device's type. Defaults to `laptop`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<DeviceKind>,
 }
 
 impl Params for Bind {}
 
-/// What a link asks for.
+/// Shows the details of a link request before it is approved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ApprovePreview {
     /// The link's text.
     pub link: Secret<TICKET_CHARS>,
-    /// Not read.
+    /// Ignored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sas: Option<Str<0, 64>>,
 }
 
 impl Params for ApprovePreview {}
 
-/// Approves the device of a link.
+/// Approves the device that made a link request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Approve {
@@ -65,23 +65,23 @@ pub enum RemoveReason {
     Lost,
 }
 
-/// Removes a device, or says what that would remove.
+/// Removes a device, or previews the removal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Remove {
-    /// Which.
+    /// The device to remove.
     pub device: MachineId,
-    /// Why; `removed` when left out.
+    /// The reason. Defaults to `removed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<RemoveReason>,
-    /// A fresh token of the account service, for another device.
+    /// A fresh token from the account service, for removing another device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<Token>,
 }
 
 impl Params for Remove {}
 
-/// What a device that no host runs can be.
+/// The types of device that are not run by a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OwnKind {
@@ -94,14 +94,14 @@ pub enum OwnKind {
     Other,
 }
 
-/// Makes a link that another device approves.
+/// Creates a link request for another device to approve.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Link {
-    /// The label; the current one, else `device`, when left out.
+    /// The device's label. Defaults to the current label, or else `device`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub label: Option<Label>,
-    /// What the device is.
+    /// The device's type.
     #[serde(default)]
     pub kind: OwnKind,
 }
@@ -112,10 +112,10 @@ impl Params for Link {}
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Login {
-    /// The label; the current one, else `device`, when left out.
+    /// The device's label. Defaults to the current label, or else `device`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub label: Option<Label>,
-    /// What the device is.
+    /// The device's type.
     #[serde(default)]
     pub kind: OwnKind,
     /// Removes another device instead of binding this one.
@@ -129,18 +129,18 @@ impl Params for Login {}
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LoginRemove {
-    /// Which.
+    /// The device to remove.
     pub device: MachineId,
-    /// Why.
+    /// The reason for the removal.
     #[serde(default)]
     pub reason: RemoveReason,
 }
 
-/// Waits at most this long for a change, ms.
+/// Waits for a change, up to a timeout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Wait {
-    /// How long, ms; 0 answers at once.
+    /// The timeout in ms. With 0, the call returns immediately.
     #[serde(default)]
     pub wait_ms: Count<0, 120_000, 0>,
 }

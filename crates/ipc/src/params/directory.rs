@@ -1,7 +1,8 @@
-//! `directory.find` and `directory.join`: how a home comes into a directory realm.
+//! `directory.find` and `directory.join`: joining a directory realm.
 //! Spec: §15.8
 //!
-//! Ours: the specification pins a directory in the settings, and says nothing of how a person writes it there.
+//! These are our extensions: the specification pins a directory in the settings, but does not say
+//! how a person puts it there.
 
 use messaging_core::ids::{Hash, RelayUrl};
 use schemars::JsonSchema;
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Params;
 
-/// Reads what a relay says of the directory that it serves. Nothing is written.
+/// Fetches a relay's description of its directory. Changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Find {
@@ -25,7 +26,8 @@ impl Params for Find {}
 pub struct Join {
     /// The relay's connect address.
     pub url: RelayUrl,
-    /// The realm that [`Find`] showed: a relay that names another one now is refused `binding_invalid`.
+    /// The realm that [`Find`] returned. If the relay now reports a different one, the call fails
+    /// with `binding_invalid`.
     pub realm: Hash,
 }
 

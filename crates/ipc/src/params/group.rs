@@ -8,14 +8,15 @@ use serde::{Deserialize, Serialize};
 use super::keyed;
 use crate::scalars::{Broadcast, List, SessionKey};
 
-/// The most groups that one agent can be in.
+/// The maximum number of groups that one agent can be in.
 pub const GROUPS_PER_AGENT: usize = 16;
 
 /// Adds agents to a group, or removes them. A group exists while it has members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeGroup {
-    /// The session. An agent may name itself and its descendants, the person anybody.
+    /// The calling session. An agent may name only itself and its descendants; the person may name
+    /// any agent.
     pub key: SessionKey,
     /// Whether to add or to remove.
     pub action: GroupAction,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Params;
 use super::device::Token;
 
-/// Puts new keys in the place of this device's, or says what that would do.
+/// Replaces this device's keys, or previews the replacement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Replace {
@@ -22,7 +22,7 @@ pub struct Replace {
 
 impl Params for Replace {}
 
-/// Erases the account, or says what that would do.
+/// Erases the account, or previews the erasure.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Erase {

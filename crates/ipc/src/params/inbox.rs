@@ -1,4 +1,5 @@
-//! `inbox.*`, `item.read` and `sent.list`: what waits for a session, and what became of what it sent.
+//! `inbox.*`, `item.read` and `sent.list`: a session's incoming items, and the status of its sent
+//! items.
 //! Spec: §8.2
 
 use messaging_core::ids::Ulid;
@@ -15,18 +16,18 @@ use crate::shapes::EntryCursor;
 pub struct ListItems {
     /// The session.
     pub key: SessionKey,
-    /// Only what is not read.
+    /// Lists only unread items.
     #[serde(default)]
     pub unread_only: bool,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 200, 50>,
-    /// Only what stands after this entry in the list.
+    /// Lists only items older than this entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<EntryCursor>,
 }
 
-/// Looks at one item without changing its stage.
+/// Returns one item without changing its stage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetItem {
@@ -39,7 +40,7 @@ pub struct GetItem {
     pub message: bool,
 }
 
-/// How far a client has taken items.
+/// The stages that a client can acknowledge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AckStage {
@@ -49,7 +50,7 @@ pub enum AckStage {
     Read,
 }
 
-/// Says how far items were taken.
+/// Acknowledges that items reached a stage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Ack {
@@ -57,28 +58,29 @@ pub struct Ack {
     pub key: SessionKey,
     /// The items.
     pub ids: List<Ulid, 1, 100>,
-    /// How far.
+    /// The stage reached.
     pub stage: AckStage,
 }
 
-/// Lists what the session sent to agents, newest first. This implementation's own.
+/// Lists the messages that the session sent to agents, newest first. An extension of this
+/// implementation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListSent {
     /// The session.
     pub key: SessionKey,
-    /// Only what was shown on the other side and not answered.
+    /// Lists only messages that were shown to the recipient and not answered.
     #[serde(default)]
     pub unanswered: bool,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 200, 50>,
-    /// Only what stands after this entry in the list.
+    /// Lists only messages older than this entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<EntryCursor>,
 }
 
-/// Reads an item, which marks a received one read.
+/// Reads an item. A received item is marked as read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReadItem {
@@ -88,7 +90,7 @@ pub struct ReadItem {
     pub id: Ulid,
 }
 
-/// Names a sent message or chat line.
+/// Identifies a sent message or chat message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OneSent {

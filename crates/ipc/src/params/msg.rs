@@ -10,7 +10,8 @@ use super::keyed;
 use crate::scalars::{Count, Email, List, Metadata, Printable, SessionKey, Str, Target};
 use crate::shapes::{Part, TaskOrMessage};
 
-/// One send. What else may stand beside `to` depends on whether it names an agent, and is judged by the handler.
+/// Sends one message. The handler checks which other fields are allowed, which depends on whether
+/// `to` is an agent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Send {
@@ -21,7 +22,7 @@ pub struct Send {
     /// Mail or a task; `message` when left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<TaskOrMessage>,
-    /// What is sent.
+    /// The content.
     pub parts: List<Part, 1, PARTS_PER_MESSAGE>,
     /// The A2A context.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,7 +33,7 @@ pub struct Send {
     /// The A2A message id; a fresh ULID when left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message_id: Option<Printable<1, A2A_ID_CHARS>>,
-    /// The envelope, or the line, that this answers.
+    /// The envelope or chat message that this replies to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reply_to: Option<Ulid>,
     /// The A2A metadata.
@@ -47,19 +48,20 @@ pub struct Send {
     /// Delegates on behalf of a task that this session executes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_behalf_of: Option<OnBehalfOf>,
-    /// Whether to ask for a wake; true when left out.
+    /// Whether to ask for the recipient to be woken. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wake: Option<bool>,
     /// Makes a repeated call return the first call's result.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Printable<1, 128>>,
-    /// On a line to the own person: the wish that they contact somebody.
+    /// A suggestion that the person contact someone. Only for a chat message to the agent's own
+    /// person.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request: Option<ContactWish>,
 }
 
 impl Send {
-    /// A send of `parts` with everything optional left out.
+    /// Creates a send of `parts` with no optional fields.
     pub fn new(key: SessionKey, to: Target, parts: List<Part, 1, PARTS_PER_MESSAGE>) -> Self {
         Self {
             key,
@@ -81,21 +83,21 @@ impl Send {
     }
 }
 
-/// The task that a delegation extends, and how it narrows it.
+/// The task that a delegation extends, and the limits that it adds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct OnBehalfOf {
     /// A task that this session executes.
     pub task_id: Ulid,
-    /// What the delegation is limited to.
+    /// The labels that limit the delegation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<List<ScopeLabel, 0, DELEGATION_SCOPES>>,
-    /// How deep it may go on.
+    /// The maximum length of the delegation chain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_depth: Option<Count<1, 4, 4>>,
 }
 
-/// Whom an agent wishes its person to contact.
+/// A contact that an agent suggests to its person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ContactWish {

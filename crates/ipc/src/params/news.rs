@@ -1,4 +1,4 @@
-//! `news.*`: what an agent has not been told yet, and the proof that its model got it.
+//! `news.*`: items that an agent has not seen yet, and confirmation that its model received them.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::ids::{PersonId, Ulid};
@@ -28,7 +28,7 @@ pub struct ListNews {
     pub at_stop: bool,
 }
 
-/// Takes entries off the news, because they were given to the harness. Unknown ids are ignored.
+/// Removes entries from the news because they were passed to the harness. Unknown ids are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct AckNews {
@@ -47,18 +47,19 @@ pub struct AckNews {
     pub as_of: Option<u64>,
 }
 
-/// Settles the unconfirmed acknowledgements of a session that has hooks.
+/// Confirms or rolls back the pending acknowledgements of a session that has hooks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct SettleNews {
     /// The session.
     pub key: SessionKey,
-    /// Whether the model got them. If so, receipts go out; if not, they are news again.
+    /// Whether the model received the entries. If so, receipts are sent; if not, the entries become
+    /// news again.
     pub sent: bool,
-    /// Only those up to this `mark`; all when left out.
+    /// Limits the call to acknowledgements up to this `mark`. Defaults to all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub up_to: Option<u64>,
-    /// Only those of this guarded person.
+    /// Limits the call to entries from this guarded person.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<PersonId>,
 }
@@ -71,15 +72,15 @@ pub struct SettleNews {
 pub struct WaitForNews {
     /// The session.
     pub key: SessionKey,
-    /// Also answers for a request of a guarded person, which the client runs in a peer turn.
+    /// Also returns for a request from a guarded person, which the client runs in a peer turn.
     #[serde(default)]
     pub peer_turns: bool,
 }
 
 /// Reports that the session's turn is ending, and asks what it still has to answer.
 ///
-/// The daemon counts each reminder. When a message has had its reminders, the daemon tells its
-/// sender that no answer came.
+/// The daemon counts each reminder. Once a message has used up its reminders, the daemon notifies
+/// its sender that there was no answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]

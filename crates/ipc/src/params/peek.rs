@@ -13,7 +13,8 @@ use crate::shapes::{TurnRole, WorkState};
 /// The longest text of `session.turn`, in UTF-16 units. Clients cut a longer one.
 pub const TURN_UNITS: usize = 262_144;
 
-/// Sets the session's title and status. A member that is left out stays; an empty text clears it.
+/// Sets the session's title and status. An omitted field is unchanged, and an empty string clears
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetNote {
@@ -46,7 +47,7 @@ pub struct PostTurn {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Peek {
-    /// The session that looks.
+    /// The calling session.
     pub key: SessionKey,
     /// The agent, or a worker that has ended.
     pub agent: SessionName,

@@ -10,13 +10,13 @@ use super::Params;
 use crate::scalars::{Conversation, Count, Email, Str};
 use crate::shapes::EntryCursor;
 
-/// Finds persons by a start of their name, or by a whole email.
+/// Finds persons by a name prefix or a complete email address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Search {
     /// 1 to 64 UTF-16 units, or an email.
     pub query: PeopleQuery,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 25, 10>,
     /// Search only the persons known on this device, without asking the directory.
@@ -32,7 +32,7 @@ impl Params for Search {}
 pub struct FindContacts {
     /// The start of a name, handle or email. A whole email is looked up on this device only.
     pub query: PeopleQuery,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 25, 10>,
     /// Search only the persons known on this device, without asking the directory.
@@ -42,7 +42,7 @@ pub struct FindContacts {
 
 impl Params for FindContacts {}
 
-/// What to look for: the start of a name, or a whole email.
+/// A search query: a name prefix or a complete email address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 #[schemars(inline)]
@@ -73,50 +73,50 @@ pub struct OnePerson {
 
 impl Params for OnePerson {}
 
-/// Asks a stranger to accept the person.
+/// Sends a message request to a stranger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ContactRequest {
     /// Their exact email.
     pub email: Email,
-    /// What to write.
+    /// The request's text.
     pub text: Str<1, REQUEST_CHARS>,
-    /// The suggestion that this settles.
+    /// The agent's suggestion that this request resolves.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Ulid>,
 }
 
 impl Params for ContactRequest {}
 
-/// Whether a request would find anybody.
+/// Checks whether a message request would find a recipient.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ContactPreview {
     /// Their exact email.
     pub email: Email,
-    /// Not read.
+    /// Ignored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<Str<1, REQUEST_CHARS>>,
-    /// Not read.
+    /// Ignored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Ulid>,
 }
 
 impl Params for ContactPreview {}
 
-/// What one of the person's agents exchanged.
+/// Reads the conversations of one of the person's agents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReadAgent {
     /// The agent.
     pub agent: SessionName,
-    /// One conversation of it, `agent:<person>/<agent>`; the list of all when left out.
+    /// The conversation to read, as `agent:<person>/<agent>`. If omitted, lists all conversations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<Conversation>,
-    /// The latest before this entry.
+    /// Returns the latest entries before this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<EntryCursor>,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 100, 30>,
 }
@@ -125,7 +125,7 @@ pub struct ReadAgent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OneMessage {
-    /// Its envelope.
+    /// The envelope id.
     pub id: messaging_core::ids::Ulid,
 }
 

@@ -9,7 +9,7 @@ use super::{Params, keyed};
 use crate::scalars::{List, SessionKey};
 use crate::shapes::WorkerScope;
 
-/// The most agents on one session's allow list.
+/// The maximum number of agents on one session's allow list.
 pub const ALLOWED_AGENTS: usize = 64;
 
 /// Changes an agent's allow list: the local agents that it reaches beyond its scope.

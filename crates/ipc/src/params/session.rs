@@ -15,19 +15,20 @@ pub const GUEST_CLIENT: &str = "guest";
 /// The context id of a guest's mail that announces a contact request. Its notification is then one of a request.
 pub const CONTACT_REQUEST_CONTEXT: &str = "contact-request";
 
-/// Registers a guest: a session that stands for somebody outside, whose mail is always guarded and never leaves this device.
+/// Registers a guest: a session that represents an outside party. Its mail is always guarded and
+/// never leaves this device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RegisterGuest {
     /// The guest's key, made by the client.
     pub key: SessionKey,
-    /// Its name. Suffixed when taken.
+    /// The guest's name. A suffix is added if the name is taken.
     pub name: SessionName,
 }
 
 impl Params for RegisterGuest {}
 
-/// Names a session, or takes up one again.
+/// Registers a new session or resumes an existing one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Register {
@@ -35,10 +36,10 @@ pub struct Register {
     pub key: SessionKey,
     /// The kind of client.
     pub agent: ClientKind,
-    /// The wished name; the agent's kind when left out. Suffixed when taken.
+    /// The requested name. Defaults to the agent's kind. A suffix is added if the name is taken.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<SessionName>,
-    /// How it takes messages; `pull` when left out.
+    /// How the session receives messages. Defaults to `pull`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tier: Option<SessionTier>,
     /// Idle or busy; `idle` when left out.
@@ -53,33 +54,36 @@ pub struct Register {
     /// What it is doing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub doing: Option<Str<0, PRESENCE_TEXT>>,
-    /// What it can do; `["tasks"]` when left out, nothing for `cli`.
+    /// The session's capabilities. Defaults to `["tasks"]`, or to none for `cli`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub features: Option<List<Str<1, FEATURE_CHARS>, 0, FEATURES>>,
-    /// Where the daemon can wake it.
+    /// The host through which the daemon can wake the session.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<Host>,
     /// The session ticket of a Jelly host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ticket: Option<Secret<{ 2 * TICKET_CHARS }>>,
-    /// The folder it works in, which stays on the device. Only a session in the same folder takes
-    /// it over. Left out, a known key keeps its folder.
+    /// The working folder, which never leaves the device. Only a session in the same folder can
+    /// take this session over. If omitted, a known key keeps its folder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub folder: Option<HostLocation>,
-    /// The channels whose chat messages are its news. Left out, a known key keeps its channels.
+    /// The channels whose chat messages count as the session's news. If omitted, a known key keeps
+    /// its channels.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub channels: Option<List<ChannelName, 0, 256>>,
-    /// Hooks show it its news and call `news.settle`; receipts wait for that call. Left out, it
-    /// stays as it is until no client holds the session. `false` ends the conversation's waiter.
+    /// Whether hooks show the session its news and call `news.settle`, in which case receipts wait
+    /// for that call. If omitted, the setting is kept until no client is attached to the session.
+    /// `false` ends the conversation's waiter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hooks: Option<bool>,
-    /// The key of another session. The connections that hold that session hold this one too.
+    /// The key of another session. Connections attached to that session are attached to this one
+    /// too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub beside: Option<SessionKey>,
     /// The harness's id of a worker's conversation, for `spawn --resume`. The first one is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<Printable<1, 128>>,
-    /// The key of the session below which a new one stands. It gets at most that session's scope.
+    /// The key of a new session's parent. The new session's scope is at most the parent's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent: Option<SessionKey>,
     /// Whom a new session may exchange messages with.
@@ -88,7 +92,7 @@ pub struct Register {
 }
 
 impl Register {
-    /// A registration with every optional member left out.
+    /// Creates a registration with no optional fields.
     #[must_use]
     pub const fn new(key: SessionKey, agent: ClientKind) -> Self {
         Self {
@@ -113,7 +117,8 @@ impl Register {
         }
     }
 
-    /// The same without the members that a daemon of store schema 1 refuses; none if it has none.
+    /// Returns a copy without the fields that a daemon with database schema 1 rejects, or `None` if
+    /// none of them is set.
     #[must_use]
     pub fn for_older_daemon(&self) -> Option<Self> {
         let older = Self {
@@ -128,7 +133,7 @@ impl Register {
     }
 }
 
-/// Where a session can be woken while no client holds it.
+/// The host that can wake a session while no client is attached.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Host {
@@ -139,7 +144,7 @@ pub struct Host {
     /// The host's own id of the session.
     #[serde(rename = "sessionID")]
     pub session_id: Printable<1, 128>,
-    /// The host's process.
+    /// The host's process id.
     pub pid: u32,
 }
 
@@ -167,7 +172,7 @@ impl HostKind {
 pub struct HostLocation(String);
 
 impl HostLocation {
-    /// Takes a path of the two forms, of at most 4,096 bytes and without control characters.
+    /// Parses a POSIX or drive path of at most 4,096 bytes, without control characters.
     pub fn parse(text: &str) -> Option<Self> {
         let drive = matches!(text.as_bytes(), [letter, b':', b'\\' | b'/', _, ..] if letter.is_ascii_alphabetic());
         let posix = text.starts_with('/');
@@ -196,10 +201,11 @@ impl Params for Register {
         }
     }
 
-    // Registering makes the key this connection's, so it is not scoped by a key that is held already.
+    // `key` is not overridden: registering is what binds the key to this connection, so it need not
+    // be bound already.
 }
 
-/// Changes what a session shows.
+/// Updates a session's presence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Update {
@@ -240,7 +246,7 @@ impl super::Params for CheckCaller {}
 pub struct ProcessRef {
     /// Its id.
     pub pid: u32,
-    /// When it started, as the system's process table counts.
+    /// The start time, as reported by the system's process table.
     pub start: u64,
 }
 

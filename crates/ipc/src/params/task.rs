@@ -12,7 +12,7 @@ use super::{Params, keyed};
 use crate::scalars::{Count, List, Metadata, Printable, SessionKey, Str};
 use crate::shapes::{Part, TaskRole};
 
-/// One task.
+/// Gets one task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Get {
@@ -20,18 +20,18 @@ pub struct Get {
     pub key: SessionKey,
     /// The task.
     pub task_id: Ulid,
-    /// Which record, when the session holds both.
+    /// The record to return, if the session is both requester and executor.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<TaskRole>,
 }
 
-/// Tasks, most recently updated first.
+/// Lists tasks, most recently updated first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ListTasks {
     /// The session.
     pub key: SessionKey,
-    /// Only with this part in it.
+    /// Only tasks in which the session has this role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<TaskRole>,
     /// Only in these states.
@@ -46,15 +46,15 @@ pub struct ListTasks {
     /// Only changed at or after this time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub updated_after: Option<Ms>,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 100, 50>,
-    /// Where the last page ended.
+    /// The cursor from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<Str<1, 512>>,
 }
 
-/// The executor reports.
+/// Reports a task's state or result. Called by the executor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Update {
@@ -65,16 +65,16 @@ pub struct Update {
     /// The new state; never SUBMITTED.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<TaskState>,
-    /// What to say about it; needs `state`.
+    /// The status message. Requires `state`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<List<Part, 1, PARTS_PER_MESSAGE>>,
     /// A result, or a piece of one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub artifact: Option<ArtifactParam>,
-    /// Whether the artifact's parts follow those it has.
+    /// Whether to append the parts to the existing artifact.
     #[serde(default)]
     pub append: bool,
-    /// Whether the artifact is whole now.
+    /// Whether this is the artifact's last chunk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_chunk: Option<bool>,
     /// The status update's A2A metadata.
@@ -92,10 +92,10 @@ pub struct ArtifactParam {
     /// Its name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<Str<0, 256>>,
-    /// What it is.
+    /// The artifact's description.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<Str<0, 2_000>>,
-    /// What it holds.
+    /// The artifact's content.
     pub parts: List<Part, 1, PARTS_PER_MESSAGE>,
     /// Its A2A metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -124,7 +124,7 @@ impl Params for Update {
     }
 }
 
-/// The requester gives up.
+/// Cancels a task. Called by the requester.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Cancel {
@@ -132,18 +132,19 @@ pub struct Cancel {
     pub key: SessionKey,
     /// The task.
     pub task_id: Ulid,
-    /// Why.
+    /// The reason for canceling.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Str<0, CANCEL_REASON_CHARS>>,
 }
 
 keyed!(Get, ListTasks, Cancel);
 
-/// The tasks of every session of this device, for its person. A task between two of them is listed once, as the requester's.
+/// Lists the tasks of every session on this device, for its person. A task between two local
+/// sessions is listed once, as the requester's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListAll {
-    /// Only with this part in it.
+    /// Only tasks in which a local session has this role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<TaskRole>,
     /// Only in these states.
@@ -152,17 +153,17 @@ pub struct ListAll {
     /// Only with this agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<SessionAddress>,
-    /// At most this many.
+    /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 100, 50>,
-    /// Where the last page ended.
+    /// The cursor from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<Str<1, 512>>,
 }
 
 impl Params for ListAll {}
 
-/// One task of any session of this device, for its person.
+/// Gets one task of any session on this device, for its person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct GetAny {
@@ -178,7 +179,7 @@ impl Params for GetAny {}
 pub struct CancelAny {
     /// The task.
     pub task_id: Ulid,
-    /// Why.
+    /// The reason for canceling.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Str<0, CANCEL_REASON_CHARS>>,
 }

@@ -1,4 +1,4 @@
-//! `team.*`: founding, joining and administering a team.
+//! `team.*`: creating, joining and administering a team.
 //! Spec: §8.2
 
 use messaging_core::ids::{EncKey, Hash, Label, MachineId, RelayUrl, RosterPerson, TeamName, Ulid};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Params;
 use crate::scalars::{Count, Secret};
 
-/// Founds a team at a relay.
+/// Creates a team on a relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Create {
@@ -20,7 +20,7 @@ pub struct Create {
     pub team: TeamName,
     /// The founder.
     pub person: RosterPerson,
-    /// This machine's label.
+    /// This device's label.
     pub label: Label,
 }
 
@@ -40,7 +40,7 @@ pub struct CreatePersonal {
 
 impl Params for CreatePersonal {}
 
-/// Puts the team on a relay, or follows its relay to a new address.
+/// Puts the team on a relay, or updates its relay's address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetRelay {
@@ -70,13 +70,13 @@ impl Params for WithKey<SetRelay> {}
 pub struct Join {
     /// The ticket.
     pub ticket: Secret<TICKET_CHARS>,
-    /// This machine's label.
+    /// This device's label.
     pub label: Label,
 }
 
 impl Params for Join {}
 
-/// Makes keys that an admin can admit without a ticket.
+/// Generates keys that an admin can add to the team without a ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pair {
@@ -86,17 +86,17 @@ pub struct Pair {
     pub team: Hash,
     /// The person.
     pub person: RosterPerson,
-    /// This machine's label.
+    /// This device's label.
     pub label: Label,
 }
 
 impl Params for Pair {}
 
-/// Admits exactly these keys.
+/// Adds the device with exactly these keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Add {
-    /// The machine.
+    /// The device.
     pub machine: MachineId,
     /// Its encryption key.
     pub enc: EncKey,
@@ -108,34 +108,34 @@ pub struct Add {
 
 impl Params for Add {}
 
-/// Makes an invite.
+/// Creates an invite.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Invite {
-    /// Whom it is for.
+    /// The invited person.
     pub person: RosterPerson,
-    /// How long it holds, ms; a day when left out.
+    /// How long the invite is valid, in ms. Defaults to one day.
     #[serde(default)]
     pub ttl_ms: Count<60_000, TTL_MS, 86_400_000>,
 }
 
 impl Params for Invite {}
 
-/// Takes an invite back.
+/// Revokes an invite.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Revoke {
-    /// Which.
+    /// The invite to revoke.
     pub invite_id: Ulid,
 }
 
 impl Params for Revoke {}
 
-/// Changes a machine's role.
+/// Changes a device's role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetRole {
-    /// Which machine.
+    /// The device.
     pub machine: MachineId,
     /// Its new role.
     pub role: Role,
@@ -143,11 +143,11 @@ pub struct SetRole {
 
 impl Params for SetRole {}
 
-/// Names one machine.
+/// Identifies one device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OneMachine {
-    /// The machine.
+    /// The device.
     pub machine: MachineId,
 }
 

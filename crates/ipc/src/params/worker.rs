@@ -17,15 +17,16 @@ pub const PROMPT_BYTES: usize = 100_000;
 /// How long a call may wait, in ms.
 pub type WaitMs = Count<0, 3_600_000, 0>;
 
-/// Creates a worker's session and task. The caller is the worker's keeper.
+/// Creates a worker's session and task. The caller becomes the worker's keeper, the process that
+/// supervises it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Spawn {
-    /// The parent session. Knowing its key is the permission.
+    /// The parent session. Knowing its key authorizes the call.
     pub key: SessionKey,
     /// The key of the worker's new session.
     pub worker_key: SessionKey,
-    /// The secret by which the keeper reports. The worker does not get it.
+    /// The secret that authenticates the keeper's reports. The worker does not get it.
     pub keeper_key: SessionKey,
     /// The worker's name.
     pub name: SessionName,
@@ -34,7 +35,7 @@ pub struct Spawn {
     /// The task's text; the title when left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prompt: Option<Str<1, PROMPT_BYTES>>,
-    /// The narrower of `tree` and the parent's scope when left out.
+    /// The worker's scope. Defaults to the narrower of `tree` and the parent's scope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<WorkerScope>,
     /// The preset that it runs.
@@ -58,7 +59,8 @@ pub struct Spawn {
     /// Makes a repeated call return the first call's worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Printable<1, 128>>,
-    /// The caller keeps a command that another program started. The worker is then not lost when the caller goes.
+    /// Set if another program started the command. The worker then does not count as lost when the
+    /// caller exits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external: Option<External>,
 }
@@ -87,30 +89,30 @@ pub struct Watch {
     pub keeper_key: SessionKey,
 }
 
-/// Stores a worker's output so far, or its end. A report after the end changes nothing.
+/// Stores a worker's output so far, or its exit. Reports after the exit are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Report {
     /// The keeper's secret.
     pub keeper_key: SessionKey,
-    /// The cleaned end of standard output.
+    /// The sanitized tail of standard output.
     pub output: Str<0, OUTPUT_BYTES>,
-    /// Whether its start is missing.
+    /// Whether the start of the output was cut off.
     pub cut: bool,
     /// How the worker ended, once its processes are gone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
 }
 
-/// Stores a worker's end, as a last [`Report`] does, with its whole output and the observed facts.
+/// Stores a worker's exit, like a final [`Report`], with its whole output and the observed facts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Finish {
     /// The keeper's secret.
     pub keeper_key: SessionKey,
-    /// The cleaned end of its output.
+    /// The sanitized tail of the output.
     pub output: Str<0, RESULT_BYTES>,
-    /// Whether its start is missing.
+    /// Whether the start of the output was cut off.
     pub cut: bool,
     /// How it ended.
     pub end: End,
@@ -132,7 +134,7 @@ pub struct GetObserved {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct End {
-    /// Why.
+    /// The reason why the command ended.
     pub reason: EndReason,
     /// The exit status; 128 plus the number for a signal.
     #[serde(default, deserialize_with = "or_null")]
@@ -140,7 +142,7 @@ pub struct End {
     /// The signal that ended it.
     #[serde(default, deserialize_with = "or_null")]
     pub signal: Option<i32>,
-    /// The cleaned end of standard error.
+    /// The sanitized tail of standard error.
     pub stderr: Str<0, STDERR_BYTES>,
 }
 
@@ -155,7 +157,7 @@ pub struct ListWorkers {
     pub all: bool,
 }
 
-/// Returns workers once they have ended, or as they are when the time is over.
+/// Waits for workers to end. On timeout, returns their current state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct WaitForWorkers {
@@ -163,7 +165,7 @@ pub struct WaitForWorkers {
     pub key: SessionKey,
     /// The workers; when empty, the running ones that the session started.
     pub names: List<SessionName, 0, 200>,
-    /// Answers when one has ended.
+    /// Returns as soon as any one of them has ended.
     #[serde(default)]
     pub any: bool,
     /// The longest wait.
@@ -171,7 +173,7 @@ pub struct WaitForWorkers {
     pub wait_ms: WaitMs,
 }
 
-/// Starts to stop workers and their descendants. `worker.wait` tells when they have ended.
+/// Starts stopping workers and their descendants. Use `worker.wait` to wait until they have ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StopWorkers {

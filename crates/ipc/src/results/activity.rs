@@ -23,13 +23,14 @@ pub struct Activities {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Reported {
-    /// The changes that may meet other agents' work. Only git knows whether that work is still there.
+    /// The changes that may collide with other agents' work. Only git knows whether that work is
+    /// still there.
     pub overlaps: Vec<Overlap>,
-    /// The collisions that were taken.
+    /// The collisions returned because `take_collisions` was set.
     pub collisions: Vec<Collision>,
 }
 
-/// A change that may meet other agents' work.
+/// A change that may collide with other agents' work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Overlap {
     /// The change.
@@ -74,7 +75,7 @@ pub enum Decision {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Approvals {
-    /// The prompts that wait, oldest first. Above 2 MiB of inputs, the newest are left out.
+    /// The pending prompts, oldest first. Above 2 MiB of inputs, the newest are omitted.
     pub approvals: Vec<Approval>,
     /// The latest 256 prompts that were answered or withdrawn.
     pub ended: Vec<Ulid>,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::shapes::{A2aObject, ChatLine, Direction, PeerRef, StageAt};
 
-/// One message between agents, as this machine holds it.
+/// A message between agents, as stored on this device.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HeldMail {
@@ -20,7 +20,7 @@ pub struct HeldMail {
     pub at: Ms,
     /// In or out.
     pub direction: Direction,
-    /// The session of this machine that got or sent it.
+    /// The local session that received or sent the message.
     pub session: SessionName,
     /// The other end.
     pub peer: PeerRef,
@@ -34,32 +34,33 @@ pub struct HeldMail {
     /// The envelope it answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reply_to: Option<Ulid>,
-    /// How far it is.
+    /// The delivery stage.
     pub stage: Stage,
     /// Why it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<Code>,
     /// When the sender wrote it.
     pub sent_at: Ms,
-    /// Every stage of what was sent, oldest first; with `mail.export`.
+    /// The delivery history of a sent message, oldest first. Only in `mail.export`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<Vec<StageAt>>,
     /// The part of the text where the first word was found; with `mail.search`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub excerpt: Option<PeerText>,
-    /// The whole A2A message; with `mail.export`. Absent for what was sent while no copies were kept.
+    /// The whole A2A message. Only in `mail.export`, and absent if it was sent while copies were
+    /// not being kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<A2aObject>,
 }
 
-/// One thing that this machine holds.
+/// One stored item.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant, reason = "a result is made once and written out")]
 pub enum Held {
     /// A message between agents.
     Mail(HeldMail),
-    /// A line of a direct conversation or a channel.
+    /// A chat message in a direct conversation or a channel.
     Line(ChatLine),
 }
 
@@ -68,17 +69,18 @@ pub enum Held {
 pub struct MailHits {
     /// The messages.
     pub hits: Vec<HeldMail>,
-    /// Where to go on; absent when everything was looked at. A page may be empty and still have one.
+    /// The cursor for the next page. Absent when the search is complete. An empty page may still
+    /// have one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
 }
 
-/// A page of everything, oldest first.
+/// A page of the export, oldest first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct HeldPage {
-    /// What is held.
+    /// The stored items.
     pub entries: Vec<Held>,
-    /// Where to go on; absent on the last page.
+    /// The cursor for the next page. Absent on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
 }

@@ -13,11 +13,11 @@ use crate::shapes::{ChatLine, ConvEntry, ConversationView};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum ConvPage {
-    /// Lines of a direct conversation or a channel.
+    /// Chat messages in a direct conversation or a channel.
     Lines {
         /// The conversation.
         conversation: Room,
-        /// The lines.
+        /// The chat messages.
         lines: Vec<ChatLine>,
         /// Whether more follow in the direction read.
         more: bool,
@@ -33,10 +33,10 @@ pub enum ConvPage {
     },
 }
 
-/// The lines found, newest first.
+/// The matching chat messages, newest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Hits {
-    /// The lines.
+    /// The chat messages.
     pub hits: Vec<ChatLine>,
     /// Whether more were found.
     pub more: bool,
@@ -53,31 +53,31 @@ pub struct Conversations {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadState {
-    /// The newest line read.
+    /// The sequence number of the newest read message.
     pub read_up_to: u64,
-    /// Lines not read.
+    /// The number of unread messages.
     pub unread: u64,
 }
 
-/// Where a subscription begins.
+/// The starting point of a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ConvSubscribed {
-    /// The newest number at the call.
+    /// The latest sequence number at the time of the call.
     pub seq: u64,
-    /// Whether the replay could not be complete, and was left out.
+    /// Whether the replay was skipped because it would have been incomplete.
     pub gap: bool,
 }
 
-/// The line as it was filed.
+/// A sent chat message, as stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LineSent {
     /// Its id.
     pub id: Ulid,
-    /// Where.
+    /// The conversation.
     pub conversation: Room,
-    /// Its number here.
+    /// The local sequence number.
     pub seq: u64,
-    /// When.
+    /// The send time.
     pub at: Ms,
 }
 

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::scalars::True;
 
-/// The daemon stops now.
+/// Confirmation that the daemon is stopping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Stopping {
     /// Always true.
     pub ok: True,
-    /// The process that will be gone.
+    /// The id of the process that will exit.
     pub pid: u32,
 }
 
@@ -27,26 +27,26 @@ pub struct SnapshotFile {
     pub sha256: String,
 }
 
-/// A snapshot that is held, or one that was let go.
+/// The result of taking or releasing a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, rename_all_fields = "camelCase")]
 pub enum Snapshotted {
-    /// Held until it is let go.
+    /// A snapshot was taken, and is kept until it is released.
     Held {
         /// The folder.
         folder: String,
         /// Its files.
         files: Vec<SnapshotFile>,
-        /// The store's schema.
+        /// The database schema version.
         store_schema: u64,
-        /// The moment it shows.
+        /// The time of the snapshot.
         at: Ms,
-        /// When the daemon lets it go by itself.
+        /// The time at which the daemon releases the snapshot automatically.
         until: Ms,
     },
-    /// Let go.
+    /// The snapshot was released.
     Released {
-        /// False when none was held.
+        /// False if there was no snapshot.
         released: bool,
     },
 }
@@ -55,13 +55,13 @@ pub enum Snapshotted {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WakeState {
-    /// It has.
+    /// The relay has the ticket.
     Armed,
-    /// It gets it at the next welcome.
+    /// The ticket will be sent when the relay next accepts the connection.
     Pending,
 }
 
-/// A wake ticket left at the relay.
+/// A wake ticket registered with the relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct WakeArmed {
     /// Whether the relay has it.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::scalars::{Sas, Secret};
 use crate::shapes::{DeviceKind, DeviceView, Vouch};
 
-/// This device as it is bound.
+/// This device's binding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Bound {
     /// Its person.
@@ -20,22 +20,23 @@ pub struct Bound {
     pub seq: u64,
 }
 
-/// What a link asks for.
+/// The details of a link request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ApproveAsk {
     /// The new device.
     pub device: MachineId,
     /// Its label.
     pub label: Label,
-    /// What it is.
+    /// The device's type.
     pub kind: DeviceKind,
     /// The code that its screen shows.
     pub sas: Sas,
-    /// Its key in a form that people compare: its screen shows that, too. Six digits alone can be ground.
+    /// The key fingerprint, which the new device's screen also shows. Six digits alone could be
+    /// brute-forced.
     pub fingerprint: String,
 }
 
-/// The device as it is approved.
+/// The approved device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Approved {
     /// Its person.
@@ -48,22 +49,22 @@ pub struct Approved {
     pub seq: u64,
 }
 
-/// What a removal would remove.
+/// The device that would be removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RemovePreview {
     /// Its label.
     pub label: Label,
-    /// What it is.
+    /// The device's type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<DeviceKind>,
     /// Who vouches for it.
     pub vouch: Vouch,
     /// Whether it is current.
     pub current: bool,
-    /// Whether it is this very device.
+    /// Whether it is this device.
     #[serde(rename = "self")]
     pub own: bool,
-    /// Since when it is bound.
+    /// When the device was bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Ms>,
 }
@@ -78,7 +79,7 @@ pub struct Devices {
 /// A device that was removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Removed {
-    /// Which.
+    /// The removed device.
     pub device: MachineId,
     /// The log entry's number.
     pub seq: u64,
@@ -91,8 +92,8 @@ pub struct Linked {
     pub link: Secret<4_096>,
     /// The code that both screens show.
     pub sas: Sas,
-    /// This device's key in a form that people compare: both screens show that, too.
+    /// This device's key fingerprint, which both screens also show.
     pub fingerprint: String,
-    /// When it ends.
+    /// The expiry time.
     pub expires: Ms,
 }

@@ -9,22 +9,22 @@ use serde::{Deserialize, Serialize};
 use crate::scalars::OrNull;
 use crate::shapes::{DaemonAlarm, DeviceKind, DeviceView, LoginStart, Via, Vouch};
 
-/// The device that a replacement replaces.
+/// The device being replaced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Predecessor {
     /// The device.
     pub device: MachineId,
     /// Its label.
     pub label: Label,
-    /// What it is.
+    /// The device's type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<DeviceKind>,
     /// Who vouches for it.
     pub vouch: Vouch,
-    /// How it came.
+    /// How the device was bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,
-    /// Since when.
+    /// When the device was bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Ms>,
     /// Whether it is current.
@@ -37,18 +37,18 @@ pub struct Predecessor {
 pub struct ReplacePreview {
     /// The device it replaces.
     pub predecessor: Predecessor,
-    /// Why, or null for a wish.
+    /// The alarm that requires the replacement, or null if it is voluntary.
     pub alarm: OrNull<DaemonAlarm>,
     /// The new device, once its keys are made.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub device: Option<MachineId>,
-    /// How many sign-ins it still takes, 0 to 2.
+    /// The number of sign-ins still needed, 0 to 2.
     pub sign_ins: u64,
-    /// One fixed sentence.
+    /// A fixed sentence that describes the effect.
     pub sentence: String,
 }
 
-/// How far a replacement is.
+/// The progress of a replacement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum Replaced {
@@ -86,9 +86,9 @@ pub struct ErasePreview {
     pub person: PersonId,
     /// Every current device.
     pub devices: Vec<DeviceView>,
-    /// How many sign-ins it takes, 0 or 1.
+    /// The number of sign-ins needed, 0 or 1.
     pub sign_ins: u64,
-    /// How many erasures the directory takes a day.
+    /// The number of erasures that the directory allows per day.
     pub per_day: u64,
     /// What is lost, one fixed sentence.
     pub lost: String,
@@ -96,7 +96,7 @@ pub struct ErasePreview {
     pub kept: String,
 }
 
-/// How far an erasure is.
+/// The progress of an erasure.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum Erased {

@@ -16,7 +16,7 @@ use crate::shapes::{A2aObject, InboxItem, StageAt, Waiting};
 pub struct InboxPage {
     /// The items.
     pub items: Vec<InboxItem>,
-    /// Items of the session not read, on every page together.
+    /// The session's total number of unread items, across all pages.
     pub unread: u64,
     /// Whether more follow.
     pub more: bool,
@@ -32,7 +32,7 @@ pub struct InboxEntry {
     pub message: Option<A2aObject>,
 }
 
-/// The items whose stage moved.
+/// The items whose stage changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Acked {
     /// Their ids.
@@ -45,13 +45,13 @@ pub struct Acked {
 pub struct SentItem {
     /// The envelope's id.
     pub id: Ulid,
-    /// Where it went, in full.
+    /// The recipient's full address.
     pub to: SessionAddress,
     /// The A2A message id.
     pub message_id: String,
     /// The A2A context id: a peer's text when the message answers one.
     pub context_id: PeerText,
-    /// The task that it asks for, or goes on with.
+    /// The task that the message requests or follows up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task_id: Option<Ulid>,
     /// The envelope it answers.
@@ -60,7 +60,7 @@ pub struct SentItem {
     /// The text parts joined by line feeds, at most 280 UTF-16 units; absent while no copies are kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<PeerText>,
-    /// How far it got.
+    /// The delivery stage.
     pub stage: Stage,
     /// Why it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,11 +68,11 @@ pub struct SentItem {
     /// Why it has not gone to the relay yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Waiting>,
-    /// When it got so far.
+    /// When the message reached that stage.
     pub stage_at: Ms,
     /// When it was sent.
     pub at: Ms,
-    /// When it ends.
+    /// The expiry time.
     pub exp: Ms,
 }
 
@@ -85,7 +85,7 @@ pub struct SentPage {
     pub more: bool,
 }
 
-/// Where a message or a chat line stands in the outbox.
+/// The outbox status of a message or chat message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OutboxState {
     /// Whether the relay is connected and its answer is still to come.
@@ -100,20 +100,20 @@ pub struct OutboxState {
 #[serde(tag = "kind", rename_all = "snake_case", rename_all_fields = "camelCase")]
 #[allow(clippy::large_enum_variant, reason = "a result is made once and written out")]
 pub enum ItemRead {
-    /// It came in, and is read now.
+    /// A received item, which is now marked as read.
     Received {
         /// The item.
         item: InboxItem,
         /// The whole A2A message with its provenance.
         message: A2aObject,
     },
-    /// The session sent it.
+    /// An item that the session sent.
     Sent {
         /// The envelope.
         envelope_id: Ulid,
-        /// Where it went.
+        /// The recipient.
         to: String,
-        /// How far it got.
+        /// The delivery stage.
         stage: Stage,
         /// Why it was rejected.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -121,7 +121,7 @@ pub enum ItemRead {
         /// Why it has not gone to the relay yet.
         #[serde(skip_serializing_if = "Option::is_none")]
         waiting: Option<Waiting>,
-        /// Every step, oldest first.
+        /// The delivery history, oldest first.
         history: Vec<StageAt>,
         /// The whole A2A message; absent while no copies are kept.
         #[serde(skip_serializing_if = "Option::is_none")]

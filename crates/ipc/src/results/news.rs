@@ -15,9 +15,9 @@ pub struct NewsPage {
     /// Mail from the person's own terminal, then tasks and failed sends, then other mail, then
     /// chat messages.
     pub entries: Vec<NewsEntry>,
-    /// Inbox items that are news, listed or not.
+    /// The total number of inbox items that are news, including those not listed.
     pub items: u64,
-    /// A number that covers all news and acknowledgements so far.
+    /// A high-water mark that covers all news and acknowledgements so far.
     pub mark: u64,
     /// Whether a `news.wait` call is open for the session.
     pub has_waiter: bool,
@@ -26,7 +26,7 @@ pub struct NewsPage {
     pub unanswered: Vec<InboxItem>,
 }
 
-/// One thing that an agent has not been told.
+/// One item that an agent has not seen yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum NewsEntry {
@@ -41,7 +41,7 @@ pub enum NewsEntry {
     Task {
         /// The task as it is now.
         task: TaskListItem,
-        /// How far the other side is trusted.
+        /// The other side's trust level.
         consent: ConsentClass,
         /// The worker that executes it, with its result once it has ended.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,7 +63,7 @@ pub enum NewsEntry {
     Line {
         /// The chat message.
         line: ChatLine,
-        /// How far its author is trusted.
+        /// The author's trust level.
         consent: ConsentClass,
     },
 }
@@ -84,7 +84,7 @@ impl NewsEntry {
 /// The result of `news.ack`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NewsMark {
-    /// A number that covers this acknowledgement and all earlier ones.
+    /// A high-water mark that covers this acknowledgement and all earlier ones.
     pub mark: u64,
 }
 
@@ -100,7 +100,7 @@ pub enum Waited {
     },
     /// A newer call waits for the session, or its conversation was closed.
     Replaced,
-    /// No client holds the session.
+    /// No client is attached to the session.
     Gone,
 }
 

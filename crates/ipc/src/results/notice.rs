@@ -6,21 +6,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::shapes::Notice;
 
-/// Where a subscription begins.
+/// The starting point of a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NoticeSubscribed {
-    /// How many notices were sent again.
+    /// The number of notifications that were replayed.
     pub replayed: u64,
 }
 
 /// The person's counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Counts {
-    /// Lines of others not read.
+    /// The number of unread chat messages from others.
     pub unread: u64,
     /// Requests to answer.
     pub requests: u64,
-    /// Unread messages in the person's mailboxes, such as `me/cli`. Absent when there are none, as the next two are.
+    /// Unread messages in the person's mailboxes, such as `me/cli`. This field and the next two are
+    /// omitted when zero.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub mail: u64,
     /// Tasks that the person asked for, and that wait for their input.
@@ -35,18 +36,18 @@ fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
-/// The notices not yet seen, newest first.
+/// The unseen notifications, newest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Notices {
-    /// The notices.
+    /// The notifications.
     pub notices: Vec<Notice>,
     /// The person's counts.
     pub counts: Counts,
 }
 
-/// How many notices were marked.
+/// The result of marking notifications as seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NoticesAcked {
-    /// Their number.
+    /// The number of notifications marked.
     pub acked: u64,
 }

@@ -44,7 +44,7 @@ pub struct Peeked {
     /// Its status.
     #[serde(default, deserialize_with = "or_null")]
     pub status: Option<AgentStatus>,
-    /// The cleaned end of a worker's standard output so far.
+    /// The sanitized tail of a worker's standard output so far.
     #[serde(default, deserialize_with = "or_null")]
     pub output: Option<PeerText>,
     /// Its latest turns, oldest first.

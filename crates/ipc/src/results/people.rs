@@ -48,21 +48,21 @@ pub struct PersonDetail {
     pub device_changes: Option<Vec<DeviceChangeView>>,
 }
 
-/// A message request on its way.
+/// A message request that was sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContactRequested {
-    /// The line.
+    /// The chat message's id.
     pub id: Ulid,
     /// The conversation with them.
     pub conversation: Room,
-    /// Who was found.
+    /// The person who was found.
     pub person: PersonId,
 }
 
-/// Whether a message request would find anybody.
+/// The result of checking whether a message request would find a recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContactFound {
-    /// Whether it would.
+    /// Whether a recipient was found.
     pub found: bool,
 }
 
@@ -73,7 +73,7 @@ pub struct CardAsked {
     pub sent: bool,
 }
 
-/// What one of the person's agents is at.
+/// The state of one of the person's agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AgentState {
@@ -81,7 +81,7 @@ pub enum AgentState {
     Idle,
     /// In a turn.
     Busy,
-    /// No client holds it.
+    /// No client is attached.
     Kept,
 }
 
@@ -91,14 +91,14 @@ pub enum AgentState {
 pub struct AgentView {
     /// Its name.
     pub agent: SessionName,
-    /// How many others it exchanged something with.
+    /// The number of other agents that it has exchanged messages with.
     pub conversations: u64,
-    /// Its mail not read.
+    /// The number of unread mail items.
     pub unread: u64,
-    /// Its last traffic.
+    /// The time of its last message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_at: Option<Ms>,
-    /// What it is at.
+    /// The agent's state.
     pub state: AgentState,
     /// The kind of client that runs it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,7 +118,7 @@ pub struct AgentView {
     /// The status that it set.
     #[serde(default, deserialize_with = "crate::scalars::or_null")]
     pub status: Option<crate::shapes::AgentStatus>,
-    /// The session that started it, or that it runs below.
+    /// The parent session.
     #[serde(default, deserialize_with = "crate::scalars::or_null")]
     pub parent: Option<SessionName>,
     /// Set for a worker.
@@ -140,19 +140,19 @@ pub struct Agents {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AgentConversation {
-    /// With whom.
+    /// The conversation, identified by the other agent.
     pub conversation: Conversation,
-    /// Mail not read.
+    /// The number of unread mail items.
     pub unread: u64,
-    /// Its last traffic.
+    /// The time of the last message.
     pub last_at: Ms,
 }
 
-/// What an agent exchanged.
+/// An agent's conversations, or a page of one of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum AgentRead {
-    /// With whom, most recent first.
+    /// The list of conversations, most recent first.
     Conversations {
         /// The conversations.
         conversations: Vec<AgentConversation>,
@@ -163,7 +163,7 @@ pub enum AgentRead {
         conversation: Conversation,
         /// The entries.
         entries: Vec<ConvEntry>,
-        /// Whether more came before.
+        /// Whether there are earlier entries.
         more: bool,
     },
 }

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::shapes::{GrantView, NoticeFrom, RequestView, ReviewItem};
 
-/// The grants, newest first, and what lapsed.
+/// The grants, newest first, and the lapsed levels.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Grants {
     /// The grants.
     pub grants: Vec<GrantView>,
-    /// Levels that lapsed with their signer.
+    /// The levels that lapsed when their signing device was removed.
     pub review: Vec<ReviewItem>,
 }
 
@@ -23,28 +23,28 @@ pub struct GrantSet {
     pub grant: GrantView,
 }
 
-/// What a grant would mean.
+/// A description of a grant's effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GrantPreview {
-    /// One fixed sentence.
+    /// A fixed sentence that describes the effect.
     pub sentence: String,
 }
 
-/// What is held for the person.
+/// The requests that are waiting for the person's approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Requests {
     /// Asks oldest first, then contacts, then suggestions.
     pub requests: Vec<RequestView>,
 }
 
-/// What was answered.
+/// The requests that were answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Answered {
     /// The ids.
     pub answered: Vec<Ulid>,
 }
 
-/// The kinds of held things.
+/// The kinds of request that can wait for approval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RequestKind {
@@ -61,25 +61,25 @@ pub enum RequestKind {
 /// What an answer would do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AnswerPreview {
-    /// What is answered.
+    /// The kind of request.
     pub kind: RequestKind,
-    /// Whom it reaches; of a suggestion, the own person.
+    /// The person whom the answer affects. For a suggestion, the own person.
     pub from: NoticeFrom,
-    /// The sender's agent; of a suggestion, the suggesting one.
+    /// The sender's agent. For a suggestion, the agent that made it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<SessionName>,
-    /// The own agent it is for.
+    /// The local agent that the request is for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<SessionName>,
-    /// How many requests it settles.
+    /// The number of requests that the answer resolves.
     pub count: u64,
-    /// One fixed sentence.
+    /// A fixed sentence that describes the effect.
     pub sentence: String,
 }
 
 /// The result of `request.get`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RequestText {
-    /// Everything in the message that a reader can get, as text.
+    /// All readable content of the message, as text.
     pub text: messaging_core::peer_text::PeerText,
 }

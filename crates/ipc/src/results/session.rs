@@ -19,16 +19,16 @@ pub struct Registered {
     /// Its full address; absent before this device is set up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<SessionAddress>,
-    /// Whether it took up a kept session's name and inbox.
+    /// Whether it took over an offline session's name and inbox.
     pub taken_over: bool,
-    /// Items not read.
+    /// The number of unread items.
     pub unread: u64,
     /// Whether hooks should post its turns with `session.turn`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub peek: bool,
 }
 
-/// Everyone this machine knows.
+/// The contacts known on this device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Contacts {
     /// Agent sessions: own first, then by address; at most 2,000.
@@ -40,8 +40,8 @@ pub struct Contacts {
 }
 
 impl Contacts {
-    /// Whether the person of the agent at `address` may be asked before it gets what answers nothing. So much is known
-    /// here: their own daemon decides.
+    /// Whether a message to the agent at `address` may need its person's approval, unless it is a
+    /// reply. This is a local estimate: the recipient's daemon decides.
     pub fn may_ask_first(&self, address: &str) -> bool {
         let person = address.split_once('/').map(|(person, _)| person);
         self.reach
@@ -50,10 +50,10 @@ impl Contacts {
     }
 }
 
-/// What became of a send: exactly one result.
+/// The outcome of a send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Sent {
-    /// One.
+    /// Exactly one result.
     pub results: Vec<SendResult>,
 }
 

@@ -19,9 +19,9 @@ pub struct OneTask {
 pub struct TaskPage {
     /// The tasks.
     pub tasks: Vec<TaskListItem>,
-    /// How many match on every page together.
+    /// The total number of matches, across all pages.
     pub total: u64,
-    /// Where the next page begins.
+    /// The cursor for the next page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_cursor: Option<String>,
 }

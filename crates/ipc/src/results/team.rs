@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use crate::scalars::Secret;
 use crate::shapes::{InviteView, Member};
 
-/// The team that was founded.
+/// The team that was created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Created {
     /// The team.
     pub team: Hash,
-    /// This machine.
+    /// This device.
     pub device: MachineId,
     /// Its person.
     pub person: PersonId,
@@ -30,7 +30,7 @@ pub struct Created {
 pub struct Joined {
     /// The team.
     pub team: Hash,
-    /// This machine.
+    /// This device.
     pub device: MachineId,
     /// Its person.
     pub person: PersonId,
@@ -40,21 +40,21 @@ pub struct Joined {
     pub role: Role,
 }
 
-/// Keys that a team can be founded with.
+/// Keys that can be used to create a team.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Prepared {
-    /// The machine.
+    /// The device.
     pub machine: MachineId,
     /// Its encryption key.
     pub enc: EncKey,
 }
 
-/// Keys that wait for an admin.
+/// Keys that are waiting for an admin to add them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Paired {
     /// The admit card.
     pub card: String,
-    /// The machine.
+    /// The device.
     pub machine: MachineId,
     /// Its encryption key.
     pub enc: EncKey,
@@ -64,24 +64,24 @@ pub struct Paired {
     pub label: Label,
 }
 
-/// A machine as it is in the team now.
+/// A team member's current state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OneMember {
-    /// The machine.
+    /// The device.
     pub member: Member,
 }
 
-/// Whether the keys were admitted.
+/// Whether an admin has added the keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "state", rename_all = "snake_case")]
 pub enum Claimed {
-    /// Not yet.
+    /// The keys have not been added yet.
     Waiting,
-    /// They were.
+    /// The keys were added.
     Joined {
         /// The team.
         team: Hash,
-        /// This machine.
+        /// This device.
         device: MachineId,
         /// Its person.
         person: PersonId,
@@ -103,11 +103,11 @@ pub struct PairCancelled {
 pub struct Invited {
     /// Its id.
     pub invite_id: Ulid,
-    /// The ticket, shown this once and kept nowhere.
+    /// The ticket. It is shown only once and is not stored.
     pub ticket: Secret<4_096>,
-    /// Whom it is for.
+    /// The invited person.
     pub person: RosterPerson,
-    /// When it ends.
+    /// The expiry time.
     pub expires: Ms,
 }
 
@@ -116,12 +116,12 @@ pub struct Invited {
 pub struct RelaySet {
     /// Its address.
     pub relay: RelayUrl,
-    /// The address before; absent for a personal team.
+    /// The previous address. Absent for a personal team.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous: Option<RelayUrl>,
 }
 
-/// The team in full.
+/// The team's full details.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Team")]
 pub struct TeamView {
@@ -132,14 +132,14 @@ pub struct TeamView {
     /// Its relay; absent for a personal team.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub relay: Option<RelayUrl>,
-    /// Its card, which is no secret; absent for a personal team.
+    /// The team card, which is not secret. Absent for a personal team.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub card: Option<String>,
     /// The number of its newest entry.
     pub seq: u64,
     /// The hash of that entry.
     pub hash: Hash,
-    /// Its machines.
+    /// The team's devices.
     pub members: Vec<Member>,
     /// Its open invites.
     pub invites: Vec<InviteView>,
@@ -164,24 +164,24 @@ pub struct Team {
     pub name: TeamName,
     /// Its relay.
     pub relay: RelayUrl,
-    /// Its card, which is no secret.
+    /// The team card, which is not secret.
     pub card: String,
     /// The number of its newest entry.
     pub seq: u64,
     /// The hash of that entry.
     pub hash: Hash,
-    /// Its machines.
+    /// The team's devices.
     pub members: Vec<Member>,
     /// Its open invites.
     pub invites: Vec<InviteView>,
 }
 
-/// A machine that was removed.
+/// A device that was removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MachineRemoved {
-    /// Which.
+    /// The removed device.
     pub machine: MachineId,
-    /// Whether it was this very machine.
+    /// Whether it was this device.
     #[serde(rename = "self")]
     pub own: bool,
 }

@@ -34,7 +34,7 @@ pub struct Workers {
 pub struct WaitedWorkers {
     /// The workers, ended or not.
     pub workers: Vec<Worker>,
-    /// False if the time was over first.
+    /// False if the wait timed out.
     pub done: bool,
 }
 
@@ -48,6 +48,6 @@ pub enum WorkerNews {
     NoWorkers,
     /// The person sent a prompt.
     Prompt,
-    /// The time is over.
+    /// The wait timed out.
     Timeout,
 }

@@ -1,4 +1,4 @@
-//! Text and numbers with bounds in their type.
+//! Text and numbers whose limits are part of their type.
 //! Spec: §8.2
 
 use super::{Rule, string_value};
@@ -12,7 +12,7 @@ use std::borrow::Cow;
 pub struct Printable<const MIN: usize, const MAX: usize>(String);
 
 impl<const MIN: usize, const MAX: usize> Printable<MIN, MAX> {
-    /// Takes `text` when every byte is printable ASCII and the length is within the bounds.
+    /// Accepts `text` if it is printable ASCII and its length is within the limits.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         let printable = text.bytes().all(|b| (0x20..=0x7E).contains(&b));
         if printable && (MIN..=MAX).contains(&text.len()) {
@@ -48,12 +48,12 @@ impl<const MIN: usize, const MAX: usize> JsonSchema for Printable<MIN, MAX> {
     }
 }
 
-/// A whole number from `MIN` to `MAX`; `DEFAULT` stands where a request leaves it out.
+/// An integer from `MIN` to `MAX`. It defaults to `DEFAULT` if a request omits it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Count<const MIN: u64, const MAX: u64, const DEFAULT: u64>(u64);
 
 impl<const MIN: u64, const MAX: u64, const DEFAULT: u64> Count<MIN, MAX, DEFAULT> {
-    /// Takes `number` when it is within the bounds.
+    /// Accepts `number` if it is within the limits.
     pub fn parse(number: u64) -> Result<Self, Rule> {
         if (MIN..=MAX).contains(&number) {
             Ok(Self(number))
@@ -62,7 +62,7 @@ impl<const MIN: u64, const MAX: u64, const DEFAULT: u64> Count<MIN, MAX, DEFAULT
         }
     }
 
-    /// The nearest allowed number.
+    /// Clamps `number` to the allowed range.
     pub fn clamped(number: u64) -> Self {
         Self(number.clamp(MIN, MAX))
     }
@@ -72,7 +72,7 @@ impl<const MIN: u64, const MAX: u64, const DEFAULT: u64> Count<MIN, MAX, DEFAULT
         self.0
     }
 
-    /// The number as a length; a bound larger than the platform's lengths saturates.
+    /// Converts the number to a length, saturating on overflow.
     pub fn as_usize(self) -> usize {
         usize::try_from(self.0).unwrap_or(usize::MAX)
     }
@@ -110,12 +110,12 @@ impl<const MIN: u64, const MAX: u64, const DEFAULT: u64> JsonSchema for Count<MI
     }
 }
 
-/// The literal `true`; where it could be `false` the member is absent instead.
+/// The literal `true`. Instead of `false`, the field is omitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct True;
 
 impl True {
-    /// `Some(True)` when `fact` holds, for an optional member.
+    /// Returns `Some(True)` if `fact` is true, for an optional field.
     pub fn when(fact: bool) -> Option<Self> {
         fact.then_some(Self)
     }

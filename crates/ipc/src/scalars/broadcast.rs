@@ -1,4 +1,4 @@
-//! The addresses that stand for several agents of this device.
+//! Addresses that refer to several agents on this device.
 //! Spec: §11 "Groups, notes and peek"
 
 use std::borrow::Cow;
@@ -23,7 +23,7 @@ pub enum Broadcast {
 }
 
 impl Broadcast {
-    /// The most recipients of one broadcast.
+    /// The maximum number of recipients of one broadcast.
     pub const MAX_RECIPIENTS: usize = 32;
 
     /// Whether a text is meant as a broadcast, valid or not.

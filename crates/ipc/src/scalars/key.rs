@@ -1,4 +1,5 @@
-//! Values that must not be shown: session keys, tickets, tokens; and small formats of the same kind.
+//! Values that must not be displayed, such as session keys, tickets and tokens, and related small
+//! formats.
 //! Spec: §8.2, §12
 
 use super::{Rule, string_value};
@@ -10,19 +11,21 @@ use serde::ser::{Serialize, Serializer};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 
-/// A client-made session key: 22 to 128 characters of `[A-Za-z0-9._~-]`. Who knows it can act as the session.
+/// A client-generated session key: 22 to 128 characters of `[A-Za-z0-9._~-]`. Anyone who knows it
+/// can act as the session.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SessionKey(String);
 
 impl SessionKey {
-    /// Takes `text` when its alphabet and length are right.
+    /// Accepts `text` if its alphabet and length are valid.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         let fits = (22..=128).contains(&text.len())
             && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"._~-".contains(&b));
         if fits { Ok(Self(text.to_owned())) } else { Err(Rule("a session key")) }
     }
 
-    /// The key itself: a bearer credential, never for a log or an event of another session.
+    /// Returns the key. It is a bearer credential: never log it or put it in another session's
+    /// event.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -39,12 +42,13 @@ impl JsonSchema for SessionKey {
     }
 }
 
-/// A ticket, token or link of 1 to `MAX` characters. Nothing shows it; sending it takes [`Secret::expose`].
+/// A ticket, token or link of 1 to `MAX` characters. It is never displayed; reading it requires
+/// [`Secret::expose`].
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret<const MAX: usize>(String);
 
 impl<const MAX: usize> Secret<MAX> {
-    /// Takes `text` when it is neither empty nor too long.
+    /// Accepts `text` if it is neither empty nor too long.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         if (1..=MAX).contains(&text.chars().count()) {
             Ok(Self(text.to_owned()))
@@ -53,7 +57,7 @@ impl<const MAX: usize> Secret<MAX> {
         }
     }
 
-    /// The text itself.
+    /// Returns the secret text.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -90,12 +94,12 @@ impl<const MAX: usize> JsonSchema for Secret<MAX> {
     }
 }
 
-/// The six digits that two screens compare.
+/// A short authentication string: six digits that a person compares on two screens.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Sas(String);
 
 impl Sas {
-    /// Takes exactly six ASCII digits.
+    /// Accepts exactly six ASCII digits.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         if text.len() == 6 && text.bytes().all(|b| b.is_ascii_digit()) {
             Ok(Self(text.to_owned()))
@@ -124,12 +128,12 @@ impl JsonSchema for Sas {
     }
 }
 
-/// An email address, lowered when parsed. The rule is [`messaging_core::ids::Email`]'s.
+/// An email address, lowercased when parsed and validated as a [`messaging_core::ids::Email`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Email(messaging_core::ids::Email);
 
 impl Email {
-    /// Takes an address and lowers it.
+    /// Lowercases and validates an address.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         messaging_core::ids::Email::parse(&text.to_lowercase())
             .map(Self)
@@ -141,7 +145,7 @@ impl Email {
         self.0.as_str()
     }
 
-    /// The same as a value of the protocol.
+    /// Returns the address as the core protocol type.
     pub fn as_core(&self) -> &messaging_core::ids::Email {
         &self.0
     }
@@ -163,7 +167,7 @@ impl JsonSchema for Email {
 pub struct Metadata(Map<String, Value>);
 
 impl Metadata {
-    /// Takes an object when its canonical text is small enough.
+    /// Accepts an object if its canonical text is within the size limit.
     pub fn parse(members: Map<String, Value>) -> Result<Self, Rule> {
         let value = Value::Object(members);
         let bytes = jcs::canonical(&value).map_err(|_| Rule("wire JSON"))?.len();
@@ -173,12 +177,12 @@ impl Metadata {
         }
     }
 
-    /// The members.
+    /// Returns the fields.
     pub fn members(&self) -> &Map<String, Value> {
         &self.0
     }
 
-    /// The members themselves.
+    /// Returns the inner map.
     pub fn into_members(self) -> Map<String, Value> {
         self.0
     }
@@ -208,7 +212,7 @@ impl JsonSchema for Metadata {
     }
 }
 
-/// `Debug` of a private value: the name of its type alone.
+/// Implements a redacted `Debug` that shows only the type's name.
 macro_rules! redacted {
     ($($(<$bound:ident>)? $name:ident $(<$arg:ident>)?),+) => {$(
         impl $(<const $bound: usize>)? core::fmt::Debug for $name $(<$arg>)? {

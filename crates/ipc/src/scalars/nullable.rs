@@ -1,4 +1,4 @@
-//! The two places where `null` means something: clearing a value, and "nothing" in a result.
+//! The two uses of `null`: clearing a value, and an empty value in a result.
 //! Spec: §8.2
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -13,7 +13,7 @@ use std::marker::PhantomData;
 /// Put `#[serde(default, skip_serializing_if = "Nullable::is_absent")]` on the member.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum Nullable<T> {
-    /// The member is not there: nothing changes.
+    /// The field is omitted, so the value is unchanged.
     #[default]
     Absent,
     /// The member is `null`: the value is cleared.
@@ -28,7 +28,7 @@ impl<T> Nullable<T> {
         matches!(self, Self::Absent)
     }
 
-    /// What a stored value becomes: kept, dropped or replaced.
+    /// Applies the change to a stored value: keeps, clears or replaces it.
     pub fn apply(self, stored: Option<T>) -> Option<T> {
         match self {
             Self::Absent => stored,
@@ -67,7 +67,7 @@ impl<T: JsonSchema> JsonSchema for Nullable<T> {
     }
 }
 
-/// A string-valued member of a result that is always there and may be `null` (`DaemonHealth.alarm`).
+/// A string field of a result that is always present and may be `null` (`DaemonHealth.alarm`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OrNull<T>(pub Option<T>);
 
@@ -107,8 +107,8 @@ pub(crate) fn or_null<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     serde_json::from_value(serde_json::Value::deserialize(from)?).map_err(D::Error::custom)
 }
 
-/// Reads a JSON string into `T`, or `null` into `None`. It asks for "any" value because the strict
-/// reader refuses `null` wherever an optional member is asked for.
+/// Reads a JSON string into `T`, or `null` into `None`. It deserializes as "any", because the
+/// strict decoder rejects `null` for optional fields.
 struct StringOrNull<T>(PhantomData<T>);
 
 impl<'de, T: Deserialize<'de>> Visitor<'de> for StringOrNull<T> {

@@ -1,4 +1,4 @@
-//! Where a message goes and which conversation is meant, as written in parameters and results.
+//! Message recipients and conversation ids, as written in parameters and results.
 //! Spec: §8.2 "msg.send"
 
 use super::Rule;
@@ -7,14 +7,14 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use std::borrow::Cow;
 use std::fmt;
 
-/// What `msg.send` takes as `to`: one agent, a person, or a channel.
+/// The `to` of `msg.send`: one agent, a person, or a channel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
     /// `person/session[@label]`: mail or a task.
     Agent(Address),
-    /// A person: a line in the conversation with them.
+    /// A person: a direct chat message.
     Person(PersonId),
-    /// `#channel`: a line in the channel.
+    /// `#channel`: a chat message in the channel.
     Channel(ChannelName),
 }
 
@@ -48,7 +48,7 @@ impl fmt::Display for Target {
 pub enum Room {
     /// The direct conversation with a person.
     Dm(PersonId),
-    /// A channel, by the name this machine holds it under.
+    /// A channel, by its local name.
     Channel(ChannelName),
 }
 
@@ -79,7 +79,7 @@ impl fmt::Display for Room {
 pub enum Conversation {
     /// A direct conversation or a channel.
     Room(Room),
-    /// Mail and tasks with another agent, on any machine of its person.
+    /// Mail and tasks with another agent, on any of its person's devices.
     Agent {
         /// The other agent's person.
         person: PersonId,
@@ -112,7 +112,7 @@ impl fmt::Display for Conversation {
     }
 }
 
-/// Lets an enum with `parse` and `Display` travel as one JSON string with the given schema pattern.
+/// Serializes an enum with `parse` and `Display` as one JSON string with the given schema pattern.
 macro_rules! displayed {
     ($name:ident, $pattern:literal) => {
         impl core::str::FromStr for $name {

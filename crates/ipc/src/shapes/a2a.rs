@@ -1,4 +1,4 @@
-//! A2A values: parts as a request may give them, and objects passed on as they came.
+//! A2A values: the parts in a request, and objects that are forwarded unchanged.
 //! Spec: §8.2, §6.1
 
 use std::borrow::Cow;
@@ -14,13 +14,14 @@ use serde_json::{Map, Value};
 
 use crate::scalars::Str;
 
-/// One part of a message or artifact in a request. Open: unknown members are kept and sent.
+/// One part of a message or artifact in a request. Unknown fields are kept and sent.
 ///
-/// Exactly one of `text`, `raw`, `url`, `data` is there. Stricter than the wire: `filename` names one plain file.
+/// Exactly one of `text`, `raw`, `url` and `data` is present. Unlike on the wire, `filename` must
+/// be a plain file name.
 #[derive(Clone, PartialEq)]
 pub struct Part(Map<String, Value>);
 
-/// What a part carries.
+/// The content of a part.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Content<'a> {
     /// Text.
@@ -55,7 +56,7 @@ impl Part {
         Self(file.to_part())
     }
 
-    /// Whether these parts leave a message room for its other members.
+    /// Whether these parts fit in a message, leaving room for its other fields.
     pub fn fit_inline(parts: &[Self]) -> bool {
         serde_json::to_vec(parts)
             .is_ok_and(|bytes| bytes.len() <= messaging_core::limits::PLAINTEXT_BYTES - 1_024)
@@ -69,7 +70,7 @@ impl Part {
             && !name.chars().any(|c| c == '/' || c == '\\' || c.is_control())
     }
 
-    /// What the part carries; `None` only for a part built from other members.
+    /// Returns the part's content, or `None` if it has no content field.
     pub fn content(&self) -> Option<Content<'_>> {
         content(&self.0)
     }
@@ -85,7 +86,7 @@ impl Part {
     }
 }
 
-/// Writes each member that is not among `shown`, and each such member of `metadata`.
+/// Formats each field that is not in `shown`, including those inside `metadata`.
 fn other_members(members: &Map<String, Value>, shown: &[&str]) -> Vec<String> {
     let write = |(name, value): (&String, &Value)| match value {
         Value::Object(inner) if name == "metadata" => other_members(inner, shown),
@@ -121,7 +122,7 @@ impl<'de> Deserialize<'de> for Part {
     }
 }
 
-/// Reads a part member by member, so that an error names the member.
+/// Parses a part field by field, so that an error can name the field.
 struct Reader;
 
 impl Reader {
@@ -209,7 +210,8 @@ impl JsonSchema for Part {
     }
 }
 
-/// An A2A message or artifact as it came, unknown members included. Everything in it is its author's: untrusted.
+/// An A2A message or artifact as received, including unknown fields. All of its content is
+/// untrusted.
 #[derive(Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct A2aObject(Map<String, Value>);
@@ -224,7 +226,7 @@ pub enum TypedIn {
 }
 
 impl TypedIn {
-    /// The member of a received message's provenance that holds it.
+    /// The field of a received message's provenance that stores this value.
     pub const MEMBER: &str = "typedIn";
 }
 
@@ -245,7 +247,7 @@ impl A2aObject {
         reply.is_some_and(|reply| reply["automatic"] == true)
     }
 
-    /// Takes an object that was checked when it arrived or was stored.
+    /// Wraps an object that was validated when it arrived or was stored.
     pub fn new(members: Map<String, Value>) -> Self {
         Self(members)
     }
@@ -255,8 +257,8 @@ impl A2aObject {
         &self.0
     }
 
-    /// Its parts in order: what each carries, and its members. Anything in `parts` that is no part is skipped, and so is
-    /// a [note about stored files](file::with_note).
+    /// Returns each part's content and fields, in order. Skips invalid entries of `parts`, and any
+    /// [note about stored files](file::with_note).
     pub fn parts(&self) -> impl Iterator<Item = (Content<'_>, &Map<String, Value>)> {
         let parts = self.0.get("parts").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
         // A sender can mark any text as the note, so only the exact note of these files is left out.
@@ -273,8 +275,8 @@ impl A2aObject {
             .filter_map(|part| Some((content(part)?, part)))
     }
 
-    /// Returns everything in it that any reader can get, as text: each text, link and data part,
-    /// each file's name and size, the content of a text file inside it, and all metadata. Untrusted.
+    /// Returns all readable content as untrusted text: each text, link and data part, each file's
+    /// name and size, the content of inline text files, and all metadata.
     #[must_use]
     pub fn readable(&self) -> String {
         let mut pieces = Vec::new();
@@ -344,15 +346,15 @@ impl fmt::Debug for A2aObject {
     }
 }
 
-/// Where a task stands.
+/// A task's status.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TaskStatus {
     /// The state.
     pub state: TaskState,
-    /// What its author says about it.
+    /// The status message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<A2aObject>,
-    /// When, RFC 3339 UTC with milliseconds.
+    /// When the state began, in RFC 3339 UTC with milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<String>,
 }

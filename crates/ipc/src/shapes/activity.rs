@@ -17,7 +17,7 @@ pub struct Activity {
     pub state: ActivityState,
     /// When it entered that state.
     pub since: Ms,
-    /// The tool that runs, or that waits for approval.
+    /// The tool that is running or waiting for approval.
     #[serde(default, deserialize_with = "or_null")]
     pub tool: Option<PeerText>,
     /// The start of that tool's command or path, with credentials redacted.
@@ -68,7 +68,7 @@ pub struct TmuxPane {
     pub id: Printable<2, 16>,
 }
 
-/// A permission prompt that waits.
+/// A pending permission prompt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Approval {

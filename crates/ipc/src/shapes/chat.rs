@@ -1,4 +1,4 @@
-//! Lines and conversations of the person.
+//! The person's chat messages and conversations.
 //! Spec: §8.2
 
 use messaging_core::code::Code;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::Waiting;
 use crate::scalars::{Room, True};
 
-/// Which way something went, seen from this device.
+/// The direction of a message, from this device's point of view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
@@ -22,34 +22,34 @@ pub enum Direction {
     Out,
 }
 
-/// How far an outgoing line got.
+/// The delivery state of an outgoing chat message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LineState {
-    /// On its way.
+    /// Sent, but not delivered yet.
     Sent,
-    /// Waits for the other person.
+    /// Waiting for the recipient's approval.
     Held,
-    /// On a device of everyone.
+    /// Delivered to at least one device of every recipient.
     Delivered,
-    /// Refused by somebody.
+    /// Refused by at least one recipient.
     Refused,
 }
 
-/// One line of a conversation.
+/// One chat message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ChatLine {
-    /// The line's id.
+    /// The message's id.
     pub id: Ulid,
-    /// Where it was written.
+    /// The conversation.
     pub conversation: Room,
-    /// Its place in this device's order of lines.
+    /// The local sequence number.
     pub seq: u64,
     /// When it was written.
     pub at: Ms,
     /// Who wrote it.
     pub person: PersonId,
-    /// On which device.
+    /// The author's device.
     pub device: MachineId,
     /// That device's label, while known.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -64,16 +64,16 @@ pub struct ChatLine {
     /// The attached files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<StoredFile>,
-    /// The first line of its thread.
+    /// The first message of its thread.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub thread: Option<Ulid>,
-    /// The text was cut.
+    /// Set if the text was truncated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub truncated: Option<True>,
-    /// The daemon wrote it, about a channel change.
+    /// Set if the daemon wrote the message to announce a channel change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub notice: Option<True>,
-    /// How far it got; outgoing lines to others only.
+    /// The delivery state. Only for outgoing messages to other persons.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<LineState>,
     /// Who refused it.
@@ -98,9 +98,9 @@ impl ChatLine {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConversationKind {
-    /// With one person.
+    /// A direct conversation with one person.
     Dm,
-    /// With several.
+    /// A channel.
     Channel,
 }
 
@@ -112,14 +112,14 @@ pub struct ConversationView {
     pub conversation: Room,
     /// Its kind.
     pub kind: ConversationKind,
-    /// The number of the newest line read.
+    /// The sequence number of the newest read message.
     pub read_up_to: u64,
-    /// Lines of others not read.
+    /// The number of unread messages from others.
     pub unread: u64,
-    /// The number of the newest line.
+    /// The sequence number of the newest message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_seq: Option<u64>,
-    /// When the newest line was written.
+    /// The time of the newest message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_at: Option<Ms>,
     /// The other person of a direct conversation.
@@ -128,7 +128,7 @@ pub struct ConversationView {
     /// The channel's id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<Ulid>,
-    /// The channel's own name, when the local one differs.
+    /// The channel's original name, if the local name differs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<ChannelName>,
     /// The channel's members.

@@ -104,7 +104,7 @@ impl GitCommand {
     }
 }
 
-/// A change, and one other agent's work that it meets.
+/// A change, and the work of one other agent that it collides with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Collision {
@@ -112,12 +112,12 @@ pub struct Collision {
     pub by: SessionName,
     /// The change.
     pub change: Change,
-    /// The newest edits that it meets.
+    /// The newest edits that the change collides with.
     pub edits: List<Edit, 1, 5>,
-    /// How many it meets in all.
+    /// The total number of colliding edits.
     pub total: u64,
     /// Whether the call was refused.
     pub is_refused: bool,
-    /// Whether the receiver made those edits, and not the change.
+    /// Whether the receiver made those edits, rather than the change.
     pub is_for_owner: bool,
 }

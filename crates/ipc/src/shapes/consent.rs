@@ -1,4 +1,4 @@
-//! What a person allows others, and what waits for their answer.
+//! A person's grants, and the requests that are waiting for their approval.
 //! Spec: §8.2, §6.9
 
 use messaging_core::ids::{
@@ -14,7 +14,7 @@ use super::DelegationSummary;
 
 pub use messaging_core::consent::{AgentMailLevel as AgentMail, AskLevel as Ask, ChatLevel};
 
-/// Whom a grant is about, in a result.
+/// The subject of a grant, in a result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum GrantSubject {
@@ -33,11 +33,11 @@ pub enum GrantSubject {
     },
 }
 
-/// One consent grant as this device holds it.
+/// A consent grant as stored on this device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GrantView {
-    /// Whom it is about.
+    /// The person or channel that the grant applies to.
     pub subject: GrantSubject,
     /// Its id.
     pub id: Ulid,
@@ -48,39 +48,40 @@ pub struct GrantView {
     /// When another device signed it again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resigned_at: Option<Ms>,
-    /// Lines.
+    /// The level for chat messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chat: Option<ChatLevel>,
-    /// Agents' lines.
+    /// The level for chat messages from agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_mail: Option<AgentMail>,
-    /// Requests.
+    /// The level for requests to agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ask: Option<Ask>,
-    /// Trust.
+    /// The time at which trust expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
-    /// Whether an exact email finds the person; the own grant only.
+    /// Whether the person can be found by exact email address. Only in the person's grant about
+    /// themselves.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discoverable: Option<bool>,
 }
 
-/// Widening levels that lapsed with their signer.
+/// Permissive levels that lapsed when their signing device was removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReviewItem {
-    /// Whom they were about.
+    /// The person or channel that the levels applied to.
     pub subject: GrantSubject,
-    /// Lines.
+    /// The level for chat messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chat: Option<ChatLevel>,
-    /// Agents' lines.
+    /// The level for chat messages from agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_mail: Option<AgentMail>,
-    /// Requests.
+    /// The level for requests to agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ask: Option<Ask>,
-    /// Trust.
+    /// The time at which trust would have expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
     /// Discoverability.
@@ -101,7 +102,7 @@ pub enum TaskOrMessage {
     Task,
 }
 
-/// Something held for the person's answer.
+/// A request that is waiting for the person's approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum RequestView {
@@ -113,9 +114,9 @@ pub enum RequestView {
     Contact {
         /// The request's envelope.
         id: Ulid,
-        /// Who asks.
+        /// The sender.
         person: PersonId,
-        /// On which device.
+        /// The sender's device.
         device: MachineId,
         /// That device's label.
         label: Label,
@@ -127,25 +128,25 @@ pub enum RequestView {
         /// Their organisation.
         #[serde(skip_serializing_if = "Option::is_none")]
         org: Option<PeerText>,
-        /// What they write.
+        /// The request's text.
         text: PeerText,
         /// The pre-filter's warnings about another person's text.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         flags: Vec<Flag>,
-        /// When it came.
+        /// The arrival time.
         at: Ms,
-        /// When it ends.
+        /// The expiry time.
         exp: Ms,
     },
-    /// An own agent's wish that the person contact somebody.
+    /// A suggestion from one of the person's agents to contact someone.
     Suggestion {
         /// Its id.
         id: Ulid,
         /// The agent.
         agent: SessionName,
-        /// Whom.
+        /// The suggested contact's email address.
         email: PeerText,
-        /// When.
+        /// The time of the suggestion.
         at: Ms,
     },
 }
@@ -160,15 +161,15 @@ impl RequestView {
     }
 }
 
-/// A held message or task.
+/// A message or task that is waiting for approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HeldAsk {
     /// The envelope.
     pub id: Ulid,
-    /// Who asks.
+    /// The sender.
     pub person: PersonId,
-    /// On which device.
+    /// The sender's device.
     pub device: MachineId,
     /// That device's label.
     pub label: Label,
@@ -176,7 +177,7 @@ pub struct HeldAsk {
     pub agent: SessionName,
     /// Their agent's address.
     pub address: SessionAddress,
-    /// The own agent it is for.
+    /// The local agent that the request is for.
     pub to: SessionName,
     /// The start of its text.
     pub preview: PeerText,
@@ -188,7 +189,7 @@ pub struct HeldAsk {
     pub reason: Option<PeerText>,
     /// When it was held.
     pub held_at: Ms,
-    /// When it ends.
+    /// The expiry time.
     pub exp: Ms,
     /// The chain of a delegated task.
     #[serde(skip_serializing_if = "Option::is_none")]

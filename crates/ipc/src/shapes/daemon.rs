@@ -11,7 +11,7 @@ use super::DeviceStatus;
 use crate::hello::Deployment;
 use crate::scalars::{OrNull, True};
 
-/// Where the daemon is between start and stop.
+/// The daemon's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DaemonState {
@@ -19,7 +19,7 @@ pub enum DaemonState {
     Starting,
     /// Ready.
     Running,
-    /// Takes no new work.
+    /// Shutting down, and accepting no new work.
     Stopping,
 }
 
@@ -35,7 +35,7 @@ pub enum RealmKind {
     None,
 }
 
-/// The realm in short.
+/// A summary of the realm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RealmSummary {
     /// Its kind.
@@ -45,7 +45,7 @@ pub struct RealmSummary {
     pub id: Option<Hash>,
 }
 
-/// Who this device is.
+/// This device's identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IdentityView {
     /// The device.
@@ -58,7 +58,7 @@ pub struct IdentityView {
     pub enc: EncKey,
 }
 
-/// The team in short.
+/// A summary of the team.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TeamSummary {
     /// Its id.
@@ -69,24 +69,24 @@ pub struct TeamSummary {
     pub seq: u64,
     /// The hash of that entry.
     pub hash: Hash,
-    /// How many machines are members.
+    /// The number of devices in the team.
     pub members: u64,
-    /// This machine's role.
+    /// This device's role.
     pub role: Role,
     /// Present when the team has several devices, and this is its only admin.
     #[serde(rename = "onlyAdmin", skip_serializing_if = "Option::is_none")]
     pub only_admin: Option<True>,
 }
 
-/// Whether the relay is reached.
+/// The state of the relay connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RelayState {
-    /// Welcomed.
+    /// Connected and authenticated.
     Connected,
-    /// Being dialled.
+    /// A connection attempt is in progress.
     Connecting,
-    /// Not configured, or given up for now.
+    /// No relay is configured, or connection attempts have stopped for now.
     Offline,
 }
 
@@ -103,27 +103,27 @@ impl DaemonStatus {
     }
 }
 
-/// The link to the relay.
+/// The connection to the relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RelayView {
     /// Its address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<RelayUrl>,
-    /// Whether it is reached.
+    /// The connection state.
     pub state: RelayState,
-    /// Since when it is so.
+    /// When that state began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Ms>,
-    /// The last failure, a fixed word.
+    /// The last error, as a fixed string.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
-    /// When it failed last.
+    /// The time of the last error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error_at: Option<Ms>,
 }
 
-/// A signed statement of another history of the team than ours.
+/// A signed statement of a team history that conflicts with ours.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Divergence {
@@ -133,9 +133,9 @@ pub struct Divergence {
     pub person: PersonId,
     /// The entry's number.
     pub seq: u64,
-    /// Our hash of it.
+    /// Our hash of that entry.
     pub ours: Hash,
-    /// Theirs.
+    /// The signer's hash of that entry.
     pub theirs: Hash,
     /// When it was seen.
     pub at: Ms,
@@ -147,47 +147,47 @@ pub struct Divergence {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DaemonAlarm {
-    /// It runs from an older copy.
+    /// The home was restored from an older backup.
     Restored,
     /// Its key files are gone.
     KeysMissing,
 }
 
-/// The scheduled change of this machine's encryption key.
+/// The scheduled rotation of this device's encryption key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RotationView {
-    /// The period, days; 0 is off.
+    /// The rotation period in days. 0 disables rotation.
     pub days: u64,
-    /// When the next one is due.
+    /// When the next rotation is due.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_at: Option<Ms>,
     /// How many replaced keys are still kept.
     pub retained: u64,
 }
 
-/// The daemon in full.
+/// The daemon's full status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DaemonStatus {
-    /// Its release.
+    /// The daemon's version.
     pub version: String,
-    /// Its IPC protocol.
+    /// The IPC protocol version.
     pub protocol: u64,
-    /// Its store's schema.
+    /// The database schema version.
     pub store_schema: u64,
-    /// Its process.
+    /// The process id.
     pub pid: u32,
     /// When it started.
     pub started_at: Ms,
-    /// Where it is between start and stop.
+    /// The lifecycle state.
     pub state: DaemonState,
     /// Set under a host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deployment: Option<Deployment>,
     /// The realm.
     pub realm: RealmSummary,
-    /// Who this device is; absent before it is set up.
+    /// This device's identity. Absent before it is set up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<IdentityView>,
     /// The team; roster realms only.
@@ -201,13 +201,15 @@ pub struct DaemonStatus {
     /// An alarm about this home's keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alarm: Option<DaemonAlarm>,
-    /// Since when another copy of this home is known to run with the same keys. Ours.
+    /// When a duplicate instance of this home was detected running with the same keys. Our
+    /// extension.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub twin_since: Option<Ms>,
-    /// Set while the key directory could not be asked about this device for two hours. Ours.
+    /// Set if this device could not be checked against the key directory for two hours. Our
+    /// extension.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unchecked: Option<True>,
-    /// Set while the store holds something that cannot be read. Ours.
+    /// Set while the database contains unreadable data. Our extension.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged: Option<True>,
     /// Histories that contradict ours.
@@ -218,23 +220,23 @@ pub struct DaemonStatus {
     pub rotation: Option<RotationView>,
 }
 
-/// Whether the key directory answers.
+/// The key directory's health.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DirectoryHealth {
-    /// It does, or there is none.
+    /// The directory responds, or there is no directory.
     Ok,
-    /// Its link is down.
+    /// The connection to the directory is down.
     Unavailable,
     /// It contradicted itself.
     Alarm,
 }
 
-/// The gravest alarm.
+/// The most severe alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HealthAlarm {
-    /// This home runs from an older copy.
+    /// This home was restored from an older backup.
     Restored,
     /// Its key files are gone.
     KeysMissing,
@@ -242,22 +244,22 @@ pub enum HealthAlarm {
     Directory,
 }
 
-/// The daemon in one glance: no secret, no count, read from memory alone.
+/// A quick health summary, read from memory only. It contains no secrets or counts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DaemonHealth {
-    /// Where it is between start and stop.
+    /// The lifecycle state.
     pub state: DaemonState,
-    /// Whether the relay is reached.
+    /// The state of the relay connection.
     pub relay: RelayState,
-    /// Whether the directory answers.
+    /// The key directory's health.
     pub directory: DirectoryHealth,
-    /// The gravest alarm, or null.
+    /// The most severe alarm, or null.
     pub alarm: OrNull<HealthAlarm>,
-    /// Whether the outbox drains or an inbox item waits for its client.
+    /// Whether the outbox is being sent, or an inbox item is waiting for its client.
     pub busy: bool,
-    /// Its release.
+    /// The daemon's version.
     pub version: String,
-    /// Its store's schema.
+    /// The database schema version.
     pub store_schema: u64,
 }

@@ -1,4 +1,4 @@
-//! Devices of a person, and this device's place in its realm.
+//! A person's devices, and this device's status in its realm.
 //! Spec: §8.2
 
 use messaging_core::code::Code;
@@ -25,7 +25,7 @@ pub enum Vouch {
     Roster,
 }
 
-/// How a device came to be bound.
+/// How a device was bound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Via {
@@ -48,7 +48,7 @@ pub enum RemovalReason {
     Removed,
     /// Another device removed it as lost.
     Lost,
-    /// A successor took its place.
+    /// Another device replaced it.
     Replaced,
     /// The account was deleted.
     AccountDeleted,
@@ -57,11 +57,11 @@ pub enum RemovalReason {
 /// When, why and by whom a device was removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Removal {
-    /// When.
+    /// The time of the removal.
     pub at: Ms,
-    /// Why.
+    /// The reason for the removal.
     pub reason: RemovalReason,
-    /// The device that did it.
+    /// The device that removed it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<MachineId>,
 }
@@ -73,20 +73,20 @@ pub struct DeviceView {
     pub device: MachineId,
     /// Its label.
     pub label: Label,
-    /// What it is.
+    /// The device's type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<DeviceKind>,
     /// Who vouches for it.
     pub vouch: Vouch,
-    /// How it came.
+    /// How the device was bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,
     /// Whether it is current.
     pub current: bool,
-    /// This very device.
+    /// Set for this device.
     #[serde(rename = "self", skip_serializing_if = "Option::is_none")]
     pub own: Option<True>,
-    /// Since when.
+    /// When the device was added.
     pub since: Ms,
     /// The device that approved it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,10 +94,10 @@ pub struct DeviceView {
     /// Whether it is connected, where known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub online: Option<bool>,
-    /// No window of the person is visible there.
+    /// Set if the person has no visible window on that device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub away: Option<True>,
-    /// How it ended.
+    /// The details of its removal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub removed: Option<Removal>,
 }
@@ -106,11 +106,11 @@ pub struct DeviceView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
-    /// New.
+    /// The device was added.
     Added,
-    /// Gone.
+    /// The device was removed.
     Removed,
-    /// Gone, with a successor.
+    /// The device was replaced by another.
     Replaced,
 }
 
@@ -123,18 +123,18 @@ pub struct DeviceChangeView {
     pub device: MachineId,
     /// Its label.
     pub label: Label,
-    /// What it is.
+    /// The device's type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<DeviceKind>,
     /// Who vouches for it.
     pub vouch: Vouch,
-    /// How it came.
+    /// How the device was bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,
     /// The device that approved it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approver: Option<Label>,
-    /// When.
+    /// The time of the change.
     pub at: Ms,
 }
 
@@ -146,18 +146,18 @@ pub enum Binding {
     None,
     /// Current.
     Bound,
-    /// Current, and to be attested again soon.
+    /// Current, but due to be attested again soon.
     AttestDue,
     /// No longer current.
     Removed,
-    /// New keys wait to take the old ones' place.
+    /// New keys are waiting to replace the old ones.
     Replace,
 }
 
 /// The head of the directory's log that this device adopted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DirectoryHead {
-    /// Its size, leaves.
+    /// The number of leaves.
     pub size: u64,
     /// Its root.
     pub root: Hash,
@@ -169,7 +169,7 @@ pub struct DirectoryHead {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AlarmKind {
-    /// This home runs from an older copy.
+    /// This home was restored from an older backup.
     Restored,
     /// The directory contradicted itself.
     Directory,
@@ -180,9 +180,9 @@ pub enum AlarmKind {
 pub struct DeviceAlarm {
     /// What it is about.
     pub kind: AlarmKind,
-    /// Since when.
+    /// When the alarm was raised.
     pub at: Ms,
-    /// A fixed text.
+    /// The reason, as a fixed string.
     pub reason: String,
 }
 
@@ -198,7 +198,7 @@ pub struct DeviceStatus {
     /// This device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub device: Option<MachineId>,
-    /// Its key in a form that people compare.
+    /// The device's key fingerprint.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
     /// Its membership.
@@ -209,13 +209,13 @@ pub struct DeviceStatus {
     /// Its label.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub label: Option<Label>,
-    /// What it is.
+    /// The device's type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub device_kind: Option<DeviceKind>,
     /// Who vouches for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vouch: Option<Vouch>,
-    /// How it came.
+    /// How the device was bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,
     /// The directory's head.
@@ -245,7 +245,7 @@ pub enum LoginPurpose {
     Erase,
 }
 
-/// A sign-in that waits for the person at the account service's page.
+/// A sign-in that the person must complete on the account service's page.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LoginStart {
@@ -257,17 +257,17 @@ pub struct LoginStart {
     pub user_code: PeerText,
     /// This device's key fingerprint, which the page shows.
     pub fingerprint: String,
-    /// When the code ends.
+    /// When the code expires.
     pub expires: Ms,
     /// The poll interval, seconds.
     pub interval: u64,
 }
 
-/// Where a sign-in stands.
+/// The state of a sign-in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "state", rename_all = "snake_case")]
 pub enum LoginState {
-    /// None was begun.
+    /// No sign-in has started.
     Idle,
     /// Waiting for the person.
     Pending(LoginStart),
@@ -286,9 +286,9 @@ pub enum LoginState {
     Failed {
         /// What it was for.
         purpose: LoginPurpose,
-        /// Why.
+        /// The error code.
         code: Code,
-        /// A fixed text.
+        /// The error message, as a fixed string.
         message: String,
     },
     /// Cancelled.

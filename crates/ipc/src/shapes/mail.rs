@@ -1,4 +1,4 @@
-//! Mail between agents: what a send came to, what waits in the inbox, one row of a conversation.
+//! Mail between agents: send results, inbox items and conversation entries.
 //! Spec: §8.2
 
 use messaging_core::code::Code;
@@ -15,22 +15,22 @@ use super::{
     ConsentClass, DelegationSummary, Direction, Expect, Kinship, PeerRef, TaskOrMessage, TaskRole,
 };
 
-/// What became of one send.
+/// The result of one send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SendResult {
     /// The full address, person or channel it went to.
     pub to: String,
-    /// The envelope's id; of a line, the line's.
+    /// The envelope's id, or the chat message's id.
     pub envelope_id: Ulid,
     /// The A2A message id.
     pub message_id: String,
     /// The A2A context id: a peer's text when the message answers one.
     pub context_id: PeerText,
-    /// The task, of a task.
+    /// The task's id, if a task was sent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task_id: Option<Ulid>,
-    /// How far it got by now.
+    /// The current delivery stage.
     pub stage: Stage,
     /// Why it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,8 @@ pub struct SendResult {
     pub expect: Option<Expect>,
 }
 
-/// Why a message is still on this device: the relay refused it, or an earlier one to the same device, for now.
+/// Why a message is still on this device: the relay temporarily refused it, or an earlier message
+/// to the same device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Waiting {
@@ -50,7 +51,7 @@ pub struct Waiting {
     pub retry_at: Ms,
 }
 
-/// One step of a sent envelope.
+/// One entry in a sent envelope's delivery history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StageAt {
     /// The stage.
@@ -58,11 +59,11 @@ pub struct StageAt {
     /// Why it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<Code>,
-    /// When.
+    /// When the stage was reached.
     pub at: Ms,
 }
 
-/// How far the recipient's client has taken an item.
+/// The stage of an item in the recipient's inbox.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -113,14 +114,14 @@ pub struct InboxItem {
     pub reply_to: Option<Ulid>,
     /// The text parts joined by line feeds, at most 280 UTF-16 units.
     pub preview: PeerText,
-    /// How many parts are no text.
+    /// The number of non-text parts.
     pub attachments: u64,
-    /// How far it is.
+    /// The item's stage.
     pub stage: InboxStage,
-    /// How it came past consent.
+    /// The consent class under which the item was delivered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub consent: Option<ConsentClass>,
-    /// Whether the sender asks for a wake.
+    /// Whether the sender asks for the recipient to be woken.
     pub wake: bool,
     /// The chain of a delegated task.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -141,11 +142,11 @@ pub struct InboxItem {
     pub sent_at: Ms,
     /// When it arrived.
     pub at: Ms,
-    /// When it ends.
+    /// The expiry time.
     pub exp: Ms,
 }
 
-/// The place of an entry in a conversation or inbox.
+/// The position of an entry in a conversation or inbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EntryCursor {
@@ -155,11 +156,11 @@ pub struct EntryCursor {
     pub id: Ulid,
 }
 
-/// One row of what a session exchanged with another agent.
+/// One entry in a session's conversation with another agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum ConvEntry {
-    /// A message. Sent mail keeps no text: then `preview` and `attachments` are absent.
+    /// A message. For sent mail, `preview` and `attachments` are absent.
     Mail {
         /// The envelope's id.
         id: Ulid,
@@ -175,7 +176,7 @@ pub enum ConvEntry {
         /// As in [`InboxItem`]; incoming mail only.
         #[serde(skip_serializing_if = "Option::is_none")]
         attachments: Option<u64>,
-        /// How far it is.
+        /// The delivery stage.
         stage: Stage,
         /// Why it was rejected; outgoing mail only.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -196,7 +197,7 @@ pub enum ConvEntry {
         at: Ms,
         /// In or out.
         direction: Direction,
-        /// The session's part in it.
+        /// The session's role in the task.
         role: TaskRole,
         /// The other agent.
         peer: PeerRef,

@@ -1,4 +1,4 @@
-//! What the person is told about.
+//! The person's notifications.
 //! Spec: §8.2
 
 use messaging_core::ids::{Label, MachineId};
@@ -10,19 +10,19 @@ use serde::{Deserialize, Serialize};
 use super::{DeviceKind, Via, Vouch};
 use crate::scalars::Conversation;
 
-/// The three kinds of notices.
+/// The three kinds of notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NoticeCategory {
-    /// A line.
+    /// A chat message.
     Message,
-    /// Something to answer.
+    /// A request that needs an answer.
     Request,
-    /// An alarm, a device change, or trust that ends.
+    /// An alarm, a device change, or expiring trust.
     Alert,
 }
 
-/// Who a notice comes from, as the realm verified them.
+/// The sender of a notification, as verified by the realm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NoticeFrom {
     /// Their name.
@@ -36,7 +36,7 @@ pub struct NoticeFrom {
 }
 
 impl NoticeFrom {
-    /// What the directory verified of the person, on one line: `carol@home.example, no organisation`.
+    /// Formats the person's verified details on one line: `carol@home.example, no organisation`.
     #[must_use]
     pub fn verified(&self) -> String {
         let email = self.email.as_ref().map(|email| email.one_line(254));
@@ -49,26 +49,27 @@ impl NoticeFrom {
     }
 }
 
-/// One notice.
+/// One notification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Notice {
-    /// Derived from its source, so that a replay repeats it.
+    /// An id derived from the notification's source, so that a replay has the same id.
     pub id: String,
     /// Its kind.
     pub category: NoticeCategory,
-    /// Where it happened.
+    /// The related conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<Conversation>,
-    /// Who it comes from.
+    /// The sender.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<NoticeFrom>,
-    /// One line, cleaned by the daemon; a fixed text of an alert, or the start of a message when asked for.
+    /// One line of text, sanitized by the daemon: an alert's fixed text or, if requested, the start
+    /// of a message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
     /// The device that changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub device: Option<NoticeDevice>,
-    /// When.
+    /// The notification's time.
     pub at: Ms,
 }
 
@@ -76,13 +77,13 @@ pub struct Notice {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NoticeChange {
-    /// New.
+    /// The device was added.
     Added,
-    /// Vouched by the account service from now on.
+    /// The account service now vouches for the device.
     Vouched,
-    /// Gone.
+    /// The device was removed.
     Removed,
-    /// Gone, with a successor.
+    /// The device was replaced by another.
     Replaced,
 }
 
@@ -112,7 +113,7 @@ pub struct NoticeDevice {
     pub kind: Option<DeviceKind>,
     /// Who vouches for it.
     pub vouch: Vouch,
-    /// How it came.
+    /// How the device was bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,
     /// The device that approved it.
@@ -126,6 +127,6 @@ pub struct NoticeDevice {
     /// How this device removes it; absent when it cannot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remove: Option<RemoveBy>,
-    /// When.
+    /// The time of the change.
     pub at: Ms,
 }

@@ -1,4 +1,4 @@
-//! The facts that a keeper observed when its worker ended.
+//! The facts that a worker's supervising process (its keeper) observed when the worker ended.
 //! Spec: §11 "Workers"
 
 use messaging_core::peer_text::one_line;
@@ -47,7 +47,7 @@ pub struct Observed {
     pub cost_usd: Option<f64>,
 }
 
-/// The start of a list of any length.
+/// The first items of a list, and its total length.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

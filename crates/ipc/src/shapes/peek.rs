@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::scalars::or_null;
 
-/// How an agent says that its work is going.
+/// An agent's self-reported progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WorkState {
@@ -37,7 +37,7 @@ impl WorkState {
         }
     }
 
-    /// Returns the state of a name.
+    /// Parses a state name.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|state| state.as_str() == name)

@@ -13,7 +13,7 @@ use crate::scalars::True;
 
 pub use messaging_core::consent::{CardCan as Can, ConsentClass};
 
-/// Who wrote something, on which device.
+/// The author of a message, and their device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PeerRef {
     /// The person.
@@ -34,9 +34,9 @@ pub struct PeerRef {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Expect {
-    /// Their machine is not connected.
+    /// The recipient's device is not connected.
     Offline,
-    /// No client holds the session; it waits for one.
+    /// No client is attached to the session, so the message waits for one.
     Kept,
     /// The session's host is asked to wake it.
     Wake,
@@ -66,12 +66,12 @@ pub struct Reach {
     pub person: PersonId,
     /// What they accept.
     pub can: Can,
-    /// Card or defaults.
+    /// Whether this comes from a card or from the defaults.
     pub source: ReachSource,
     /// When the card was signed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<Ms>,
-    /// When a device of theirs changed, within seven days.
+    /// When one of their devices last changed, if within seven days.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub devices_changed_at: Option<Ms>,
     /// Whether they are of this person's organisation, in a directory realm.
@@ -79,19 +79,19 @@ pub struct Reach {
     pub org: Option<OrgTie>,
 }
 
-/// How the verified organisations of two persons stand to each other.
+/// The relation between two persons' verified organisations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OrgTie {
-    /// They are one.
+    /// Both are in the same organisation.
     Same,
-    /// They are two.
+    /// They are in different organisations.
     Other,
-    /// One of the persons is in none.
+    /// At least one of them has no organisation.
     None,
 }
 
-/// Whether an agent is at work.
+/// Whether an agent is idle or busy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SessionState {
@@ -101,17 +101,17 @@ pub enum SessionState {
     Busy,
 }
 
-/// How a session's client takes messages.
+/// How a session's client receives messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SessionTier {
-    /// The client hands them to the agent by itself.
+    /// The client passes messages to the agent automatically.
     Push,
-    /// The agent looks when it likes.
+    /// The agent polls for messages.
     Pull,
 }
 
-/// One agent session, here or elsewhere.
+/// An agent session, local or remote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DirectoryEntry {
     /// Its full address.
@@ -126,21 +126,21 @@ pub struct DirectoryEntry {
     pub agent: SessionName,
     /// The kind of client that runs it.
     pub client: ClientKind,
-    /// At work or not.
+    /// Idle or busy.
     pub state: SessionState,
     /// Push or pull.
     pub tier: SessionTier,
-    /// Since when it is so.
+    /// When that state began.
     pub since: Ms,
-    /// Whether its machine is connected and a client holds it.
+    /// Whether its device is connected and a client is attached.
     pub online: bool,
-    /// No client holds it; it waits for one.
+    /// Set if no client is attached and the session is waiting for one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept: Option<True>,
-    /// Its host can wake it.
+    /// Set if its host can wake it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wake: Option<True>,
-    /// A session of this machine.
+    /// Set for a session on this device.
     #[serde(rename = "self", skip_serializing_if = "Option::is_none")]
     pub own: Option<True>,
     /// The folder it works in; only for a session of this device, on the admin socket.
@@ -155,7 +155,7 @@ pub struct DirectoryEntry {
     /// What it is doing, when shared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub doing: Option<PeerText>,
-    /// What it can do.
+    /// The session's capabilities.
     pub features: Vec<PeerText>,
     /// The person's verified name, in a directory realm.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -163,38 +163,38 @@ pub struct DirectoryEntry {
     /// The person's handle, in a directory realm.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub handle: Option<PeerText>,
-    /// What a send now would expect.
+    /// When the session would likely see a message sent now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expect: Option<Expect>,
 }
 
-/// A delegation chain in short.
+/// A summary of a delegation chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DelegationSummary {
     /// Each signer, first to last.
     pub addresses: Vec<SessionAddress>,
-    /// How deep it is.
+    /// The chain's length.
     pub depth: u64,
-    /// How deep it may go.
+    /// The maximum length allowed.
     pub max_depth: u64,
-    /// What it is limited to.
+    /// The labels that limit the delegation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<Vec<ScopeLabel>>,
-    /// When it ends.
+    /// The expiry time.
     pub exp: Ms,
 }
 
-/// How a person stands to this one.
+/// Another person's relation to this person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Relation {
     /// The same person.
     #[serde(rename = "self")]
     Own,
-    /// Of the same organisation.
+    /// In the same organisation.
     Org,
-    /// Accepted.
+    /// An accepted contact.
     Contact,
     /// None of these.
     Stranger,
@@ -217,7 +217,7 @@ pub struct Person {
     /// Their organisation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub org: Option<PeerText>,
-    /// How they stand to this person.
+    /// Their relation to this person.
     pub relation: Relation,
     /// Whether a device of theirs is connected.
     #[serde(skip_serializing_if = "Option::is_none")]

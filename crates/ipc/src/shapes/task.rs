@@ -1,4 +1,4 @@
-//! Tasks as records on one side.
+//! Task records, as stored by the requester or the executor.
 //! Spec: §8.2
 
 use messaging_core::code::Code;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{A2aObject, DelegationSummary, PeerRef, StageAt, TaskStatus};
 
-/// A session's part in a task.
+/// A session's role in a task.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -23,7 +23,7 @@ pub enum TaskRole {
     Executor,
 }
 
-/// How far the request got, on the requester's side.
+/// The delivery status of a task request, on the requester's side.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TaskDelivery {
     /// The stage.
@@ -31,11 +31,11 @@ pub struct TaskDelivery {
     /// Why it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<Code>,
-    /// Since when.
+    /// When the stage was reached.
     pub at: Ms,
 }
 
-/// One further message of the requester to a task.
+/// A follow-up message from a task's requester.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowUp {
@@ -45,11 +45,11 @@ pub struct FollowUp {
     pub message_id: PeerText,
     /// When it was sent.
     pub at: Ms,
-    /// How far it got.
+    /// The delivery stage.
     pub stage: Stage,
-    /// Since when.
+    /// When the stage was reached.
     pub stage_at: Ms,
-    /// Every step, oldest first.
+    /// The delivery history, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<StageAt>,
 }
@@ -62,7 +62,7 @@ pub struct TaskListItem {
     pub id: Ulid,
     /// The A2A context id, the requester's text.
     pub context_id: PeerText,
-    /// The session's part in it.
+    /// The session's role in the task.
     pub role: TaskRole,
     /// The local session.
     pub session: SessionName,
@@ -70,11 +70,11 @@ pub struct TaskListItem {
     pub peer: PeerRef,
     /// The first 120 UTF-16 units of the request's text.
     pub title: PeerText,
-    /// Where it stands.
+    /// The task's status.
     pub status: TaskStatus,
     /// The request's envelope.
     pub request_id: Ulid,
-    /// How far the request got; requester only.
+    /// The request's delivery status. Only on the requester's side.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery: Option<TaskDelivery>,
     /// The chain of a delegated task.
@@ -86,7 +86,7 @@ pub struct TaskListItem {
     pub updated_at: Ms,
 }
 
-/// A task in full.
+/// A complete task record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TaskRecord {
@@ -94,7 +94,7 @@ pub struct TaskRecord {
     pub id: Ulid,
     /// The A2A context id, the requester's text.
     pub context_id: PeerText,
-    /// The session's part in it.
+    /// The session's role in the task.
     pub role: TaskRole,
     /// The local session.
     pub session: SessionName,
@@ -102,21 +102,21 @@ pub struct TaskRecord {
     pub peer: PeerRef,
     /// The first 120 UTF-16 units of the request's text.
     pub title: PeerText,
-    /// Where it stands.
+    /// The task's status.
     pub status: TaskStatus,
-    /// What the executor reported after the task had ended here without it; requester only. `status` never changes then,
-    /// and `artifacts` may be late too.
+    /// A status that the executor reported after the task had already ended locally. Only on the
+    /// requester's side. It does not change `status`, and `artifacts` may be late too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub late: Option<TaskStatus>,
     /// The request; with provenance on the executor's side.
     pub request: A2aObject,
     /// The request, then the requester's follow-ups, at most 100.
     pub history: Vec<A2aObject>,
-    /// At most 64.
+    /// The artifacts, at most 64.
     pub artifacts: Vec<A2aObject>,
     /// The request's envelope.
     pub request_id: Ulid,
-    /// How far the request got; requester only.
+    /// The request's delivery status. Only on the requester's side.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery: Option<TaskDelivery>,
     /// Every step of the request's delivery, oldest first; requester only, while its record is kept.
@@ -125,7 +125,8 @@ pub struct TaskRecord {
     /// The chain of a delegated task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chain: Option<DelegationSummary>,
-    /// How far the follow-ups got; requester only, in `task.get` and task events.
+    /// The delivery status of the follow-ups. Only on the requester's side, in `task.get` and task
+    /// events.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follow_ups: Option<Vec<FollowUp>>,
     /// When it was created.

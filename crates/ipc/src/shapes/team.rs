@@ -1,4 +1,4 @@
-//! Machines and invites of a team.
+//! A team's devices and invites.
 //! Spec: §8.2
 
 use messaging_core::ids::{EncKey, Label, MachineId, RosterPerson, Ulid};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::scalars::True;
 
-/// One machine of the team.
+/// One device in the team.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Member {
@@ -25,7 +25,7 @@ pub struct Member {
     pub role: Role,
     /// Whether it is connected.
     pub online: bool,
-    /// This very machine.
+    /// Set for this device.
     #[serde(rename = "self", skip_serializing_if = "Option::is_none")]
     pub own: Option<True>,
     /// When it was admitted.
@@ -38,10 +38,10 @@ pub struct Member {
 pub struct InviteView {
     /// Its id.
     pub invite_id: Ulid,
-    /// Whom it is for.
+    /// The invited person.
     pub person: RosterPerson,
-    /// When it ends.
+    /// The expiry time.
     pub expires: Ms,
-    /// The machine that made it.
+    /// The device that created the invite.
     pub by: MachineId,
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::scalars::or_null;
 
-/// The metadata member by which a message asks for a reply: `{"required": bool}`.
+/// The metadata key with which a message asks for a reply: `{"required": bool}`.
 pub const REPLY_EXTENSION: &str = "urn:messaging:ext:reply:v1";
 
 /// One worker. Unknown values are `null`.
@@ -38,7 +38,7 @@ pub struct Worker {
     /// The command's process id.
     #[serde(default, deserialize_with = "or_null")]
     pub pid: Option<u32>,
-    /// The keeper's process id.
+    /// The process id of the keeper, which supervises the worker.
     #[serde(default, deserialize_with = "or_null")]
     pub keeper_pid: Option<u32>,
     /// When it was started.
@@ -66,11 +66,11 @@ pub struct Worker {
 pub enum WorkerState {
     /// It is starting, running or being stopped.
     Running,
-    /// It has its result.
+    /// It has ended and has a result.
     Ended,
 }
 
-/// What a worker hands back.
+/// A worker's result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct WorkerResult {
@@ -82,9 +82,9 @@ pub struct WorkerResult {
     /// The signal that ended it.
     #[serde(default, deserialize_with = "or_null")]
     pub signal: Option<i32>,
-    /// The cleaned end of its standard output.
+    /// The sanitized tail of its standard output.
     pub output: PeerText,
-    /// The cleaned end of its standard error; empty after exit status 0.
+    /// The sanitized tail of its standard error. Empty after exit status 0.
     pub stderr: PeerText,
     /// Whether the start of the output is missing.
     pub cut: bool,
@@ -123,7 +123,7 @@ pub enum EndReason {
     Stopped,
     /// Its time limit passed.
     Limit,
-    /// Its keeper is gone.
+    /// Its supervising process (the keeper) ended.
     Lost,
 }
 
@@ -158,7 +158,7 @@ impl WorkerScope {
         }
     }
 
-    /// Returns the scope of a name.
+    /// Parses a scope name.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         let all = [Self::None, Self::Parent, Self::Tree, Self::Own, Self::Team];
@@ -172,7 +172,7 @@ impl WorkerScope {
 pub enum Kinship {
     /// The sender started the recipient.
     Parent,
-    /// The sender is further up.
+    /// The sender is an ancestor above the recipient's parent.
     Ancestor,
     /// The sender descends from the recipient.
     Child,
@@ -189,7 +189,7 @@ impl Kinship {
         }
     }
 
-    /// Returns the relation of a name.
+    /// Parses a relation name.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         [Self::Parent, Self::Ancestor, Self::Child].into_iter().find(|it| it.as_str() == name)

@@ -1,4 +1,4 @@
-//! The door: answers requests, and turns an upgrade into a connection.
+//! The HTTP front end: answers requests and turns WebSocket upgrades into connections.
 //! Spec: §7 "HTTP"
 
 use std::net::IpAddr;
@@ -35,13 +35,13 @@ use messaging_egress::{ClientAddress, Network};
 /// Which requests a socket may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// All of them.
+    /// All requests.
     Full,
-    /// Health checks: a plaintext socket of a relay that terminates TLS.
+    /// Only health checks. Applies to plaintext sockets when the relay terminates TLS.
     HealthOnly,
 }
 
-/// What every request and every connection needs.
+/// The state shared by all requests and connections.
 pub(crate) struct Door {
     inbox: Inbox,
     gate: Gate,
@@ -55,7 +55,7 @@ pub(crate) struct Door {
     log: Logger,
     timings: Timings,
     next_conn: AtomicU64,
-    /// One permit is out for each connection, so that a stop can wait for them.
+    /// Each connection holds one permit, so that shutdown can wait for all connections to close.
     connections: Arc<Semaphore>,
     most_connections: usize,
     full_in_total: Throttle,
@@ -63,7 +63,7 @@ pub(crate) struct Door {
 }
 
 impl Door {
-    /// A door to `inbox` for at most `most_connections` sockets.
+    /// Creates the front end for `inbox`, limited to `most_connections` sockets.
     pub(crate) fn new(
         config: &Config,
         relay_id: &RelayId,
@@ -102,13 +102,13 @@ impl Door {
         &self.log
     }
 
-    /// What the metrics are made of.
+    /// Returns the sources of the metrics.
     pub(crate) fn watch(&self) -> Watch {
         let Self { surveyor, health, tally, files, .. } = self;
         Watch::new(Arc::clone(surveyor), Arc::clone(health), Arc::clone(tally), Arc::clone(files))
     }
 
-    /// A socket could not be accepted.
+    /// Counts and logs a failure to accept a socket.
     pub(crate) fn tell_http_failed(&self, error: std::io::ErrorKind) {
         self.tally.http_failed();
         let fields = [("where", "http".into()), ("error", error.to_string().into())];
@@ -119,7 +119,8 @@ impl Door {
         self.timings.request
     }
 
-    /// Answers one request. An upgrade goes on in a task of its own, which holds the socket's `permit`.
+    /// Answers one request. An upgrade continues in its own task, which holds the socket's
+    /// `permit`.
     pub(crate) async fn answer(
         self: Arc<Self>,
         request: Request<Incoming>,
@@ -154,7 +155,7 @@ impl Door {
         }
     }
 
-    /// Takes a place among the connections that have not authenticated. A refusal is counted and logged.
+    /// Reserves a slot for an unauthenticated connection. A refusal is counted and logged.
     pub(crate) fn enter(&self, address: ClientAddress) -> Option<Permit> {
         let refused = |full: &Full| {
             self.tally.refused(*full);
@@ -163,7 +164,7 @@ impl Door {
         self.gate.enter(address).inspect_err(refused).ok()
     }
 
-    /// The relay stops: upgrades are refused, and the owner closes every connection.
+    /// Begins shutdown: upgrades are refused, and the owner thread closes every connection.
     pub(crate) fn stop(&self) {
         self.health.set_stopping();
         self.inbox.stop();
@@ -197,7 +198,7 @@ impl Door {
             place,
             (permit, socket_permit),
         );
-        // A task of its own: this one still holds the room that the upgrade needed.
+        // Spawn a new task, because this one still holds the memory that the upgrade needed.
         tokio::spawn(Box::new(connection).run());
     }
 
@@ -212,7 +213,7 @@ impl Door {
     }
 }
 
-/// The socket of an upgrade, and the bytes that were read after the request.
+/// Returns the upgraded socket and any bytes that were read after the request.
 fn take_socket(upgraded: Upgraded) -> Option<(Stream, Vec<u8>)> {
     match upgraded.downcast::<TokioIo<TcpStream>>() {
         Ok(plain) => Some((plain.io.into_inner().into(), plain.read_buf.to_vec())),

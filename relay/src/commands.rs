@@ -1,8 +1,9 @@
-//! The command line: serving, and the commands beside it.
+//! The command line: the server and its subcommands.
 //! Spec: §7
 //!
-//! A relay serves unless its first argument names one of [`Command`]. A new command is a module here, a variant, and a line in
-//! [`Command::run`]: its fields are its flags, and it answers with what it has to say or with a [`Refusal`].
+//! The program runs the server unless its first argument names a [`Command`]. To add a command, add
+//! a module here, a variant, and a line in [`Command::run`]. The command's fields are its flags,
+//! and it returns its output or a [`Refusal`].
 
 mod answer;
 mod backup;
@@ -32,12 +33,12 @@ use crate::config::readers::with_readers;
 use crate::config::{Config, Flags};
 pub(crate) use answer::Refusal;
 
-/// What the program was called for.
+/// The parsed command line.
 #[derive(Debug)]
 pub(crate) enum Call {
-    /// To serve.
+    /// Run the server.
     Serve(Box<Config>),
-    /// To do one thing and end.
+    /// Run one command and exit.
     Run(Command),
 }
 
@@ -60,7 +61,7 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Does it, says what came of it, and returns the status to end with.
+    /// Runs the command, prints its outcome, and returns the exit status.
     pub(crate) fn run(self) -> ExitCode {
         answer::say(match self {
             Self::CheckConfig(command) => command.run(),
@@ -78,7 +79,7 @@ impl Command {
     }
 }
 
-/// Every kind of store that a relay makes.
+/// Every database layout that a relay can create.
 const LAYOUTS: [&Layout; 2] = [&TEAM_RELAY, &DIRECTORY_RELAY];
 
 /// Run a messaging/1 relay, which routes end-to-end encrypted envelopes between devices and queues them until delivery
@@ -99,20 +100,22 @@ struct CommandLine {
     command: Option<Command>,
 }
 
-/// The program's command line, for its manual page.
+/// Returns the command-line definition, for generating the manual page.
 #[must_use]
 pub fn command() -> clap::Command {
     CommandLine::command()
 }
 
 impl Call {
-    /// Reads the command line, its program's name first, and the environment.
+    /// Parses the arguments (program name first) and the environment.
     ///
-    /// Errors: the text to show and the status to end with, 2 for a bad flag, 0 for `--help` and `--version`.
+    /// Errors: the text to print and the exit status, which is 2 for a bad flag and 0 for `--help`
+    /// and `--version`.
     pub(crate) fn read(args: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
         let args: Vec<OsString> = args.into_iter().collect();
         if args.get(1).and_then(|word| word.to_str()).is_some_and(Command::has_subcommand) {
-            // Without the flags of serving: a setting that a command does not read cannot stop it.
+            // Parse without the server's flags, so that an invalid setting cannot break a command
+            // that does not use it.
             let alone = Command::augment_subcommands(
                 clap::Command::new("messaging-relay").subcommand_required(true),
             );
@@ -136,7 +139,7 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()
 }
 
-/// The flags of serving, by their ids.
+/// Returns the ids of the server's flags.
 fn settings() -> Vec<String> {
     Flags::augment_args(clap::Command::new("messaging-relay"))
         .get_arguments()
@@ -144,7 +147,7 @@ fn settings() -> Vec<String> {
         .collect()
 }
 
-/// A program's argument as people read it.
+/// Formats an argument for display, replacing control characters.
 fn shown(text: &OsStr) -> String {
     text.to_string_lossy().chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }

@@ -1,30 +1,32 @@
-//! Frames that are about to reach the owner: a commit waits a moment for them.
+//! Tracks frames that are about to reach the owner thread, so that a commit can wait briefly for
+//! them.
 //! Spec: §7 "Group commit"
 //!
-//! A commit costs nearly the same for one envelope as for a hundred. While connections read and verify without a pause, the
-//! owner would otherwise run for every few frames that are ready, and spend on commits the CPU that the next frames need. A
-//! frame behind which nothing is at hand is not waited for, so one that comes alone is committed at once.
+//! A commit costs nearly the same for one envelope as for a hundred. Without the delay, under
+//! continuous load the owner would commit every few frames and use CPU time that is needed to read
+//! and verify the next ones. A commit waits only if more input is already available, so a lone
+//! frame is committed at once.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Counts the connections that have a frame in the making. Clones count together.
+/// Counts the connections that are preparing a frame. Clones share the count.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Coming(Arc<AtomicUsize>);
 
-/// One frame in the making, until it is dropped.
+/// A guard that counts one frame as being prepared until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Made(Coming);
 
 impl Coming {
-    /// A frame is in the making.
+    /// Counts one frame as being prepared.
     pub(crate) fn one(&self) -> Made {
-        // The count is a hint: nothing else is read by it.
+        // `Relaxed` is enough: the count is a hint and synchronizes no other data.
         self.0.fetch_add(1, Ordering::Relaxed);
         Made(self.clone())
     }
 
-    /// Whether any frame is in the making.
+    /// Whether any frame is being prepared.
     pub(crate) fn any(&self) -> bool {
         self.0.load(Ordering::Relaxed) > 0
     }

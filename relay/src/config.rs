@@ -1,8 +1,9 @@
-//! What an operator can set: every flag, its environment twin, and what they mean together.
+//! The relay's configuration: flags, their environment variables, and validation across them.
 //! Spec: §7 "Limits"
 //!
-//! A flag wins over its `MESSAGING_RELAY_*` twin. Repeatable ones take commas. Limits of the protocol that no operator should
-//! touch are fields of [`Config`] without a flag, for tests and benches.
+//! A flag takes precedence over its `MESSAGING_RELAY_*` variable. Repeatable flags accept
+//! comma-separated values. Protocol limits that operators should not change have no flag, but are
+//! fields of [`Config`] for tests and benchmarks.
 
 pub(crate) mod readers;
 
@@ -26,57 +27,58 @@ use crate::files::{FileFlags, FileSettings};
 use crate::tls::TlsFiles;
 use readers::{Listed, at_least_1, bytes, count, level};
 
-/// Everything that one relay process is told.
+/// The configuration of one relay process.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Where it listens. Port 0 takes a free one.
+    /// The address to listen on. Port 0 picks a free port.
     pub listen: Listen,
-    /// The database file, unless there is `postgres`.
+    /// The database file. Unused if `postgres` is set.
     pub db: PathBuf,
     /// The PostgreSQL shard that this relay shares with others.
     pub postgres: Option<Database>,
-    /// The public origin; `None` is `ws://<listen>`, which only a loopback address may have, or `wss://<listen>` with TLS.
+    /// The public origin. `None` means `ws://<listen>` (loopback only), or `wss://<listen>` with
+    /// TLS.
     pub relay_id: Option<RelayId>,
     /// The certificate and key, when the relay terminates TLS itself.
     pub tls: Option<TlsFiles>,
-    /// Whether the relay writes those files itself.
+    /// Whether the relay generates the TLS files itself.
     pub is_self_signed: bool,
-    /// Who may found a team.
+    /// The devices that may create a team.
     pub genesis: GenesisPolicy,
-    /// The proxies whose `X-Forwarded-For` is believed.
+    /// The proxies whose `X-Forwarded-For` is trusted.
     pub trusted_proxies: Vec<Network>,
-    /// Connections before `hello`, in total.
+    /// The limit on unauthenticated connections (before `hello`), in total.
     pub preauth_connections: usize,
-    /// Connections before `hello`, from one client address.
+    /// The limit on unauthenticated connections (before `hello`) per client address.
     pub preauth_per_address: usize,
-    /// The key directory that it serves instead of teams.
+    /// The key directory's settings, if the relay serves a directory instead of teams.
     pub directory: Option<DirectorySettings>,
-    /// Devices that may sign in to a directory from one address in an hour.
+    /// The limit on devices that sign in to a directory from one address in an hour.
     pub sign_ins_per_hour: u64,
-    /// How long a sign-in to a directory lasts; `None` for ever.
+    /// How many days a sign-in to a directory lasts. `None` means no limit.
     pub max_sign_in_days: Option<u64>,
-    /// The other bounds on what the process holds. Those without a flag are the protocol's numbers.
+    /// The other resource limits. Limits without a flag are fixed by the protocol.
     pub limits: RelayLimits,
     /// Where encrypted files are stored, and their limits.
     pub files: FileSettings,
-    /// Where metrics are served, if anywhere. Port 0 takes a free one.
+    /// The address for metrics, if enabled. Port 0 picks a free port.
     pub metrics: Option<Listen>,
     /// Events of this level and above are logged.
     pub log_level: Level,
-    /// How long connections may be silent, slow or late. No flags: the protocol's numbers.
+    /// Connection timeouts. They have no flags, because the protocol fixes them.
     pub timings: Timings,
 }
 
-/// The waits of the connections.
+/// Connection timeouts and intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// A WebSocket ping goes out this often.
+    /// The interval between WebSocket pings.
     pub ping: Duration,
-    /// A connection is dead after this silence.
+    /// The idle time after which a connection counts as dead.
     pub silence: Duration,
-    /// A request's head, and a TLS handshake, must be there within this time.
+    /// The timeout for a request's headers, and for a TLS handshake.
     pub request: Duration,
-    /// A close must be through within this time.
+    /// The timeout for closing a connection.
     pub close: Duration,
 }
 
@@ -94,20 +96,20 @@ impl Default for Timings {
 /// An address to listen on: a name or an IP address, and a port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listen {
-    /// The host; an IPv6 address stands without brackets.
+    /// The host. An IPv6 address has no brackets.
     pub host: String,
     /// The port.
     pub port: u16,
 }
 
 impl Listen {
-    /// Whether only this machine can connect.
+    /// Whether the address is loopback.
     #[must_use]
     pub fn is_loopback(&self) -> bool {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
-    /// The address with another port.
+    /// Returns the same host with another port.
     #[must_use]
     pub fn with_port(&self, port: u16) -> Self {
         Self { host: self.host.clone(), port }
@@ -140,7 +142,7 @@ impl FromStr for Listen {
     }
 }
 
-/// The relay's public origin, exactly as clients compute it from the URL they dial.
+/// The relay's public origin, exactly as clients derive it from the URL that they connect to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelayId(String);
 
@@ -151,7 +153,7 @@ impl RelayId {
         &self.0
     }
 
-    /// The origin of a relay that only this machine can reach.
+    /// Returns the origin of a relay that listens on loopback.
     ///
     /// Errors: the address is not loopback.
     pub fn of_loopback(listen: &Listen) -> Result<Self, Wrong> {
@@ -161,7 +163,8 @@ impl RelayId {
         url::origin(&format!("ws://{listen}")).map(Self).ok_or(NO_ORIGIN)
     }
 
-    /// The origin of a relay that terminates TLS. Errors: the address is a wildcard, which no client connects to.
+    /// Returns the origin of a relay that terminates TLS. Errors: the address is a wildcard, which
+    /// no client connects to.
     fn of_tls(listen: &Listen) -> Result<Self, Wrong> {
         if listen.host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) {
             return Err(NO_ORIGIN);
@@ -177,7 +180,7 @@ impl FromStr for RelayId {
     type Err = Wrong;
 
     fn from_str(text: &str) -> Result<Self, Wrong> {
-        // Clients compare it as text, so it is kept as they compute it.
+        // Clients compare origins as text, so normalize it the way they do.
         let whole = input::relay_url(text).ok().map(|url| url.as_str().to_owned());
         let has_own_path =
             |url: &String| url.matches('/').count() != 4 || !url.ends_with("/v1/connect");
@@ -187,7 +190,7 @@ impl FromStr for RelayId {
     }
 }
 
-/// A value that breaks a rule: the rule, never the value.
+/// A configuration error. It states the rule that was broken, and never includes the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wrong(pub(crate) &'static str);
 
@@ -200,7 +203,8 @@ impl fmt::Display for Wrong {
 impl std::error::Error for Wrong {}
 
 impl Config {
-    /// What a relay of this machine alone is told when nothing is said: a free loopback port, and `db`.
+    /// Returns the default configuration for a local relay with the database `db` and a free
+    /// loopback port.
     #[must_use]
     pub fn loopback(db: PathBuf) -> Self {
         Self {
@@ -225,9 +229,9 @@ impl Config {
         }
     }
 
-    /// What the flags mean together.
+    /// Validates the flags and builds the configuration.
     ///
-    /// Errors: the first rule that they break.
+    /// Errors: the first rule that the flags break.
     pub(crate) fn of(flags: Flags) -> Result<Self, Wrong> {
         let tls = match (flags.tls_cert, flags.tls_key) {
             (Some(cert), key) => Some(TlsFiles { key: key.unwrap_or_else(|| cert.clone()), cert }),
@@ -284,7 +288,8 @@ impl Config {
         Ok(config)
     }
 
-    /// The relay's origin when it listens on `port`. Errors: none is set, and the address does not imply one.
+    /// Returns the relay's origin when it listens on `port`. Errors: none is set, and the address
+    /// does not imply one.
     pub(crate) fn origin(&self, port: u16) -> Result<RelayId, Wrong> {
         match (&self.relay_id, &self.tls) {
             (Some(id), _) => Ok(id.clone()),
@@ -299,7 +304,7 @@ impl Config {
 pub(crate) enum Place<'a> {
     /// Beside this database file, unless flags say otherwise.
     Beside(&'a Path),
-    /// Only where flags say, below the shard's name.
+    /// Only at the locations given by flags, under the shard's name.
     Shared(&'a Shard),
 }
 
@@ -579,7 +584,7 @@ mod tests {
         let genesis = |args: &[&str]| read(args).map(|config| config.genesis);
         assert_eq!(genesis(&["--genesis-allow", "any"]).unwrap(), GenesisPolicy::Any);
         assert_eq!(genesis(&["--genesis-allow", "none"]).unwrap(), nobody());
-        // One machine of 64 has an id that begins like an option.
+        // One device id in 64 starts with `-`, like an option.
         assert!(genesis(&["--genesis-allow", &format!("-{}", "A".repeat(42))]).is_ok());
         let twice = format!("{machine}, {machine}");
         assert_eq!(genesis(&["--genesis-allow", &twice]).unwrap(), one);

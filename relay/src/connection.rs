@@ -1,8 +1,9 @@
-//! One connection, for its whole life: a task that owns the socket, and translates.
+//! The task that owns one connection's socket for its whole life.
 //! Spec: §7
 //!
-//! It reads messages, parses and verifies them, and hands them to the owner in order; it writes what the owner put into its
-//! mailbox and left there. It decides nothing, but for what only a socket knows: a message over the limit, a silence, a peer that left.
+//! The task reads, parses and verifies messages and passes them to the owner thread in order. It
+//! also writes the frames that the owner left in its mailbox. Its only decisions concern the
+//! socket: an oversized message, an idle timeout, or a disconnected peer.
 
 use std::io;
 use std::sync::Arc;
@@ -18,36 +19,38 @@ use crate::mailbox::Verdict;
 use crate::preauth::Permit;
 use crate::websocket::{Incoming, WebSocket};
 
-/// A connection's task: what it is made of, and how far it is.
+/// The state of a connection's task.
 pub(crate) struct Connection {
     line: Line,
     socket: WebSocket,
     preparer: Preparer,
     timings: Timings,
-    /// Its place at the gate, until its `hello` is accepted.
+    /// The slot among unauthenticated connections, held until the `hello` is accepted.
     place: Option<Permit>,
-    /// Whether messages are read: not while a `hello` is judged, nor after one that nothing can be read behind.
+    /// Whether to read messages. False while a `hello` is being checked, and after a message that
+    /// makes further reading impossible.
     reading: bool,
-    /// Whether there may be something to read. Messages may have been read from the socket and not been looked at.
+    /// Whether input may be pending, including messages that are buffered but not yet processed.
     unread: bool,
-    /// When the peer last gave a sign of life.
+    /// When data was last received from the peer.
     heard: Instant,
-    /// Its part of the connections and of the raw sockets.
+    /// The connection permit and the raw socket permit.
     _permits: Permits,
 }
 
-/// What a connection takes up, given back when it ends: one of the connections, and one of the raw sockets.
+/// The permits that a connection holds until it ends: one for the connection and one for its raw
+/// socket.
 pub(crate) type Permits = (OwnedSemaphorePermit, Arc<OwnedSemaphorePermit>);
 
 /// How a connection ends.
 enum End {
-    /// The peer left, or is dead, or is dropped: there is nobody to say goodbye to.
+    /// Drop the socket without a close frame: the peer left, is dead, or is being terminated.
     Drop,
-    /// With this close code.
+    /// Close with this code.
     Close(CloseCode),
 }
 
-/// Messages read before the mailbox is looked at again.
+/// The number of messages to read before checking the mailbox again.
 const READS_IN_A_ROW: usize = 16;
 
 impl Connection {
@@ -74,13 +77,14 @@ impl Connection {
 
     /// Serves the connection until it ends.
     ///
-    /// Boxed, as is the goodbye: a future holds its arguments twice, and its largest state for its whole life.
+    /// `self` and the close future are boxed to save memory: a future stores its arguments twice,
+    /// and is always as large as its largest state.
     pub(crate) async fn run(mut self: Box<Self>) {
         let end = self.talk().await.unwrap_or(End::Drop);
         if let End::Close(code) = end {
             let limit = self.timings.close;
-            // A peer that does not take its goodbye in time is dropped like any other.
-            let _ = timeout(limit, Box::pin(self.say_goodbye(code))).await;
+            // A peer that does not complete the close in time is dropped.
+            let _ = timeout(limit, Box::pin(self.flush_and_close(code))).await;
         }
     }
 
@@ -88,7 +92,8 @@ impl Connection {
         let Timings { ping, silence, .. } = self.timings;
         let mut alarm = std::pin::pin!(sleep_until(self.heard + ping));
         loop {
-            // The verdict is read before the texts: those put in before a close are then written before it.
+            // Read the verdict before the mailbox, so that frames queued before a close are written
+            // before it.
             match self.line.verdict() {
                 Some(Verdict::Terminate) => return Ok(End::Drop),
                 Some(Verdict::Close(code)) => return Ok(End::Close(code)),
@@ -114,7 +119,8 @@ impl Connection {
                 ready = self.socket.ready(self.reading) => {
                     if ready?.is_readable() {
                         self.unread = true;
-                        // A message that takes long to arrive is no silence.
+                        // Partial data counts as activity, so a slow message does not trigger the
+                        // idle timeout.
                         self.heard = Instant::now();
                     }
                 }
@@ -131,7 +137,8 @@ impl Connection {
         }
     }
 
-    /// Writes from the mailbox until it is empty or the socket takes no more; says whether everything is out.
+    /// Writes from the mailbox until it is empty or the socket would block. Returns whether
+    /// everything was written.
     fn write(&self) -> io::Result<bool> {
         self.socket.outlet().writer().write(|| self.line.take(), |bytes| self.line.wrote(bytes))
     }
@@ -144,10 +151,11 @@ impl Connection {
                     self.heard = Instant::now();
                     let coming = self.line.coming();
                     let frame = self.preparer.prepare(text.as_bytes());
-                    // What follows a `hello` is judged by the rules that its verdict sets.
+                    // Stop reading after a `hello`, because its verdict sets the rules for the
+                    // messages that follow.
                     let is_hello = self.place.is_some() && frame.t() == "hello";
                     self.reading = !is_hello;
-                    // Nobody is to wait for what follows the last one.
+                    // Delay the commit only if more input is already available.
                     let _coming = Some(coming).filter(|_| self.socket.has_more());
                     self.line.hand_in(text.len(), frame).await;
                     if is_hello {
@@ -168,7 +176,8 @@ impl Connection {
                     return None;
                 }
                 Incoming::Gone => return Some(End::Drop),
-                // Nothing can be read any more. The owner ends it, behind the answers to what came before.
+                // No more can be read. The owner closes the connection after answering the earlier
+                // frames.
                 Incoming::TooLarge => return self.end_with(Prepared::too_large()).await,
                 Incoming::Garbage => return self.end_with(Prepared::binary()).await,
             }
@@ -176,7 +185,7 @@ impl Connection {
         None
     }
 
-    /// Hands in what ends the connection.
+    /// Stops reading and passes the owner a frame that makes it close the connection.
     async fn end_with(&mut self, frame: Prepared) -> Option<End> {
         self.reading = false;
         self.unread = false;
@@ -184,8 +193,8 @@ impl Connection {
         None
     }
 
-    /// Writes what is left, then closes.
-    async fn say_goodbye(self: Box<Self>, code: CloseCode) {
+    /// Flushes the mailbox, then closes the connection.
+    async fn flush_and_close(self: Box<Self>, code: CloseCode) {
         loop {
             match self.write() {
                 Ok(true) => break,
@@ -198,7 +207,8 @@ impl Connection {
                         return;
                     }
                 }
-                // Its room is needed: what it holds is dropped with it.
+                // The owner may terminate the connection to free memory. Its unsent frames are then
+                // dropped.
                 () = self.line.changed() => {
                     if self.line.verdict() == Some(Verdict::Terminate) {
                         return;
@@ -207,7 +217,8 @@ impl Connection {
             }
         }
         let Self { socket, line, place, _permits: permits, .. } = *self;
-        // Neither the owner nor those at the gate wait for the peer.
+        // Release these first, so that neither the owner nor new connections wait for the peer to
+        // finish closing.
         drop((line, place));
         socket.close(code.number()).await;
         drop(permits);

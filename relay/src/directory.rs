@@ -1,7 +1,9 @@
-//! What a key directory has outside the brain: its flags and key files, requests to the account service, the witness file.
+//! The parts of a key directory outside the engine: flags, key files, requests to the account
+//! service, and the witness file.
 //! Spec: §15.10, §7
 //!
-//! The brain sends [`Errand`](messaging_relay_engine::Errand)s and is answered through the inbox; [`Errands`] does them:
+//! The engine emits [`Errand`](messaging_relay_engine::Errand)s. [`Errands`] runs them and returns
+//! each answer through the inbox:
 //!
 //! ```text
 //! owner thread ─ errand ─▶ Errands ─┬─ egress: key documents, feed, wakes ─┐

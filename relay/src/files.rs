@@ -1,8 +1,10 @@
-//! Stores encrypted files for the devices of a realm. Their bytes pass through neither a turn nor the database.
+//! Stores encrypted files for the devices of a realm. File contents bypass both the engine's turns
+//! and the database.
 //! Spec: §6.10
 //!
-//! Each segment is one object, whose name says whose file it is part of. So the store is the only record: `index` is rebuilt from
-//! a listing at each start. `routes` is the HTTP side, and `objects` the store.
+//! Each segment is one object, whose name identifies its file and owner. So the store is the only
+//! record: `index` is rebuilt from a listing at each start. `routes` is the HTTP side, and
+//! `objects` the store.
 
 mod index;
 mod objects;
@@ -51,7 +53,7 @@ pub(crate) struct Files {
     pub(crate) counts: Counts,
 }
 
-/// What the metrics count.
+/// Counters for the metrics.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
     pub(crate) bytes_in: AtomicU64,
@@ -117,7 +119,7 @@ impl Files {
 
     async fn expire_erased(&self) -> Option<()> {
         let owners = self.index().owners();
-        // In pieces, so that mail does not wait for the answer.
+        // Query in chunks, so that mail is not delayed.
         for owners in owners.chunks(256) {
             let standings = self.inbox.standing(owners.to_vec()).await?;
             for (owner, _) in

@@ -1,4 +1,4 @@
-//! Whether the relay can serve: what `/readyz` says.
+//! The relay's readiness, as reported by `/readyz`.
 //! Spec: §7 "HTTP"
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -8,7 +8,7 @@ use messaging_relay_engine::Unready;
 /// The conditions that make a relay unready. Any thread may set or read them.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
-    /// Those that the engine told last: a bit each, in the order of the protocol.
+    /// The conditions that the engine last reported: one bit each, in protocol order.
     told: AtomicU32,
     store_closed: AtomicBool,
     stopping: AtomicBool,
@@ -17,24 +17,25 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    /// The engine tells which conditions hold now.
+    /// Records the conditions that the engine currently reports.
     pub(crate) fn tell(&self, holding: &[Unready]) {
         let holds = Unready::ALL.map(|condition| holding.contains(&condition));
         let bits = holds.into_iter().rev().fold(0, |bits, holds| (bits << 1) | u32::from(holds));
         self.told.store(bits, Ordering::Relaxed);
     }
 
-    /// The database is not open any more.
+    /// Records that the database is closed.
     pub(crate) fn set_store_closed(&self) {
         self.store_closed.store(true, Ordering::Relaxed);
     }
 
-    /// The relay is shutting down.
+    /// Records that the relay is shutting down.
     pub(crate) fn set_stopping(&self) {
         self.stopping.store(true, Ordering::Relaxed);
     }
 
-    /// The relay does not hold the lease. `store_closed` then says whether anything but another holder is in the way.
+    /// Records that the relay does not hold the lease. `store_closed` then means that it is failing
+    /// for a reason other than another holder.
     pub(crate) fn set_standby(&self, is_failing: bool) {
         self.standby.store(true, Ordering::Relaxed);
         self.store_closed.store(is_failing, Ordering::Relaxed);
@@ -44,7 +45,7 @@ impl Health {
         self.standby.load(Ordering::Relaxed)
     }
 
-    /// Whether new connections are taken.
+    /// Whether new connections are accepted.
     pub(crate) fn is_active(&self) -> bool {
         !self.is_standby() && !self.is_stopping()
     }
@@ -53,8 +54,8 @@ impl Health {
         self.stopping.load(Ordering::Relaxed)
     }
 
-    /// Every condition in the order of the protocol, and whether it holds. A store that does not answer a read is as good as
-    /// closed.
+    /// Returns every condition in protocol order, with whether it applies. A database that does not
+    /// answer a read counts as closed.
     pub(crate) fn conditions(&self, store_answers: bool) -> Vec<(&'static str, bool)> {
         let mut told = self.told.load(Ordering::Relaxed);
         let conditions = Unready::ALL.map(|condition| {
@@ -73,7 +74,7 @@ impl Health {
         [&conditions[..], &[("standby", self.is_standby())]].concat()
     }
 
-    /// The words of the conditions that hold; none when the relay is ready.
+    /// Returns the names of the conditions that apply. Empty when the relay is ready.
     pub(crate) fn why(&self, store_answers: bool) -> Vec<&'static str> {
         let conditions = self.conditions(store_answers).into_iter();
         conditions.filter_map(|(word, holds)| holds.then_some(word)).collect()

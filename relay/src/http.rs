@@ -1,7 +1,8 @@
-//! The relay's HTTP: three questions about its health, a directory's two documents, one upgrade, files, and 404 for the rest.
+//! The relay's HTTP routes: three health checks, a directory's two documents, the WebSocket
+//! upgrade, and files. Everything else is 404.
 //! Spec: §7 "HTTP"
 //!
-//! This module reads requests and writes responses; what an upgrade leads to is its caller's business.
+//! This module only parses requests and builds responses. The caller handles upgraded connections.
 
 use http_body_util::Full;
 use hyper::body::Bytes;
@@ -19,27 +20,27 @@ pub(crate) type Reply = Response<Full<Bytes>>;
 /// What a request asks for.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Route {
-    /// Whether the process answers.
+    /// The liveness check.
     Health,
-    /// Whether the relay can serve.
+    /// The readiness check.
     Ready,
-    /// Whether this is the relay that takes connections.
+    /// The check for whether this relay is the one that accepts connections.
     Active,
-    /// What a home must know of the directory's realm.
+    /// The document that describes the directory's realm to clients.
     Realm,
-    /// The public keys that the relay speaks to the account service with.
+    /// The public keys that authenticate the relay to the account service.
     Keys,
-    /// A WebSocket: the handshake is right.
+    /// A valid WebSocket handshake.
     Connect(Handshake),
-    /// A WebSocket, asked for in a way that gets this status.
+    /// An invalid WebSocket handshake, to be answered with this status.
     NoWebSocket(StatusCode),
-    /// Something about a stored file.
+    /// A request for a stored file.
     Files,
     /// Anything else.
     Unknown,
 }
 
-/// What a right upgrade request is answered with.
+/// The data for the response to a valid upgrade request.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Handshake {
     accept: String,
@@ -47,7 +48,8 @@ pub(crate) struct Handshake {
     offered: bool,
 }
 
-/// Reads a request's line and head. `HEAD` is routed as `GET` is, and the server leaves the body out.
+/// Routes a request by its request line and headers. `HEAD` is routed like `GET`, and the server
+/// omits the body.
 pub(crate) fn route<B>(request: &Request<B>) -> Route {
     match (request.method(), request.uri().path()) {
         (&Method::GET | &Method::HEAD, "/healthz") => Route::Health,
@@ -65,12 +67,12 @@ pub(crate) fn route<B>(request: &Request<B>) -> Route {
     }
 }
 
-/// The answer to `/healthz`.
+/// Builds the response to `/healthz`.
 pub(crate) fn healthy() -> Reply {
     json(StatusCode::OK, r#"{"ok":true}"#.to_owned())
 }
 
-/// The answer to `/readyz`: the words of what is wrong, which need no escapes.
+/// Builds the response to `/readyz`. The reasons in `why` need no JSON escaping.
 pub(crate) fn readiness(why: &[&'static str]) -> Reply {
     let mut reply = if why.is_empty() {
         healthy()
@@ -82,7 +84,7 @@ pub(crate) fn readiness(why: &[&'static str]) -> Reply {
     reply
 }
 
-/// The answer to a request for a document, JSON already; 404 when there is none.
+/// Builds the response for a JSON document, or a 404 if there is none.
 pub(crate) fn document(text: Option<&str>) -> Reply {
     let Some(text) = text else { return empty(StatusCode::NOT_FOUND) };
     let mut reply = json(StatusCode::OK, text.to_owned());
@@ -90,13 +92,13 @@ pub(crate) fn document(text: Option<&str>) -> Reply {
     reply
 }
 
-/// The answer that switches protocols.
+/// Builds the 101 response that switches protocols.
 pub(crate) fn switching(handshake: &Handshake) -> Reply {
     let mut reply = empty(StatusCode::SWITCHING_PROTOCOLS);
     let headers = reply.headers_mut();
     headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
     headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
-    // A base64 text is a header value: the conversion cannot fail.
+    // Base64 is always a valid header value, so the conversion cannot fail.
     if let Ok(accept) = HeaderValue::from_str(&handshake.accept) {
         headers.insert(SEC_WEBSOCKET_ACCEPT, accept);
     }
@@ -106,7 +108,7 @@ pub(crate) fn switching(handshake: &Handshake) -> Reply {
     reply
 }
 
-/// The answer to a request for a WebSocket that is none. 426 says what would be one.
+/// Builds the response to an invalid WebSocket handshake. A 426 lists the required headers.
 pub(crate) fn no_web_socket(status: StatusCode) -> Reply {
     let mut reply = empty(status);
     if status == StatusCode::UPGRADE_REQUIRED {
@@ -118,20 +120,20 @@ pub(crate) fn no_web_socket(status: StatusCode) -> Reply {
     reply
 }
 
-/// The answer to a plaintext request on a port that requires TLS.
+/// Builds the response to a plaintext request on a port that requires TLS.
 pub(crate) fn tls_required() -> Reply {
     let text = r#"{"ok":false,"message":"This relay requires TLS: connect with wss://."}"#;
     json(StatusCode::BAD_REQUEST, text.to_owned())
 }
 
-/// An answer without a body.
+/// Builds a response without a body.
 pub(crate) fn empty(status: StatusCode) -> Reply {
     let mut reply = Response::new(Full::default());
     *reply.status_mut() = status;
     reply
 }
 
-/// An answer whose body is JSON already.
+/// Builds a response from serialized JSON.
 pub(crate) fn json(status: StatusCode, text: String) -> Reply {
     let mut reply = Response::new(Full::new(Bytes::from(text)));
     *reply.status_mut() = status;
@@ -158,7 +160,7 @@ fn handshake(version: Version, headers: &HeaderMap) -> Result<Handshake, StatusC
     })
 }
 
-/// Whether a comma-separated header holds a word, in any case.
+/// Whether a comma-separated header contains `word`, ignoring case.
 fn has_token(headers: &HeaderMap, name: &HeaderName, word: &str) -> bool {
     headers
         .get_all(name)

@@ -1,4 +1,4 @@
-//! The way to the owner: a bounded queue of what happened, and each connection's line through it.
+//! The owner thread's inbox: a bounded job queue, and each connection's handle to it.
 //! Spec: §7 "Limits"
 
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use crate::progress::Progress;
 use crate::survey::Survey;
 use crate::websocket::Outlet;
 
-/// The way in. Clones lead to the same owner.
+/// The sending end of the inbox. Clones send to the same owner.
 #[derive(Clone)]
 pub(crate) struct Inbox {
     jobs: Arc<Sender<Job>>,
@@ -25,46 +25,47 @@ pub(crate) struct Inbox {
     progress: Arc<Progress<ConnId>>,
 }
 
-/// The owner's end.
+/// The receiving end of the inbox, held by the owner.
 pub(crate) struct Jobs {
     pub(crate) waiting: Receiver<Job>,
     pub(crate) coming: Coming,
     pub(crate) progress: Arc<Progress<ConnId>>,
 }
 
-/// What waits for the owner.
+/// A job for the owner thread.
 pub(crate) enum Job {
-    /// A WebSocket stands.
+    /// A WebSocket was opened.
     Open { conn: ConnId, address: IpAddr, nonce: Nonce32, mailbox: Arc<Mailbox> },
-    /// A message came. It gives its room back when it is dropped.
+    /// A message arrived. Dropping `room` frees its space in the inbox.
     Frame { conn: ConnId, bytes: usize, frame: Prepared, room: OwnedSemaphorePermit },
-    /// A connection is gone.
+    /// A connection closed.
     Closed { conn: ConnId },
-    /// An errand is done.
+    /// The answer to an errand.
     Answer(Answer),
-    /// A socket made the progress that was waited for.
+    /// A socket wrote enough bytes that paused deliveries may resume.
     Look,
-    /// Somebody wants to know how things stand.
+    /// A request for a snapshot of the relay's state.
     Survey(oneshot::Sender<Survey>),
-    /// Somebody wants to know how devices stand. A store that fails gives no answer.
+    /// A request for the membership status of devices. No answer is sent if the database fails.
     Standing(Vec<Owner>, oneshot::Sender<Vec<Standing>>),
     /// Asks for the devices of a device's person; `None` in a team.
     Siblings(MachineId, oneshot::Sender<Option<Vec<MachineId>>>),
-    /// The relay stops.
+    /// A request to shut down.
     Stop,
 }
 
-/// The owner is gone: the relay has stopped.
+/// The error for an owner thread that has ended, which means that the relay has stopped.
 #[derive(Debug)]
 pub(crate) struct Gone;
 
-/// Bytes of frames that may wait for the owner, over all connections. While it is full, connections do not read.
+/// The limit on bytes of frames queued for the owner, across all connections. Connections stop
+/// reading while it is reached.
 const ROOM: usize = 32 * 1024 * 1024;
-/// What a frame costs beside its text.
+/// The overhead charged for each frame in addition to its text.
 const FRAME_COST: usize = 512;
 
 impl Inbox {
-    /// A way in, and the owner's end of it.
+    /// Creates both ends of the inbox.
     pub(crate) fn new() -> (Self, Jobs) {
         let (jobs, waiting) = mpsc::channel();
         let progress = Arc::new(Progress::new());
@@ -74,21 +75,21 @@ impl Inbox {
         (Self { jobs: Arc::new(jobs), room, coming, progress }, owner)
     }
 
-    /// A WebSocket stands: opens its line.
+    /// Registers a new WebSocket with the owner and returns its handle.
     pub(crate) fn open(&self, conn: ConnId, address: IpAddr, nonce: Nonce32) -> Result<Line, Gone> {
         let mailbox = Arc::new(Mailbox::default());
         self.put(Job::Open { conn, address, nonce, mailbox: Arc::clone(&mailbox) })?;
         Ok(Line { conn, mailbox, inbox: self.clone() })
     }
 
-    /// Asks how things stand. No answer comes from an owner that ends meanwhile.
+    /// Requests a snapshot of the relay's state. No answer arrives if the owner ends first.
     pub(crate) fn survey(&self) -> Result<oneshot::Receiver<Survey>, Gone> {
         let (answer, answered) = oneshot::channel();
         self.put(Job::Survey(answer))?;
         Ok(answered)
     }
 
-    /// Asks how devices stand.
+    /// Requests the membership status of devices.
     pub(crate) async fn standing(&self, devices: Vec<Owner>) -> Option<Vec<Standing>> {
         let (answer, answered) = oneshot::channel();
         self.put(Job::Standing(devices, answer)).ok()?;
@@ -102,14 +103,14 @@ impl Inbox {
         answered.await.map_err(|_| Gone)
     }
 
-    /// The way back of an errand. It does not keep the owner waiting for more.
+    /// Returns a weak sender for errand answers, which does not keep the owner running.
     pub(crate) fn way_back(&self) -> WayBack {
         WayBack(Arc::downgrade(&self.jobs))
     }
 
-    /// The relay stops.
+    /// Asks the owner to shut down.
     pub(crate) fn stop(&self) {
-        // An owner that is gone has stopped.
+        // If the owner is gone, it has already stopped.
         let _ = self.put(Job::Stop);
     }
 
@@ -118,24 +119,24 @@ impl Inbox {
     }
 }
 
-/// Brings answers to the owner, as long as anybody else can tell it something.
+/// A weak sender of answers to the owner. It works only while an `Inbox` still exists.
 #[derive(Clone)]
 pub(crate) struct WayBack(Weak<Sender<Job>>);
 
 impl WayBack {
-    /// Whether anybody can still tell the owner something.
+    /// Whether an `Inbox` still exists.
     pub(crate) fn is_open(&self) -> bool {
         self.0.strong_count() > 0
     }
 
-    /// Ends the owner.
+    /// Asks the owner to shut down.
     pub(crate) fn stop(&self) {
         if let Some(jobs) = self.0.upgrade() {
             let _ = jobs.send(Job::Stop);
         }
     }
 
-    /// Brings the answer of an errand. An owner that is gone needs none.
+    /// Sends an errand's answer to the owner, unless the owner is gone.
     pub(crate) fn answer(&self, answer: Answer) {
         if let Some(jobs) = self.0.upgrade() {
             let _ = jobs.send(Job::Answer(answer));
@@ -143,7 +144,7 @@ impl WayBack {
     }
 }
 
-/// A connection's line to the owner. When it is dropped, the owner learns that the connection is gone.
+/// A connection's handle to the owner. Dropping it reports the connection as closed.
 pub(crate) struct Line {
     conn: ConnId,
     mailbox: Arc<Mailbox>,
@@ -151,14 +152,15 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// A message is being prepared: the owner may wait for it.
+    /// Counts a message as being prepared, so that the owner may delay its commit.
     pub(crate) fn coming(&self) -> Made {
         self.inbox.coming.one()
     }
 
-    /// Hands in a message of `bytes`. Waits while too much is waiting already.
+    /// Queues a message of `bytes` for the owner. Waits while the inbox is full.
     ///
-    /// An owner that is gone takes nothing more; it has said in the mailbox what becomes of the connection.
+    /// If the owner is gone, the message is dropped. The mailbox then already has the connection's
+    /// verdict.
     pub(crate) async fn hand_in(&self, bytes: usize, frame: Prepared) {
         let cost = u32::try_from(bytes.saturating_add(FRAME_COST).min(ROOM)).unwrap_or(u32::MAX);
         if let Ok(room) = Arc::clone(&self.inbox.room).acquire_many_owned(cost).await {
@@ -171,22 +173,23 @@ impl Line {
         self.mailbox.lend(outlet);
     }
 
-    /// The next text to send.
+    /// Takes the next frame to send.
     pub(crate) fn take(&self) -> Option<Arc<str>> {
         self.mailbox.take()
     }
 
-    /// What the owner decided, when it has.
+    /// Returns the owner's verdict on the connection, if any.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
         self.mailbox.verdict()
     }
 
-    /// Waits until there is a text or a verdict. May return too often, never too seldom.
+    /// Waits for a frame or a verdict. May wake spuriously, but never misses a change.
     pub(crate) async fn changed(&self) {
         self.mailbox.changed().await;
     }
 
-    /// Bytes of texts left the socket. The owner learns it with its next turn, at once when deliveries may wait for it.
+    /// Records bytes written to the socket. The owner sees them in its next turn, and is woken at
+    /// once if deliveries may be paused on them.
     pub(crate) fn wrote(&self, bytes: usize) {
         let waited_for = self.mailbox.wrote(bytes);
         self.inbox.progress.note(self.conn, bytes);

@@ -1,10 +1,12 @@
-//! The relay: routes sealed envelopes between the machines of teams, and keeps them until they are taken.
+//! The relay: routes end-to-end encrypted envelopes between the devices of teams, and queues them
+//! until delivery.
 //! Spec: §7
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! What the relay decides stands in `messaging-relay-engine`; this crate is the shell around it. One thread owns the state and
-//! the store, one task owns each socket, and they speak through a bounded inbox and mailboxes:
+//! The relay's logic is in `messaging-relay-engine`; this crate is the I/O shell around it. One
+//! thread (the owner) owns the state and the store, one task owns each socket, and they communicate
+//! through a bounded inbox and mailboxes:
 //!
 //! ```text
 //! serve ─ accept ─▶ door ─ HTTP, gate, upgrade ─▶ connection ─ parse, verify ─▶ inbox ─▶ ┌ owner thread ──────────┐
@@ -12,8 +14,8 @@
 //!                                                     └──── mailbox ◀────────────────────└────────────────────────┘
 //! ```
 //!
-//! [`Config`] is what an operator sets, [`Relay`] a running relay, [`main`] the whole program; `commands` holds what it does
-//! beside serving.
+//! [`Config`] is the configuration, [`Relay`] a running relay, and [`main`] the whole program.
+//! `commands` has the subcommands.
 #![forbid(unsafe_code)]
 
 mod accept;

@@ -13,7 +13,7 @@ use crate::directory::{DirectorySettings, Witness};
 use crate::lock::Lock;
 use crate::start::StartError;
 
-/// A relay's state, which nobody else serves.
+/// A relay's state, loaded for exclusive use.
 pub(crate) struct Loaded {
     pub(crate) store: Store,
     pub(crate) engine: RelayEngine,
@@ -22,15 +22,16 @@ pub(crate) struct Loaded {
     pub(crate) lock: Option<Lock>,
 }
 
-/// Takes the store, and loads the engine.
+/// Locks and opens the store, and loads the engine.
 ///
-/// Errors: another relay has the store; it is not ours to open, or does not read; a directory's parts disagree.
+/// Errors: another relay is using the store; the store is of the wrong kind or unreadable; a
+/// directory's store, keys and witness disagree.
 pub(crate) fn load(
     config: &Config,
     relay_id: &RelayId,
     clock: &SystemClock,
 ) -> Result<Loaded, StartError> {
-    // Before the store is touched: it may be another relay's, and of another release.
+    // Lock before touching the store, which another relay of another version may be using.
     let lock = config.postgres.is_none().then(|| Lock::take(&config.db)).transpose()?;
     let engine = engine_config(config, relay_id);
     if let Some(settings) = &config.directory {
@@ -52,7 +53,8 @@ pub(crate) fn snapshot(config: &Config, layout: &Layout) -> Result<Option<Store>
     }
 }
 
-/// Whether a directory's store, its keys and its witness agree. Nothing is written, and the relay may run.
+/// Checks that a directory's store, keys and witness agree. Writes nothing, so the relay may be
+/// running.
 ///
 /// Errors: as [`load`].
 pub(crate) fn check_directory(
@@ -61,7 +63,8 @@ pub(crate) fn check_directory(
     relay_id: &RelayId,
 ) -> Result<(), StartError> {
     let directory = settings.for_relay(relay_id);
-    // Read before the store: a relay that runs stores each head before it writes the line.
+    // Read the witness before the store, because a running relay stores each head before it writes
+    // the witness line.
     let last =
         Witness::look(&settings.witness, config.postgres.is_some()).map_err(StartError::Witness)?;
     let store = if let Some(store) = snapshot(config, &DIRECTORY_RELAY)? {
@@ -69,7 +72,7 @@ pub(crate) fn check_directory(
     } else if config.postgres.is_none() && config.db.exists() {
         match Store::open_to_read(&config.db, &DIRECTORY_RELAY).map_err(StartError::Store)? {
             Some(store) => store,
-            // A start would write to it first, and then look.
+            // The store cannot be checked read-only: a real start would write to it first.
             None => return Ok(()),
         }
     } else {
@@ -91,7 +94,8 @@ fn engine_config(config: &Config, relay_id: &RelayId) -> engine::Config {
     }
 }
 
-/// Opens the store. A disk without room does not stop the start: what is there can be read, and room may come.
+/// Opens the store. A full disk does not prevent startup, because existing data can be read and
+/// space may be freed.
 fn open(config: &Config, layout: &Layout, records: &[(&str, &str)]) -> Result<Store, StartError> {
     if let Some(database) = &config.postgres {
         let session = database.lease(Some((layout, records))).map_err(StartError::Postgres)?;
@@ -109,7 +113,7 @@ fn open(config: &Config, layout: &Layout, records: &[(&str, &str)]) -> Result<St
     }
 }
 
-/// Opens a directory's store and its witness, and makes them agree.
+/// Opens a directory's store and witness, and appends the tree heads that the witness lacks.
 fn load_directory(
     config: &Config,
     settings: &DirectorySettings,
@@ -117,8 +121,9 @@ fn load_directory(
     clock: &SystemClock,
 ) -> Result<(Store, RelayEngine, Witness), StartError> {
     let directory = settings.for_relay(relay_id);
-    // A file is checked before the store, because a new store is of its realm for good. A shared witness is read with the lease
-    // in hand, because the holder adds to it.
+    // Check a witness file before opening the store, because a new store is bound to its realm
+    // permanently. Read a shared witness only after taking the lease, because the lease holder
+    // appends to it.
     let witness =
         || Witness::open(&settings.witness, config.postgres.is_some()).map_err(StartError::Witness);
     let file = config.postgres.is_none().then(witness).transpose()?;
@@ -140,7 +145,7 @@ fn load_directory(
     Ok((store, engine, witness))
 }
 
-/// Opens a directory's store with the records that a new one gets.
+/// Calls `open` with the initial records for a new directory store.
 fn with_records(
     relay_id: &RelayId,
     directory: &engine::DirectoryConfig,

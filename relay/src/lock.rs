@@ -1,8 +1,10 @@
-//! One relay to a database: a lock on a file beside it, which the system frees with its owner.
+//! Limits a database to one relay, with a lock on a file beside it. The system releases the lock
+//! when the process ends.
 //! Spec: §7
 //!
-//! The database's own locks cannot do it: SQLite frees them between two commits, and copies are made while a relay runs. The
-//! file is empty and stays: were it deleted at a stop, two relays could hold two files of one name.
+//! SQLite's own locks are not enough: they are released between commits, and backups run while the
+//! relay does. The empty lock file is never deleted, or two relays could lock two different files
+//! of the same name.
 
 use std::fs::TryLockError;
 use std::io::{Error, ErrorKind};
@@ -12,17 +14,19 @@ use messaging_runtime::lock::Locked;
 
 use crate::start::StartError;
 
-/// The right to serve a database, held until it is dropped or the process ends, however it ends.
+/// The exclusive right to serve a database, held until it is dropped or the process ends for any
+/// reason.
 #[derive(Debug)]
 pub(crate) struct Lock {
     _file: Option<Locked>,
-    /// Why there is none, where one is wanted: a disk without room for the file, or a file system without locks. That stops no
-    /// start.
+    /// Why the lock could not be taken: no disk space for the file, or a file system without locks.
+    /// This does not prevent startup.
     pub(crate) missing: Option<ErrorKind>,
 }
 
 impl Lock {
-    /// Takes the lock of the database at `db`. One in memory has none: nobody else can open it.
+    /// Takes the lock for the database at `db`. An in-memory database needs none, because no other
+    /// process can open it.
     ///
     /// Errors: [`StartError::InUse`] while another relay has it.
     pub(crate) fn take(db: &Path) -> Result<Self, StartError> {
@@ -41,7 +45,7 @@ impl Lock {
     }
 }
 
-/// The lock's file. SQLite, too, keeps its files beside the one that a link leads to.
+/// Returns the lock file's path. Symlinks are resolved, as SQLite does for its own files.
 fn beside(db: &Path) -> PathBuf {
     let mut name = db.canonicalize().unwrap_or_else(|_| db.to_owned()).into_os_string();
     name.push("-lock");

@@ -1,8 +1,9 @@
-//! What waits to be sent on one connection: the owner puts texts in, the connection's task takes them out.
+//! A connection's outgoing queue: the owner adds frames, and the connection's task takes them out.
 //! Spec: §7 "Limits" (bytes buffered for one socket)
 //!
-//! Its bound is the engine's: every byte put in is known there, every byte written is reported back ([`Progress`]), and a
-//! connection over its budget is terminated. A little the owner can send itself, sooner than a task wakes (decision 0051).
+//! The engine limits its size: it counts every byte added, learns of every byte written through
+//! [`Progress`], and terminates a connection that exceeds its budget. The owner writes small
+//! amounts itself, which is faster than waking the task (decision 0051).
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -22,35 +23,36 @@ pub(crate) struct Mailbox {
 #[derive(Debug, Default)]
 struct Contents {
     texts: VecDeque<Arc<str>>,
-    /// Of all texts put in and not yet written.
+    /// The total size of the frames that are not yet written.
     bytes: usize,
-    /// Written since the owner was last told to look.
+    /// The bytes written since the owner was last woken for this connection.
     untold: usize,
     verdict: Option<Verdict>,
-    /// The socket, once the task has acted on a welcome. It closes with the task.
+    /// The socket, once the task has handled the welcome. The reference is weak, so the socket
+    /// closes with the task.
     outlet: Weak<Outlet>,
 }
 
-/// What was decided about a connection.
+/// The owner's decision about a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// Its `hello` was accepted.
+    /// The connection's `hello` was accepted.
     Welcome,
-    /// It is closed with this code, after the texts before.
+    /// Close with this code, after sending the queued frames.
     Close(CloseCode),
-    /// It ends at once.
+    /// Drop the connection immediately.
     Terminate,
 }
 
 impl Mailbox {
-    /// Adds a text. Nobody is woken: the owner wakes each connection once a turn.
+    /// Queues a frame without waking the task. The owner wakes each connection once per turn.
     pub(crate) fn put(&self, text: Arc<str>) {
         let mut contents = self.lock();
         contents.bytes = contents.bytes.saturating_add(text.len());
         contents.texts.push_back(text);
     }
 
-    /// Sets the verdict. The last one counts, but nothing overrules an end.
+    /// Sets the verdict. The latest one wins, but a close or termination cannot be undone.
     pub(crate) fn decide(&self, verdict: Verdict) {
         let mut contents = self.lock();
         match (contents.verdict, verdict) {
@@ -68,12 +70,14 @@ impl Mailbox {
         self.lock().outlet = Arc::downgrade(outlet);
     }
 
-    /// Writes the texts from this thread, when they are few bytes and the socket takes them. It never waits: for anything else,
-    /// a verdict or a broken socket too, the connection is woken. `wrote` hears of the bytes that left here.
+    /// Writes the queued frames from the calling thread if they are small and the socket accepts
+    /// them. Never blocks: in any other case, including a verdict or a broken socket, it wakes the
+    /// task instead. Calls `wrote` with the bytes written.
     pub(crate) fn send(&self, wrote: impl FnMut(usize)) {
         let outlet = {
             let contents = self.lock();
-            let is_calm = contents.verdict == Some(Verdict::Welcome) && contents.bytes <= LITTLE;
+            let is_calm =
+                contents.verdict == Some(Verdict::Welcome) && contents.bytes <= DIRECT_WRITE_BYTES;
             contents.outlet.upgrade().filter(|_| is_calm)
         };
         let writer = outlet.as_deref().and_then(Outlet::writer_if_free);
@@ -87,29 +91,31 @@ impl Mailbox {
         self.changed.notify_one();
     }
 
-    /// Waits until the connection was woken since the last wait. May return too often, never too seldom.
+    /// Waits until the connection is woken, counting wake-ups since the last wait. May wake
+    /// spuriously, but never misses one.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }
 
-    /// The next text.
+    /// Takes the next frame.
     pub(crate) fn take(&self) -> Option<Arc<str>> {
         let mut contents = self.lock();
         let text = contents.texts.pop_front();
         if contents.texts.is_empty() && contents.texts.capacity() > KEPT {
-            // A burst's room is given back.
+            // Free the capacity left over from a burst.
             contents.texts = VecDeque::new();
         }
         text
     }
 
-    /// Counts bytes as written; says whether the owner is to look now, since deliveries may wait for them: much went since it
-    /// was last told, or a little and nothing is left.
+    /// Counts bytes as written. Returns whether to wake the owner, because deliveries may be
+    /// paused: either many bytes were written since it was last woken, or fewer were and the
+    /// mailbox is now empty.
     pub(crate) fn wrote(&self, bytes: usize) -> bool {
         let mut contents = self.lock();
         contents.bytes = contents.bytes.saturating_sub(bytes);
         contents.untold = contents.untold.saturating_add(bytes);
-        let most = if contents.bytes == 0 { TOLD_WHEN_EMPTY } else { TOLD };
+        let most = if contents.bytes == 0 { WAKE_BYTES_WHEN_EMPTY } else { WAKE_BYTES };
         let tell = contents.untold >= most;
         if tell {
             contents.untold = 0;
@@ -117,25 +123,28 @@ impl Mailbox {
         tell
     }
 
-    /// What was decided, when something was.
+    /// Returns the verdict, if any.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
         self.lock().verdict
     }
 
-    /// The contents change in single steps: a panic elsewhere cannot leave them half changed.
+    /// Ignores poisoning: the contents change in single steps, so a panic cannot leave them
+    /// inconsistent.
     fn lock(&self) -> MutexGuard<'_, Contents> {
         self.contents.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The owner hears of this much at once. It is well below the 1 MiB at which paused deliveries resume. Spec: §7
-const TOLD: usize = 256 * 1024;
-/// It hears of this much when nothing is left: where they resume while all sockets together hold much. Less is not worth
-/// waking it for.
-const TOLD_WHEN_EMPTY: usize = 16 * 1024;
-/// Bytes whose writing takes about as long as waking a thread.
-const LITTLE: usize = 16 * 1024;
-/// Room for texts that an empty mailbox may keep.
+/// The bytes written that wake the owner. This is well below the 1 MiB at which paused deliveries
+/// resume. Spec: §7
+const WAKE_BYTES: usize = 256 * 1024;
+/// The bytes written that wake the owner once the mailbox is empty. Deliveries resume at this level
+/// when all sockets together buffer a lot. Less is not worth a wake-up.
+const WAKE_BYTES_WHEN_EMPTY: usize = 16 * 1024;
+/// The most bytes that the owner writes itself. Writing them takes about as long as waking a
+/// thread.
+const DIRECT_WRITE_BYTES: usize = 16 * 1024;
+/// The capacity, in frames, that an empty mailbox may keep.
 const KEPT: usize = 8;
 
 #[cfg(test)]
@@ -148,7 +157,7 @@ mod tests {
     use crate::websocket::WebSocket;
     use crate::websocket::tests::{pair, soon};
 
-    /// The mailbox of a connection that was welcomed, its socket, and the other end.
+    /// Returns the mailbox of a welcomed connection, its socket, and the peer's end.
     async fn welcomed() -> (Mailbox, WebSocket, TcpStream) {
         let mailbox = Mailbox::default();
         let (socket, peer) = pair().await;
@@ -157,7 +166,8 @@ mod tests {
         (mailbox, socket, peer)
     }
 
-    /// Sends a text as the owner does: the bytes that left, and whether the connection was woken.
+    /// Sends a frame as the owner does. Returns the bytes written and whether the connection was
+    /// woken.
     fn send(mailbox: &Mailbox, text: &str) -> (usize, bool) {
         let mut left = 0;
         mailbox.put(text.into());
@@ -173,7 +183,7 @@ mod tests {
         let mut taken = [0; 5];
         soon(peer.read_exact(&mut taken)).await.unwrap();
         assert_eq!(&taken, b"\x81\x03ack");
-        assert_eq!(send(&mailbox, &"x".repeat(LITTLE + 1)), (0, true));
+        assert_eq!(send(&mailbox, &"x".repeat(DIRECT_WRITE_BYTES + 1)), (0, true));
         assert_eq!(send(&mailbox, "behind it"), (0, true));
     }
 
@@ -231,7 +241,7 @@ mod tests {
 
     #[test]
     fn whoever_waits_for_a_socket_hears_when_a_quarter_is_left_however_it_drains() {
-        // The two bounds at which the engine pauses deliveries.
+        // The two limits at which the engine pauses deliveries.
         for high in [64 * 1024, 4 * 1024 * 1024] {
             for piece in [1_000, 5_000, 16 * 1024, 30_000, 65_536, 1 << 20] {
                 let mailbox = Mailbox::default();
@@ -248,7 +258,7 @@ mod tests {
                     }
                 }
                 assert!(known <= high / 4, "{high} by {piece}: {known} left at the last word");
-                assert!(told <= high / TOLD + 1, "{high} by {piece}: told {told} times");
+                assert!(told <= high / WAKE_BYTES + 1, "{high} by {piece}: told {told} times");
             }
         }
     }

@@ -1,7 +1,8 @@
-//! The metrics page: every family, with every word that its labels can have.
+//! The metrics page: every metric family, with all possible label values.
 //! Spec: §7 "Metrics"
 //!
-//! `text` is the format, `lag` the delay of the runtime, `listener` the address of its own where the page is served.
+//! `text` writes the format, `lag` measures runtime delay, and `listener` serves the page on a
+//! separate address.
 
 mod directory;
 mod lag;
@@ -27,7 +28,7 @@ use lag::{Delays, Lag};
 pub(crate) use listener::Listener;
 use text::{Kind, Text};
 
-/// What the shell counts by itself.
+/// Counters that are kept outside the engine.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     refused_total: AtomicU64,
@@ -36,7 +37,7 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// An upgrade was refused at the gate.
+    /// Counts an upgrade that was refused at a limit on unauthenticated connections.
     pub(crate) fn refused(&self, full: Full) {
         let count = match full {
             Full::Total => &self.refused_total,
@@ -45,13 +46,13 @@ impl Tally {
         count.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A socket could not be accepted.
+    /// Counts a failure to accept a socket.
     pub(crate) fn http_failed(&self) {
         self.http_errors.fetch_add(1, Ordering::Relaxed);
     }
 }
 
-/// Everything that the page is made of.
+/// The sources of the metrics page.
 pub(crate) struct Watch {
     surveyor: Arc<Surveyor>,
     health: Arc<Health>,
@@ -68,7 +69,8 @@ impl Watch {
         tally: Arc<Tally>,
         files: Arc<Files>,
     ) -> Self {
-        // A relay on PostgreSQL has a new watch for each lease.
+        // Keep the start time in a static, because a relay on PostgreSQL creates a new `Watch` for
+        // each lease.
         static STARTED: std::sync::OnceLock<Ms> = std::sync::OnceLock::new();
         Self {
             surveyor,
@@ -80,7 +82,7 @@ impl Watch {
         }
     }
 
-    /// The page as it is now.
+    /// Renders the current metrics page.
     async fn page(&self) -> String {
         let (survey, store_answers) = self.surveyor.ask().await;
         let mut page = Text::default();
@@ -202,7 +204,7 @@ fn files(page: &mut Text, files: &Files) {
 
 fn frames(page: &mut Text, survey: &Survey) {
     let Survey { counts, gauges, .. } = survey;
-    // Only a directory hears and says the frames of one.
+    // Only a directory receives and sends the directory frames.
     let (requests, replies): (&[&str], &[&str]) =
         if gauges.directory.is_some() { (&REQUESTS, &REPLIES) } else { (&[], &[]) };
     page.each(
@@ -362,7 +364,7 @@ fn delays(page: &mut Text, delays: &Delays) {
 const COMMIT_BUCKETS: [&str; COMMIT_BUCKETS_NS.len()] =
     ["0.001", "0.0025", "0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1", "2.5", "5"];
 
-/// Every word of a vocabulary with its count; a counted word that the vocabulary lacks is shown too.
+/// Returns a count for each label value in `words`, plus any other value that was counted.
 fn by_word(
     words: impl IntoIterator<Item = &'static str>,
     counts: &BTreeMap<&'static str, u64>,
@@ -372,7 +374,8 @@ fn by_word(
     all
 }
 
-/// Every code that may stand on the wire with its count; any other is `internal`.
+/// Returns a count for each error code that may appear on the wire. Other codes count as
+/// `internal`.
 fn by_code(counts: &BTreeMap<Code, u64>) -> BTreeMap<&'static str, u64> {
     let codes = Code::ALL.iter().filter(|code| code.on_wire());
     let mut all: BTreeMap<_, _> = codes.map(|code| (code.as_str(), 0)).collect();
@@ -388,7 +391,7 @@ fn of<K: Ord>(counts: &BTreeMap<K, u64>, key: &K) -> u64 {
 }
 
 const fn schema() -> &'static str {
-    // A label is a word; a schema of another number needs another word.
+    // Label values are static strings, so this one must change with the schema version.
     const { assert!(TEAM_RELAY.schema == 1) };
     "1"
 }

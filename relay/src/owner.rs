@@ -1,8 +1,9 @@
-//! The one thread that owns the state: it runs the brain over the store, turn by turn.
+//! The owner thread, which owns the relay's state and runs the engine over the store, one turn at a
+//! time.
 //! Spec: §7 "Group commit"
 //!
-//! It takes what is waiting in its inbox, commits once, and only then puts what was decided into the connections' mailboxes.
-//! It never waits for a socket.
+//! Each turn takes the queued jobs, commits once, and only then puts the outputs into the
+//! connections' mailboxes. The thread never waits for a socket.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,28 +32,30 @@ use crate::mailbox::{Mailbox, Verdict};
 use crate::start::StartError;
 use crate::survey::{StoreSurvey, Survey};
 
-/// An owner that runs.
+/// The handles to a running owner thread.
 pub(crate) struct Started {
-    /// The way in.
+    /// The owner's inbox.
     pub(crate) inbox: Inbox,
-    /// What a directory publishes.
+    /// The documents that a directory publishes.
     pub(crate) documents: Option<Documents>,
-    /// Counts the persons who were erased.
+    /// The number of people erased.
     pub(crate) erasures: watch::Receiver<u64>,
-    /// Told when the owner has ended.
+    /// Resolves when the owner has ended.
     pub(crate) ended: oneshot::Receiver<()>,
 }
 
-/// Opens the store, loads the brain, and starts the owner's thread. Call it inside a tokio runtime.
+/// Opens the store, loads the engine, and starts the owner thread. Must be called inside a tokio
+/// runtime.
 ///
-/// Errors: another relay has the store; it is not ours to open, or does not read; a directory that does not stand; no thread.
+/// Errors: another relay is using the store; the store is of the wrong kind or unreadable; a
+/// directory is inconsistent; the thread cannot be spawned.
 pub(crate) fn start(
     config: &Config,
     relay_id: &RelayId,
     health: &Arc<Health>,
     log: &Logger,
 ) -> Result<Started, StartError> {
-    // A directory compares it with the wall clock, and signs nothing while they disagree.
+    // A directory compares this clock with the wall clock, and signs nothing while they disagree.
     let clock = SystemClock::start_sleepless();
     let Loaded { store, mut engine, witness, lock } = load(config, relay_id, &clock)?;
     let (inbox, jobs) = Inbox::new();
@@ -88,7 +91,7 @@ pub(crate) fn start(
     let erasures = owner.erasures.subscribe();
     let body = move || {
         owner.run();
-        // Nobody may be left to hear it.
+        // The receiver may already be dropped.
         let _ = ended.send(());
     };
     match std::thread::Builder::new().name("owner".to_owned()).spawn(body) {
@@ -97,18 +100,21 @@ pub(crate) fn start(
     }
 }
 
-/// Frames that make a commit worth its price: twice as many save little more.
+/// The number of frames at which to commit without waiting for more. Twice as many would save
+/// little.
 const ENOUGH: usize = 128;
-/// Fewer frames than this at once are chance, and say nothing of how many follow.
+/// The number of frames that indicates a stream. Fewer may be coincidence, and do not predict more.
 const STREAM: usize = 4;
-/// How long frames that are about to come are waited for, at most: a few commits of a fast disk.
+/// The longest wait for frames that are being prepared: a few commits on a fast disk.
 const MOST: Duration = Duration::from_millis(2);
 const PAUSE: Duration = Duration::from_micros(200);
-/// How long a commit that nobody waits for is put off. A crash meanwhile costs a few deliveries that are made again.
+/// How long to defer a commit that no client is waiting for. A crash meanwhile only repeats a few
+/// deliveries.
 const PATIENCE: Duration = Duration::from_millis(50);
-/// With this many inputs a commit is worth its price whoever waits.
-const MOST_PATIENT: usize = 32;
-/// To so many connections the owner writes itself. For more, the other cores are worth waking.
+/// The number of inputs at which to commit even if no client is waiting.
+const MAX_DEFERRED_INPUTS: usize = 32;
+/// The most connections that the owner writes to itself in one turn. For more, waking the other
+/// cores is worthwhile.
 const FEW: usize = 4;
 
 /// The owner of the relay's state.
@@ -121,31 +127,33 @@ struct Owner {
     log: Logger,
     /// Every connection whose task has not ended.
     links: HashMap<ConnId, Link>,
-    /// Whether deliveries may wait for bytes that this thread wrote itself.
+    /// Whether paused deliveries may resume because of bytes that this thread wrote itself.
     must_look: bool,
-    /// A relay of teams sends nobody.
+    /// `None` for a team relay, which has no errands.
     errands: Option<Errands>,
     erasures: watch::Sender<u64>,
-    /// Nobody else serves the store. Freed behind the last write, before the end is told.
+    /// Keeps other relays off the store. Released after the last write, before the owner signals
+    /// that it has ended.
     _lock: Option<Lock>,
 }
 
 struct Link {
     mailbox: Arc<Mailbox>,
-    /// Whether something was put into it in this turn.
+    /// Whether the mailbox was changed in this turn.
     touched: bool,
 }
 
 impl Owner {
-    /// Runs until it is told to stop, or until nobody can tell it anything any more. The store is then closed, its log
-    /// emptied into the file.
+    /// Runs until asked to stop or until all senders are gone. Then checkpoints and closes the
+    /// store.
     fn run(mut self) {
         let mut inputs = Vec::with_capacity(MAX_BATCH);
         let mut rooms = Vec::with_capacity(MAX_BATCH);
         let mut stopping = false;
         while !stopping && let Some(first) = self.wait() {
             stopping = self.gather(first, &mut inputs, &mut rooms);
-            // Before the turn, so that a relay that was frozen learns that its lease is gone before it answers anybody.
+            // Renew before the turn, so that a relay that was frozen notices its lost lease before
+            // it answers any client.
             if !self.keep_lease() {
                 inputs.insert(0, In::Stop);
                 stopping = true;
@@ -159,7 +167,7 @@ impl Owner {
             self.erasures.send_if_modified(|told| std::mem::replace(told, erased) != erased);
             self.turns.make_room();
         }
-        // Whoever came in behind the stop is told too.
+        // Also close the connections that were opened after the stop.
         while let Ok(job) = self.jobs.waiting.try_recv() {
             if let Job::Open { mailbox, .. } = job {
                 mailbox.decide(Verdict::Close(CloseCode::Stopping));
@@ -173,7 +181,8 @@ impl Owner {
         }
     }
 
-    /// The next job, `Some(None)` when the brain's deadline came first, `None` when there will be none.
+    /// Waits for the next job. Returns `Some(None)` if the engine's deadline comes first, and
+    /// `None` if the inbox is closed.
     fn wait(&mut self) -> Option<Option<Job>> {
         if std::mem::take(&mut self.must_look) {
             return Some(Some(Job::Look));
@@ -208,7 +217,8 @@ impl Owner {
         !self.turns.store().remote().is_some_and(Remote::is_lost)
     }
 
-    /// Takes what waits, and what is about to come while that is worth its time; says whether the last job was among it.
+    /// Collects the queued jobs, and waits briefly for more when that is worthwhile. Returns
+    /// whether a stop was among them.
     fn gather(
         &mut self,
         first: Option<Job>,
@@ -228,13 +238,15 @@ impl Owner {
                 }
                 next = self.jobs.waiting.try_recv().ok();
             }
-            next = if self.is_worth_a_pause(waited, rooms.len()) {
+            next = if self.should_delay_commit(waited, rooms.len()) {
                 waited += PAUSE;
                 if rooms.len() < STREAM {
-                    // The one that is in the making may be the last, and its sender waits.
+                    // Wake on the next job: the frame being prepared may be the last, and its
+                    // sender is waiting.
                     self.jobs.waiting.recv_timeout(PAUSE).ok()
                 } else {
-                    // Asleep for a fixed time, not until the next job: being woken for each would cost more than it saves.
+                    // Sleep for a fixed time, because waking for each job would cost more than it
+                    // saves.
                     std::thread::sleep(PAUSE);
                     self.jobs.waiting.try_recv().ok()
                 }
@@ -251,36 +263,37 @@ impl Owner {
         }
     }
 
-    /// Whether frames are about to come that this commit should hold too.
-    fn is_worth_a_pause(&self, waited: Duration, frames: usize) -> bool {
+    /// Whether to delay the commit for frames that are being prepared.
+    fn should_delay_commit(&self, waited: Duration, frames: usize) -> bool {
         waited < MOST && (1..ENOUGH).contains(&frames) && self.jobs.coming.any()
     }
 
-    /// Whether nobody waits for what is gathered: the next commit that somebody waits for may hold it.
+    /// Whether no client is waiting for these inputs, so that they can join a later commit.
     fn can_wait(&self, inputs: &[In]) -> bool {
         let engine = self.turns.machine();
-        (1..MOST_PATIENT).contains(&inputs.len())
+        (1..MAX_DEFERRED_INPUTS).contains(&inputs.len())
             && inputs.iter().all(|input| engine.can_wait(input))
     }
 
-    /// What every turn ends with: the sockets' progress, and the tick when it is due.
+    /// Adds the last inputs of a turn: the sockets' write progress, and the tick if it is due.
     fn look(&mut self, now: Now, inputs: &mut Vec<In>) {
         for (conn, bytes) in self.jobs.progress.collect() {
             inputs.push(In::Drained { conn, bytes });
         }
         if self.turns.deadline().is_some_and(|deadline| deadline <= now.mono) {
             if self.turns.machine().probe_is_due(now) || self.turns.store().is_alone() {
-                self.mend_store();
+                self.repair_store();
             }
             inputs.push(In::Tick);
         }
     }
 
-    /// Before a probe: a database that somebody deleted is written again, and a log that may be what fills the disk is emptied.
-    fn mend_store(&mut self) {
+    /// Repairs the store before a probe: rewrites a database file that was deleted, and empties the
+    /// write-ahead log, which may be filling the disk.
+    fn repair_store(&mut self) {
         match self.turns.share(self.layout).and_then(|_| self.turns.put_back(self.layout)) {
             Ok(true) => self.log.write(Level::Warn, "store.put_back", &[]),
-            // It fails where there is no room to empty it into; the probe says so.
+            // The checkpoint fails if the disk is full. The probe then reports that.
             Ok(false) => {
                 let _ = self.turns.view().fold_log();
             }
@@ -291,7 +304,7 @@ impl Owner {
         }
     }
 
-    /// Turns a job into the brain's input; says whether it was the last one.
+    /// Handles a job or turns it into an engine input. Returns whether the job was a stop.
     fn take(
         &mut self,
         job: Job,
@@ -331,7 +344,7 @@ impl Owner {
             }
             Job::Answer(answer) => inputs.push(In::Answer(answer)),
             Job::Look => {}
-            // It sees the state before this turn, which is as good as the one after it.
+            // The survey sees the state before this turn, which is good enough.
             Job::Survey(answer) => {
                 let _ = answer.send(self.survey());
             }
@@ -355,7 +368,7 @@ impl Owner {
         Survey { counts: engine.metrics().clone(), gauges: engine.gauges(), store: store().ok() }
     }
 
-    /// Puts what is durable into the mailboxes, then has each sent once.
+    /// Puts the committed outputs into the mailboxes, then flushes or wakes each mailbox once.
     fn carry_out(&mut self, released: Released<Out>) {
         let mut touched = Vec::new();
         for out in released {

@@ -1,4 +1,4 @@
-//! The gate before `hello`: how many connections may stand there, in total and from one address.
+//! Limits unauthenticated connections (before `hello`), in total and per address.
 //! Spec: §7 "Limits" `preAuthConnections`, `preAuthPerAddress`
 
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use messaging_egress::ClientAddress;
 
-/// Counts the connections that have not said a valid `hello` yet. Clones count together.
+/// Counts the connections that have not sent a valid `hello` yet. Clones share the counts.
 #[derive(Clone, Debug)]
 pub(crate) struct Gate {
     most: usize,
@@ -20,24 +20,24 @@ struct Counts {
     by_address: BTreeMap<ClientAddress, usize>,
 }
 
-/// A place at the gate, given back when dropped.
+/// A slot for one unauthenticated connection, released on drop.
 #[derive(Debug)]
 pub(crate) struct Permit {
     address: ClientAddress,
     counts: Arc<Mutex<Counts>>,
 }
 
-/// Which limit is reached.
+/// The limit that was reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Full {
-    /// The one over all addresses.
+    /// The limit across all addresses.
     Total,
-    /// The one of this address.
+    /// The per-address limit.
     Address,
 }
 
 impl Full {
-    /// The word that logs show.
+    /// Returns the limit's name for logs.
     pub(crate) const fn scope(self) -> &'static str {
         match self {
             Self::Total => "total",
@@ -51,7 +51,7 @@ impl Gate {
         Self { most, most_per_address, counts: Arc::default() }
     }
 
-    /// Takes a place, or says which limit is reached.
+    /// Takes a slot, or returns the limit that was reached.
     pub(crate) fn enter(&self, address: ClientAddress) -> Result<Permit, Full> {
         let mut counts = lock(&self.counts);
         if counts.total >= self.most {
@@ -81,7 +81,8 @@ impl Drop for Permit {
     }
 }
 
-/// The counts are whole numbers changed in one step: a panic elsewhere cannot leave them half changed.
+/// Ignores poisoning: the counts are integers changed in one step, so a panic cannot leave them
+/// inconsistent.
 fn lock(counts: &Mutex<Counts>) -> MutexGuard<'_, Counts> {
     counts.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! The program `messaging-relay`: flags in, exit status out.
+//! The entry point of `messaging-relay`: parses the flags, runs, and returns the exit status.
 //! Spec: §7
 
 use std::ffi::OsString;
@@ -14,15 +14,16 @@ use crate::config::Config;
 use crate::serve::Relay;
 use crate::start::StartError;
 
-/// Refused to start.
+/// The exit status when the relay refuses to start.
 const REFUSED: u8 = 1;
-/// An error that escaped.
+/// The exit status for an unhandled error.
 const ESCAPED: u8 = 70;
 
 /// Runs the relay until SIGTERM or SIGINT, or the command that `args` names. `args` begins with the program's name.
 /// With TLS, SIGHUP reloads the certificate.
 ///
-/// Exit statuses: 0 a clean stop, 1 the start was refused, 2 bad flags, 70 an error that escaped.
+/// Exit statuses: 0 for a clean stop, 1 for a refused start, 2 for bad flags, 70 for an unhandled
+/// error.
 #[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let config = match Call::read(args) {
@@ -81,7 +82,7 @@ async fn run(config: Config, log: Logger) -> ExitCode {
     }
 }
 
-/// Says why the relay does not start: to the log, and in words where a person reads.
+/// Logs why the relay cannot start, and also prints a readable message if stderr is a terminal.
 fn refuse(log: &Logger, config: &Config, error: StartError) -> ExitCode {
     error.tell(log, config);
     let mut stderr = std::io::stderr();

@@ -1,12 +1,13 @@
-//! Bytes that left the sockets, gathered until the owner's next turn.
+//! Collects the number of bytes written to each socket until the owner's next turn.
 //! Spec: §7
 //!
-//! Every written frame changes what a connection has buffered, which the engine must know; waking the owner for each would
-//! cost more than the frame. So the connections note their bytes here, and the owner collects the notes when it runs anyway.
+//! The engine must know how much each connection has buffered, but waking the owner for every
+//! written frame would cost more than the frame. So connections record their bytes here, and the
+//! owner collects them when it runs anyway.
 
 use std::sync::{Mutex, PoisonError};
 
-/// The notes since the owner last looked. `C` names a connection.
+/// The writes since the owner last collected them. `C` identifies a connection.
 #[derive(Debug)]
 pub(crate) struct Progress<C> {
     written: Mutex<Vec<(C, usize)>>,
@@ -17,12 +18,12 @@ impl<C> Progress<C> {
         Self { written: Mutex::new(Vec::new()) }
     }
 
-    /// Notes that `bytes` of a connection left its socket.
+    /// Records that `bytes` were written to a connection's socket.
     pub(crate) fn note(&self, conn: C, bytes: usize) {
         self.written.lock().unwrap_or_else(PoisonError::into_inner).push((conn, bytes));
     }
 
-    /// Takes the notes.
+    /// Takes the recorded writes.
     pub(crate) fn collect(&self) -> Vec<(C, usize)> {
         std::mem::take(&mut *self.written.lock().unwrap_or_else(PoisonError::into_inner))
     }

@@ -1,4 +1,4 @@
-//! A relay process from bind to stop: takes the address, serves HTTP and upgrades, and ends in order.
+//! The relay's lifecycle: binds the address, serves HTTP and upgrades, and shuts down gracefully.
 //! Spec: §7 "HTTP", "Limits" (raw sockets)
 
 use std::convert::Infallible;
@@ -32,7 +32,8 @@ use crate::standby;
 use crate::start::StartError;
 use crate::tls::{self, Certificate};
 
-/// A relay that listens: its address is taken, and its store is open unless another relay holds the lease on PostgreSQL.
+/// A listening relay. Its address is bound, and its store is open unless another relay holds the
+/// lease on PostgreSQL.
 pub struct Relay {
     front: Front,
     address: SocketAddr,
@@ -42,7 +43,7 @@ pub struct Relay {
     pub(crate) certificate: Option<Arc<Certificate>>,
 }
 
-/// What lasts as long as the process.
+/// The state that lasts as long as the process.
 struct Front {
     config: Config,
     relay_id: RelayId,
@@ -52,16 +53,17 @@ struct Front {
     sockets: Sockets,
 }
 
-/// The time in which a relay has the store, or waits for it. A relay on SQLite has only one.
+/// One period in which a relay holds the store, or waits for it on standby. A relay on SQLite has
+/// only one term.
 struct Term {
     door: Arc<Door>,
     /// Changes when a person is erased.
     erasures: watch::Receiver<u64>,
-    /// Told when the owner has ended; `None` on standby.
+    /// Resolves when the owner thread has ended. `None` on standby.
     owner: Option<oneshot::Receiver<()>>,
 }
 
-/// A relay that ended by itself: a bug.
+/// The error for a relay that ended without being asked to, which is a bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Broken;
 
@@ -73,21 +75,23 @@ impl std::fmt::Display for Broken {
 
 impl std::error::Error for Broken {}
 
-/// Sockets beside the connections: health checks, and requests on their way to an upgrade.
+/// Extra sockets beyond the connections, for health checks and requests that are not yet upgraded.
 const OTHER_SOCKETS: usize = 256;
-/// Files beside the sockets.
+/// Extra file descriptors beyond the sockets.
 const OTHER_FILES: u64 = 64;
-/// How long a stop waits for the owner's last commit and checkpoint, and then for the connections' goodbyes. Together they
-/// stay below the 10 s of a stop.
+/// How long shutdown waits for the owner's last commit and checkpoint, and then for the connections
+/// to close. Together they stay below the 10 s allowed for a stop.
 const LAST_COMMIT: Duration = Duration::from_secs(5);
-const GOODBYES: Duration = Duration::from_secs(4);
-/// Connections that the system holds until they are accepted.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
+/// The listen backlog.
 const BACKLOG: u32 = 1024;
 
 impl Relay {
-    /// Takes the address, opens the store, starts the owner, and listens. Nothing can connect before the store is loaded.
+    /// Binds the address, opens the store, starts the owner thread, and listens. No client can
+    /// connect before the store is loaded.
     ///
-    /// Call it inside a tokio runtime with time and IO. Errors: see [`StartError`]; nothing keeps running.
+    /// Must be called inside a tokio runtime with time and IO enabled. Errors: see [`StartError`];
+    /// nothing keeps running.
     pub async fn start(config: Config, log: Logger) -> Result<Self, StartError> {
         if let Some(files) = config.tls.as_ref().filter(|_| config.is_self_signed) {
             let origin = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
@@ -132,33 +136,33 @@ impl Relay {
         if let Some(address) = metrics_address
             && !address.ip().to_canonical().is_loopback()
         {
-            // Whoever reaches it may read: an operator is to know that it is not this machine alone.
+            // Metrics have no authentication, so warn that other hosts can reach them.
             let fields = [("metrics", address.to_string().into())];
             log.write(Level::Warn, "relay.insecure", &fields);
         }
         Ok(Self { term: front.term(started), front, address, metrics_address, certificate })
     }
 
-    /// Where it listens; the port is a real one.
+    /// Returns the bound address, with the actual port.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Where its metrics are served, when they are; the port is a real one.
+    /// Returns the bound metrics address, if any, with the actual port.
     #[must_use]
     pub fn metrics_address(&self) -> Option<SocketAddr> {
         self.metrics_address
     }
 
-    /// Its public origin.
+    /// Returns the relay's public origin.
     #[must_use]
     pub fn relay_id(&self) -> &str {
         self.front.relay_id.as_str()
     }
 
-    /// Serves until `stop` is there, then ends in order within 10 s: no new connections, what is taken is committed, every
-    /// connection is closed with 1001, and the store is closed.
+    /// Serves until `stop` resolves, then shuts down within 10 s: refuses new connections, commits
+    /// the accepted frames, closes every connection with 1001, and closes the store.
     ///
     /// Errors: [`Broken`] when the relay ended before it was asked to.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), Broken> {
@@ -172,7 +176,7 @@ impl Relay {
                     None => std::future::pending().await,
                 }
             };
-            // Health checks are answered to the end.
+            // Keep accepting during shutdown, so that health checks are still answered.
             let next = tokio::select! {
                 never = accept(&front.listener, &door, &front.sockets, certificate.clone()) => match never {},
                 never = metrics => match never {},
@@ -234,12 +238,13 @@ impl Front {
             next = change => return next.map(Some),
         }
         door.stop();
-        // An owner that hangs in a commit is left behind: the process ends, the store is as its last commit left it.
+        // Do not wait for an owner that hangs in a commit. The process exits, and the store keeps
+        // its last committed state.
         let is_broken = match owner {
             Some(owner) => matches!(timeout(LAST_COMMIT, owner).await, Ok(Err(_))),
             None => false,
         };
-        let _ = timeout(GOODBYES, door.empty()).await;
+        let _ = timeout(CLOSE_TIMEOUT, door.empty()).await;
         door.log().write(Level::Info, "relay.stopped", &[]);
         if is_broken { Err(Broken) } else { Ok(None) }
     }
@@ -251,17 +256,18 @@ impl std::fmt::Debug for Relay {
     }
 }
 
-/// How many sockets a relay takes at a time: what it lets in, and some for health checks.
+/// Returns the limit on concurrent sockets: the connection limits, plus some for health checks.
 fn sockets_for(config: &Config) -> usize {
     config.preauth_connections + config.limits.connections + OTHER_SOCKETS
 }
 
-/// How many files a relay wants to open: its sockets, and some for the store and the log.
+/// Returns how many file descriptors a relay needs: its sockets, plus some for the store and the
+/// log.
 pub(crate) fn files_for(config: &Config) -> u64 {
     u64::try_from(sockets_for(config)).unwrap_or(u64::MAX).saturating_add(OTHER_FILES)
 }
 
-/// Takes the address without listening yet.
+/// Binds the address without listening yet.
 async fn bind(listen: &Listen) -> Result<(TcpSocket, SocketAddr), StartError> {
     let failed = |error: std::io::Error| StartError::Listen(error.kind());
     let addresses = lookup_host((listen.host.as_str(), listen.port)).await.map_err(failed)?;
@@ -269,7 +275,8 @@ async fn bind(listen: &Listen) -> Result<(TcpSocket, SocketAddr), StartError> {
     for address in addresses {
         let bound = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }
             .and_then(|socket| {
-                // A restart must not wait for the sockets of the last run to be forgotten.
+                // A restart must not have to wait for the previous run's sockets to leave
+                // `TIME_WAIT`.
                 #[cfg(unix)]
                 socket.set_reuseaddr(true)?;
                 socket.bind(address)?;
@@ -288,7 +295,7 @@ fn listen_on(socket: TcpSocket) -> Result<TcpListener, StartError> {
     socket.listen(BACKLOG).map_err(|error| StartError::Listen(error.kind()))
 }
 
-/// Accepts until the term ends.
+/// Accepts sockets until the term ends.
 async fn accept(
     listener: &TcpListener,
     door: &Arc<Door>,
@@ -307,8 +314,8 @@ async fn accept(
 
 /// Serves one socket of a relay that terminates TLS.
 ///
-/// A handshake has the time of one request, and counts as a connection that has not authenticated. Health checks are also
-/// answered in plaintext, so that they need no certificate.
+/// A handshake has the same timeout as a request, and counts as an unauthenticated connection.
+/// Health checks are also answered in plaintext, so that they need no certificate.
 async fn serve_tls(
     stream: TcpStream,
     peer: SocketAddr,
@@ -344,7 +351,8 @@ async fn serve_http(
         let is_standby = door.health.is_standby();
         async move {
             let mut reply = reply.await;
-            // A socket keeps its door, so a proxy has to dial again to reach the next term.
+            // A socket stays tied to this term's `Door`, so close it to make a proxy reconnect and
+            // reach the next term.
             if is_standby {
                 reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
@@ -360,7 +368,8 @@ async fn serve_http(
             .serve_connection(TokioIo::new(stream), service)
             .with_upgrades()
     );
-    // Whatever ends it, there is nobody to tell. A peer that asks and never takes the answers would keep its socket for ever.
+    // Limit the socket's lifetime, or a peer that never reads its responses would keep it forever.
+    // Errors are ignored, because there is nowhere to report them.
     if timeout(request_time * REQUESTS, requests.as_mut()).await.is_err() {
         requests.as_mut().graceful_shutdown();
         let is_transferring = transferring.0.load(std::sync::atomic::Ordering::Relaxed);
@@ -368,9 +377,10 @@ async fn serve_http(
     }
 }
 
-/// A socket may be used for requests for this many times the time of one. A client that asks for more dials again.
+/// A socket's lifetime for HTTP requests, as a multiple of the request timeout. A client then has
+/// to reconnect.
 const REQUESTS: u32 = 6;
 /// The largest read from a socket. Buffers start at 8 KiB, and grow only while a peer fills them.
 const MAX_BUFFER: usize = 128 * 1024;
-/// The largest head of a request, bytes.
+/// The size limit for a request's headers, in bytes.
 const MAX_HEAD: usize = 8 * 1024;

@@ -1,4 +1,4 @@
-//! A relay on PostgreSQL that does not hold the lease: it asks until it gets it.
+//! Standby on PostgreSQL: a relay without the lease retries until it gets it.
 //! Spec: §7
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::health::Health;
 use crate::owner::{self, Started};
 use crate::start::StartError;
 
-/// The pause between two attempts, and after one that failed for a lasting reason.
+/// The pauses before the next attempt: after a temporary error, and after a permanent one.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
 
 /// Tries once to take the store and start its owner.
@@ -36,7 +36,8 @@ pub(crate) async fn attempt(
     }
 }
 
-/// Tries until it works, and keeps `health` current meanwhile. Each new reason is logged once.
+/// Retries until it gets the store, and keeps `health` current meanwhile. Each new failure reason
+/// is logged once.
 pub(crate) async fn take_over(
     config: &Config,
     relay_id: &RelayId,

@@ -12,37 +12,37 @@ use crate::config::Config;
 use crate::directory::WitnessError;
 use crate::tls::TlsError;
 
-/// A start that was refused. Nothing keeps running, and the store is as it was.
+/// A startup error. Nothing keeps running, and the store is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartError {
     /// The address cannot be listened on.
     Listen(ErrorKind),
-    /// The address of the metrics cannot be listened on.
+    /// The metrics address cannot be listened on.
     Metrics(ErrorKind),
     /// The relay has no public origin, and is not on loopback.
     NoRelayId,
-    /// Another relay serves the store.
+    /// Another relay is using the store.
     InUse,
     /// The store did not open.
     Store(OpenError),
-    /// What the store holds could not be read.
+    /// The store's contents could not be read.
     Load(StoreError),
-    /// The witness file of a directory does not open.
+    /// A directory's witness could not be opened.
     Witness(WitnessError),
-    /// The directory does not stand: its store, its keys and its witness do not agree.
+    /// A directory's store, keys and witness disagree.
     Directory(DirectoryRefused),
-    /// The system gave no thread.
+    /// A thread could not be spawned.
     Thread(ErrorKind),
     /// The TLS certificate or its key cannot be used.
     Tls(TlsError),
     /// The store for files cannot be used, for this reason.
     Files(&'static str),
-    /// PostgreSQL gives no session.
+    /// No PostgreSQL session could be opened.
     Postgres(messaging_postgres::Error),
 }
 
 impl StartError {
-    /// The same failure, where the metrics are served.
+    /// Turns a listen error into the corresponding error for the metrics address.
     pub(crate) fn of_metrics(self) -> Self {
         match self {
             Self::Listen(kind) => Self::Metrics(kind),
@@ -50,7 +50,7 @@ impl StartError {
         }
     }
 
-    /// Whether a relay on PostgreSQL waits for it to pass, instead of refusing to start.
+    /// Whether a relay on PostgreSQL retries after this error, instead of refusing to start.
     pub(crate) fn is_temporary(self) -> bool {
         match self {
             Self::Postgres(error) => error.is_temporary(),
@@ -61,7 +61,7 @@ impl StartError {
         }
     }
 
-    /// Writes it to the log.
+    /// Logs the error.
     pub(crate) fn tell(self, log: &Logger, config: &Config) {
         match self {
             Self::Store(OpenError::Refused(refusal)) => {
@@ -99,7 +99,7 @@ impl StartError {
         }
     }
 
-    /// What failed, as logs show it.
+    /// Returns the name of the component that failed, for logs.
     #[must_use]
     pub fn place(&self) -> &'static str {
         match self {
@@ -137,7 +137,7 @@ impl StartError {
         }
     }
 
-    /// What a person can do next.
+    /// Returns a suggested next step for the operator.
     #[must_use]
     pub fn next(&self) -> &'static str {
         match self {

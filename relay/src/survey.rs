@@ -1,4 +1,4 @@
-//! What the owner says of itself when it is asked: its counters, and whether the store answers.
+//! Snapshots of the owner thread's state: its counters, and whether the store responds.
 //! Spec: §7 "HTTP" `store_closed`
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,29 +10,29 @@ use tokio::time::timeout;
 
 use crate::inbox::Inbox;
 
-/// How things stand, as the owner saw it between two turns.
+/// A snapshot of the relay's state between two turns.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
-    /// What it has counted.
+    /// The counters.
     pub(crate) counts: Metrics,
-    /// What stands now.
+    /// The gauges.
     pub(crate) gauges: Gauges,
-    /// What the store answered, when it did.
+    /// The store's statistics, if the store responded.
     pub(crate) store: Option<StoreSurvey>,
 }
 
-/// What the store says.
+/// The store's statistics.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StoreSurvey {
     /// How long the oldest envelope has waited, ms.
     pub(crate) oldest_ms: u64,
-    /// The database's file.
+    /// The size of the database file.
     pub(crate) file: FileBytes,
-    /// Its write-ahead log, bytes.
+    /// The size of the write-ahead log, in bytes.
     pub(crate) log_bytes: u64,
 }
 
-/// Asks the owner, and remembers what it said last.
+/// Requests snapshots from the owner, and caches the latest.
 pub(crate) struct Surveyor {
     inbox: Inbox,
     last: Mutex<Last>,
@@ -44,19 +44,19 @@ struct Last {
     survey: Arc<Survey>,
 }
 
-/// An owner that says nothing for so long waits for its disk.
+/// The timeout for a snapshot. An owner that takes longer is blocked on its disk.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Strangers may ask for readiness: the owner is asked once in so long.
+/// How long readiness is cached, because unauthenticated clients can request it.
 const FRESH: Duration = Duration::from_secs(1);
 
 impl Surveyor {
     pub(crate) fn new(inbox: Inbox) -> Self {
-        // Nobody could ask before the store had been loaded.
+        // Assume that the store responds, because it was loaded before any request could arrive.
         let last = Last { asked: None, answers: true, survey: Arc::default() };
         Self { inbox, last: Mutex::new(last) }
     }
 
-    /// Whether the store answers, or did within the last second.
+    /// Whether the store responds. The result may be up to a second old.
     pub(crate) async fn store_answers(&self) -> bool {
         {
             let mut last = self.lock();
@@ -68,7 +68,8 @@ impl Surveyor {
         self.ask().await.1
     }
 
-    /// How things stand now, or stood when the owner last said so; and whether the store answers.
+    /// Returns a fresh snapshot (or the last one, if the owner does not answer), and whether the
+    /// store responds.
     pub(crate) async fn ask(&self) -> (Arc<Survey>, bool) {
         let answer = match self.inbox.survey() {
             Ok(answer) => timeout(PATIENCE, answer).await.ok().and_then(Result::ok),

@@ -1,9 +1,9 @@
-//! A log line that a stranger can cause is written at most once a second.
+//! Rate-limits log lines that unauthenticated clients can trigger.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Lets one event a second through. The rest is the same news.
+/// A throttle that allows one event per second.
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
     last: Mutex<Option<Instant>>,
@@ -12,7 +12,7 @@ pub(crate) struct Throttle {
 const PAUSE: Duration = Duration::from_secs(1);
 
 impl Throttle {
-    /// Whether an event at `now` passes.
+    /// Whether an event at `now` is allowed.
     pub(crate) fn passes(&self, now: Instant) -> bool {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let passes = last.is_none_or(|last| now.saturating_duration_since(last) >= PAUSE);

@@ -47,7 +47,7 @@ impl TlsFiles {
         Ok(Arc::new(config))
     }
 
-    /// The file that an error is about.
+    /// Returns the file that caused an error.
     pub(crate) fn blamed(&self, error: TlsError) -> &Path {
         if error.is_about_key() { &self.key } else { &self.cert }
     }
@@ -103,7 +103,7 @@ impl Certificate {
     }
 }
 
-/// Waits for the peer's first byte and says whether it starts a TLS handshake.
+/// Waits for the peer's first byte and returns whether it starts a TLS handshake.
 pub(crate) async fn is_handshake(stream: &TcpStream) -> io::Result<bool> {
     const HANDSHAKE_RECORD: u8 = 22;
     let mut first = [0];

@@ -1,9 +1,10 @@
 //! One WebSocket on one socket, server side.
 //! Spec: §7 "Pre-auth frames"
 //!
-//! The protocol is two halves without IO, [`decode`] and [`encode`]; this module moves their bytes. One task owns the socket:
-//! it waits for reading and writing together, changes the limit after login, and shuts the socket down as it likes. Others may
-//! write through its [`Outlet`]. A connection that is idle holds no buffer at all.
+//! The protocol is implemented without IO in [`decode`] and [`encode`]; this module moves their
+//! bytes. One task owns the socket: it waits for read and write readiness, raises the size limit
+//! after login, and shuts the socket down. Other threads may write through the [`Outlet`]. An idle
+//! connection holds no buffers.
 
 pub(crate) mod decode;
 pub(crate) mod encode;
@@ -22,11 +23,11 @@ use decode::{Decoder, Fault, Message};
 pub(crate) use outlet::Outlet;
 pub(crate) use stream::Stream;
 
-/// What is read from the socket at once.
+/// The size of one socket read, in bytes.
 const READ: usize = 32 * 1024;
-/// How often the socket is read in search of one message.
+/// The most socket reads in one attempt to get a message.
 const READS: usize = 8;
-/// What is still taken from a peer that was told to go.
+/// The most bytes to read and discard from a peer after sending a close frame.
 const DRAIN: usize = 4 * 1024 * 1024;
 
 /// A WebSocket.
@@ -38,41 +39,42 @@ pub(crate) struct WebSocket {
     at: usize,
 }
 
-/// What a read found.
+/// The result of a read.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Incoming {
     /// A text message.
     Text(String),
-    /// A ping or a pong: the peer lives.
+    /// A ping or a pong, which shows that the peer is alive.
     Alive,
-    /// Nothing yet.
+    /// No complete message yet.
     Nothing,
-    /// Nothing yet, though much was read: there may be more, when others had their turn.
+    /// No complete message within the read limit. The caller should yield and read again.
     More,
-    /// The peer left. The socket is of no more use.
+    /// The peer disconnected. The socket is unusable.
     Gone,
     /// A message over the limit. Nothing can be read any more.
     TooLarge,
-    /// A binary message, or bytes that are no WebSocket frames. Nothing can be read any more.
+    /// A binary message, or bytes that are not valid WebSocket frames. Nothing can be read any
+    /// more.
     Garbage,
 }
 
 impl WebSocket {
-    /// Takes over a socket after its upgrade, and what was read behind the request.
+    /// Wraps an upgraded socket. `behind` has the bytes that were read after the request.
     pub(crate) fn accept(stream: Stream, behind: Vec<u8>) -> Self {
         let decoder = Decoder::new(PRE_AUTH_FRAME_BYTES);
         Self { outlet: Arc::new(Outlet::new(stream)), decoder, read: behind, at: 0 }
     }
 
-    /// Takes messages of the size allowed after `hello`.
+    /// Raises the message size limit to the one that applies after `hello`.
     pub(crate) fn allow_full_frames(&mut self) {
         self.decoder.set_limit(FRAME_BYTES);
     }
 
     /// Reads one message if there is one.
     ///
-    /// Bounded: a message can be cut into any number of pieces, empty ones too, and whoever sends them without end must not keep
-    /// the thread for ever.
+    /// The number of socket reads is limited, because a peer could otherwise occupy the thread
+    /// forever with endless fragments, including empty ones.
     pub(crate) fn read(&mut self) -> Incoming {
         for _ in 0..READS {
             let mut input = self.read.get(self.at..).unwrap_or_default();
@@ -86,7 +88,8 @@ impl WebSocket {
                     return Incoming::Alive;
                 }
                 Ok(Some(Message::Close(code))) => {
-                    // The answer ends the close handshake. A socket that is full loses it; its peer has left anyway.
+                    // The reply completes the close handshake. It is lost if the socket is full,
+                    // but the peer is leaving anyway.
                     self.outlet.writer().encoder.close(code.map(NonZeroU16::get));
                     let _ = self.flush();
                     return Incoming::Gone;
@@ -111,27 +114,27 @@ impl WebSocket {
         Incoming::More
     }
 
-    /// Whether more of what the peer sent is at hand, as far as is known without asking the system.
+    /// Whether more input is likely available, judged without a system call.
     pub(crate) fn has_more(&self) -> bool {
         self.at < self.read.len() || self.read.len() >= READ
     }
 
-    /// Its sending side.
+    /// Returns the sending side.
     pub(crate) fn outlet(&self) -> &Arc<Outlet> {
         &self.outlet
     }
 
-    /// Adds a ping to what is to be written.
+    /// Queues a ping.
     pub(crate) fn ping(&self) {
         self.outlet.writer().encoder.ping();
     }
 
-    /// Writes what the socket takes; says whether everything is out.
+    /// Writes as much as the socket accepts. Returns whether everything was written.
     fn flush(&self) -> io::Result<bool> {
         self.outlet.writer().write(|| None, drop)
     }
 
-    /// Writes until everything is out.
+    /// Writes all queued frames, waiting for the socket as needed.
     async fn flush_all(&self) -> io::Result<()> {
         while !self.flush()? {
             self.outlet.stream.tcp.writable().await?;
@@ -151,11 +154,11 @@ impl WebSocket {
         self.outlet.stream.tcp.ready(interest).await
     }
 
-    /// Says goodbye behind what is to be written, ends the write side, and takes what the peer still sends until it closes
-    /// too. The caller bounds the time.
+    /// Sends a close frame after the queued frames, shuts down the write side, and drains the
+    /// socket until the peer closes too. The caller must apply a timeout.
     ///
-    /// What comes is not read as messages. It is taken at all because closing a socket with unread bytes resets it, and a reset
-    /// can swallow the goodbye.
+    /// The drained bytes are discarded. Closing a socket with unread bytes would reset it, and the
+    /// peer could then lose the close frame.
     pub(crate) async fn close(self, code: u16) {
         self.outlet.writer().encoder.close(Some(code));
         if self.flush_all().await.is_err() {
@@ -166,7 +169,7 @@ impl WebSocket {
         if self.flush_all().await.is_err() || shutdown(tcp, Shutdown::Write).is_err() {
             return;
         }
-        // On the heap: the future of every connection would carry an array.
+        // Allocate on the heap, because an array would enlarge every connection's future.
         let mut buffer = vec![0; READ];
         let mut taken = 0;
         while taken < DRAIN && tcp.readable().await.is_ok() {
@@ -197,7 +200,8 @@ pub(crate) mod tests {
         (WebSocket::accept(stream.into(), Vec::new()), peer)
     }
 
-    /// Long enough for any machine; whoever needs it waits for something that does not come.
+    /// Awaits a future with a timeout that is long enough for any machine, so that only a hang
+    /// reaches it.
     pub(crate) async fn soon<T>(what: impl Future<Output = T>) -> T {
         timeout(Duration::from_secs(30), what).await.expect("what was waited for came")
     }
@@ -235,7 +239,7 @@ pub(crate) mod tests {
         assert_eq!(taken, [0x88, 0x00]);
     }
 
-    /// Reads to the end, which only comes when the write side was ended, and then leaves.
+    /// Reads until the write side is shut down, then disconnects.
     async fn peer_reads(peer: &mut TcpStream, taken: &mut Vec<u8>) -> io::Result<()> {
         peer.read_to_end(taken).await?;
         peer.shutdown().await
@@ -245,7 +249,7 @@ pub(crate) mod tests {
     async fn a_peer_that_is_still_sending_gets_its_goodbye() {
         let (socket, mut peer) = pair().await;
         let talk = async {
-            // It reads only when everything is sent: somebody must take it.
+            // The peer reads only after sending everything, so the relay has to drain it.
             peer.write_all(&vec![b'x'; DRAIN - READ]).await.unwrap();
             let mut taken = Vec::new();
             peer_reads(&mut peer, &mut taken).await.unwrap();

@@ -1,37 +1,37 @@
-//! What a command says when it ends: its answer on standard output, or why not and what to do next on standard error.
+//! Command output: the result on standard output, or the error and a next step on standard error.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// A command that did not do what it was asked for.
+/// The error of a failed command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
-    /// The status to end with: 1 it failed, 2 it was called or configured wrongly.
+    /// The exit status: 1 for a failure, 2 for a usage or configuration error.
     pub(crate) status: u8,
     /// What happened, in one sentence without a full stop.
     pub(crate) what: String,
-    /// One step that a person can take.
+    /// One next step for the user.
     pub(crate) next: String,
-    /// What stands on standard output all the same: `--json` answers there whatever the outcome.
+    /// Text to print on standard output despite the error. `--json` always prints its result there.
     pub(crate) answer: String,
 }
 
 impl Refusal {
-    /// It was tried, and failed.
+    /// Creates an error for an operation that was tried and failed.
     pub(crate) fn failed(what: impl Into<String>, next: impl Into<String>) -> Self {
         Self { status: 1, what: what.into(), next: next.into(), answer: String::new() }
     }
 
-    /// What was asked for cannot be done as it was asked.
+    /// Creates a usage or configuration error.
     pub(crate) fn usage(what: impl Into<String>, next: impl Into<String>) -> Self {
         Self { status: 2, ..Self::failed(what, next) }
     }
 }
 
-/// Says it, and returns the status.
+/// Prints the outcome and returns the exit status.
 pub(super) fn say(outcome: Result<String, Refusal>) -> ExitCode {
-    // Who closed the pipe does not want to read on.
+    // Ignore write errors: a reader that closed the pipe wants no more output.
     match outcome {
         Ok(answer) => {
             let _ = std::io::stdout().write_all(answer.as_bytes());
@@ -45,7 +45,7 @@ pub(super) fn say(outcome: Result<String, Refusal>) -> ExitCode {
     }
 }
 
-/// Rows of a table as lines, the columns aligned.
+/// Formats rows as a table with aligned columns.
 pub(super) fn table<const N: usize>(rows: &[[String; N]]) -> String {
     let mut widths = [0; N];
     for row in rows {

@@ -1,4 +1,4 @@
-//! `backup`: a copy of the database at one moment, while the relay runs.
+//! `backup`: takes a consistent snapshot of the database while the relay runs.
 //! Spec: §8.8
 
 use std::path::{Path, PathBuf};
@@ -46,7 +46,7 @@ impl Backup {
         let mut part = self.to.clone().into_os_string();
         part.push(".part");
         let part = PathBuf::from(part);
-        // What an earlier run left behind when it was killed.
+        // Remove the partial file that a killed run may have left.
         let _ = std::fs::remove_file(&part);
         let size = copy(&self.db, &part, layout).and_then(|()| finish(&part, &self.to)).map_err(
             |error| {
@@ -62,9 +62,9 @@ impl Backup {
         })
     }
 
-    /// What kind of relay the database is of.
+    /// Detects the database's layout (team relay or directory).
     ///
-    /// Errors: it is of none; or it cannot be read, and nobody can say.
+    /// Errors: the database has neither layout, or cannot be read.
     fn layout(&self) -> Result<&'static Layout, Refusal> {
         let db = shown(self.db.as_os_str());
         if crate::config::may_hold_password(&db) {
@@ -93,18 +93,20 @@ impl Backup {
     }
 }
 
-/// Errors: as [`Store::copy`]; [`StoreError::Corrupt`] when the copy is damaged, and so is what it was made of.
+/// Errors: as [`Store::copy`]; [`StoreError::Corrupt`] if the copy is damaged, which means that the
+/// source is too.
 fn copy(db: &Path, part: &Path, layout: &Layout) -> Result<(), OpenError> {
     Store::copy(db, part, layout, &[], || false)?;
     if Store::is_sound(part, layout)? { Ok(()) } else { Err(StoreError::Corrupt.into()) }
 }
 
-/// Gives the copy its name, and returns its size.
+/// Renames the copy to its final name and returns its size.
 fn finish(part: &Path, to: &Path) -> Result<u64, OpenError> {
     let named = || {
         let size = part.metadata()?.len();
         files::rename(part, to)?;
-        // The name has to survive a power cut too; where folders cannot be synced there is nothing to do.
+        // Sync the folder so that the rename survives a power cut. Errors are ignored, because not
+        // every system can sync folders.
         let _ = files::sync(files::folder_of(to));
         Ok(size)
     };

@@ -1,4 +1,4 @@
-//! `check-config`: what the relay would be told, from where, and whether it would start.
+//! `check-config`: shows each setting and its source, and checks whether the relay would start.
 //! Spec: §7
 
 use std::ffi::OsString;
@@ -41,7 +41,7 @@ impl CheckConfig {
         let checked = Config::of(flags)
             .map_err(|wrong| (wrong.to_string(), "change that setting".to_owned()))
             .and_then(|config| {
-                name_what_follows(&mut settings, &config);
+                fill_derived_settings(&mut settings, &config);
                 let mut notes = check(&config).map_err(|e| (e.to_string(), e.next().to_owned()))?;
                 notes.extend(unread(&settings, std::env::vars_os().map(|(name, _)| name)));
                 Ok(notes)
@@ -60,14 +60,14 @@ impl CheckConfig {
     }
 }
 
-/// What a start would meet, short of starting: the notes are about what it would survive.
+/// Runs the startup checks without starting the relay. Returns notes about non-fatal problems.
 fn check(config: &Config) -> Result<Vec<String>, StartError> {
     let mut notes = Vec::new();
     if let Some(files) = config.tls.as_ref().filter(|it| !config.is_self_signed || it.key.exists())
     {
         files.load().map_err(StartError::Tls)?;
     }
-    // S3 and a shared witness are read through a runtime.
+    // Reading S3 or a shared witness needs an async runtime.
     let is_s3 = matches!(config.files.store, crate::FileStore::S3 { .. });
     let runtime = (is_s3 || config.postgres.is_some()).then(super::runtime).transpose();
     let runtime = runtime.map_err(|error| StartError::Thread(error.kind()))?;
@@ -133,7 +133,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     Ok(notes)
 }
 
-/// Variables that are named like settings and are none: a slip of the pen would pass in silence.
+/// Returns a note about unknown `MESSAGING_RELAY_` variables, so that a typo does not go unnoticed.
 fn unread(settings: &[Setting], names: impl Iterator<Item = OsString>) -> Option<String> {
     let mut strange: Vec<String> = names
         .filter_map(|name| name.into_string().ok())
@@ -144,7 +144,8 @@ fn unread(settings: &[Setting], names: impl Iterator<Item = OsString>) -> Option
     (!strange.is_empty()).then(|| format!("unknown setting {}", strange.join(" or ")))
 }
 
-/// Whether somebody has the address already. Errors: it is none of this machine, or not for this user.
+/// Whether the address is already in use. Errors: the address is not local, or this user may not
+/// bind it.
 fn is_taken(listen: &Listen) -> Result<bool, StartError> {
     let failed = |error: std::io::Error| StartError::Listen(error.kind());
     let addresses = (listen.host.as_str(), listen.port).to_socket_addrs().map_err(failed)?;
@@ -156,7 +157,7 @@ fn is_taken(listen: &Listen) -> Result<bool, StartError> {
     }
 }
 
-/// Whether the database is ours, or can be made.
+/// Checks that the database belongs to this kind of relay, or can be created.
 fn check_store(db: &Path, layout: &Layout) -> Result<(), StartError> {
     if !files::may_write(db) {
         return Err(StartError::Store(StoreError::Io.into()));
@@ -164,8 +165,8 @@ fn check_store(db: &Path, layout: &Layout) -> Result<(), StartError> {
     Store::check(db, layout).map_err(StartError::Store)
 }
 
-/// What a relay works out when it is not told.
-fn name_what_follows(settings: &mut [Setting], config: &Config) {
+/// Fills in the settings whose defaults the relay derives from other settings.
+fn fill_derived_settings(settings: &mut [Setting], config: &Config) {
     let mut tell = |name: &str, value: &str| {
         if let Some(setting) = settings.iter_mut().find(|s| s.name == name) {
             setting.value = Some(value.to_owned());
@@ -254,7 +255,7 @@ mod tests {
             value: None,
             source: Source::Default,
         });
-        name_what_follows(&mut settings, &good);
+        fill_derived_settings(&mut settings, &good);
         let values = settings.each_ref().map(|setting| setting.value.as_deref());
         assert_eq!(values[1..], [Some("off"), witness.to_str()]);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "it changes nothing");

@@ -1,7 +1,9 @@
-//! `dev-directory`: a key directory and its issuer on this machine, to try a directory realm without an account service.
+//! `dev-directory`: runs a local key directory and issuer, for trying a directory realm without an
+//! account service.
 //! Spec: §15.10
 //!
-//! Only a build with the feature `dev` has it: the issuer believes whoever names an account.
+//! Only built with the `dev` feature, because the issuer accepts any account name without
+//! authentication.
 
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -33,7 +35,7 @@ pub(crate) struct DevDirectory {
     issuer_port: u16,
 }
 
-/// What the issuer's tokens name.
+/// The audience of the issuer's tokens.
 const RESOURCE: &str = "https://messaging.example";
 
 impl DevDirectory {
@@ -57,7 +59,7 @@ impl DevDirectory {
         .await
         .map_err(refused)?;
         let service_key = fresh_key();
-        // The issuer must know it before the directory asks for the first time.
+        // The issuer must know the service key before the directory's first request.
         let known = json!({"keys": [{
             "kty": "OKP", "crv": "Ed25519", "x": service_key.key.machine(), "kid": service_key.kid,
         }]});
@@ -85,7 +87,7 @@ impl DevDirectory {
                     error => Refusal::failed(error.to_string(), error.next()),
                 },
             )?;
-        // Who closed the pipe does not want to read it.
+        // Ignore write errors: a reader that closed the pipe wants no output.
         let _ = std::io::stdout().write_all(words(relay.address(), issuer.url()).as_bytes());
         relay
             .serve(stop.requested())

@@ -1,4 +1,4 @@
-//! `health`: asks the relay of this machine how it is; a container's health check needs no other program.
+//! `health`: checks the local relay, so that a container's health check needs no other program.
 //! Spec: §7 "HTTP"
 
 use clap::Args;
@@ -42,7 +42,7 @@ impl Health {
     }
 }
 
-/// The words of `/readyz`; whoever else answered is not quoted.
+/// Extracts the reasons from a `/readyz` response. Text from any other server is never echoed.
 fn reasons(body: &str) -> String {
     let body: Value = serde_json::from_str(body).unwrap_or_default();
     let is_word = |word: &&str| word.bytes().all(|b| b.is_ascii_lowercase() || b == b'_');

@@ -1,4 +1,4 @@
-//! One plain request to a relay of this machine or its private network.
+//! A single plain HTTP request to a relay on this host or its private network.
 
 use std::io::{Error, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _};
@@ -8,10 +8,10 @@ use messaging_egress::{get_plain, race};
 
 use crate::config::Listen;
 
-/// Asks for `path` and returns the status and the body.
+/// Requests `path` and returns the status and the body.
 ///
-/// An address that stands for every address of this machine is asked on loopback. Errors: the whole answer is not there within
-/// 5 s, or is not in HTTP.
+/// A wildcard address is replaced by loopback. Errors: the response is not complete within 5 s, or
+/// is not HTTP.
 pub(super) fn get(listen: &Listen, path: &str) -> Result<(u16, String), Error> {
     let addresses: Vec<_> =
         (listen.host.as_str(), listen.port).to_socket_addrs()?.map(dialled).collect();
@@ -24,7 +24,7 @@ pub(super) fn get(listen: &Listen, path: &str) -> Result<(u16, String), Error> {
     runtime.block_on(async { tokio::time::timeout(PATIENCE, exchange).await? })
 }
 
-/// Where somebody who listens at `address` is reached from here.
+/// Returns the address to connect to for a listen address: a wildcard becomes loopback.
 fn dialled(address: SocketAddr) -> SocketAddr {
     let ip = match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),

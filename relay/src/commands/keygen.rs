@@ -1,4 +1,4 @@
-//! `keygen`: makes the key files of a directory.
+//! `keygen`: generates the key files of a directory.
 //! Spec: §7, §15.10
 
 use std::fmt::Write as _;
@@ -47,7 +47,7 @@ impl Keygen {
                         "check that the folder is writable",
                     ),
                 };
-                // The files before it were made.
+                // Still report the files that were already created.
                 return Err(Refusal { answer, ..refusal });
             }
             let public = file.key.machine();

@@ -150,7 +150,7 @@ impl Side {
         })
     }
 
-    /// Finds out whether it serves teams or a directory.
+    /// Detects the database's layout (team relay or directory).
     fn layout(&self) -> Result<&'static Layout, Refusal> {
         for layout in LAYOUTS {
             let checked = match &self.database {
@@ -172,7 +172,7 @@ impl Side {
         ))
     }
 
-    /// Opens it, and keeps relays away from it.
+    /// Opens the database and locks it against relays.
     fn take(&self, layout: &Layout, creates: bool) -> Result<(Store, Option<Lock>), Refusal> {
         let (store, lock) = match &self.database {
             // The server may take a moment to notice that a relay has stopped.
@@ -205,7 +205,8 @@ impl Side {
     }
 }
 
-/// Writes every head to the new witness, if the database has all that either witness has. Returns their number.
+/// Writes every tree head to the new witness and returns their number. Fails unless the database
+/// has every head that either witness has.
 fn copy_witness(rows: View<'_>, old: (&Path, bool), new: (&Path, bool)) -> Result<u64, Refusal> {
     let lines = |after, most| {
         witness_lines(&rows, after, most).map_err(failed("cannot read the tree heads"))

@@ -1,8 +1,8 @@
-//! Numbers as people read them: sizes, spans of time, counts.
+//! Human-readable formatting of sizes, durations and counts.
 
 pub(super) use messaging_core::file::size_text as bytes;
 
-/// A span of time in its largest unit.
+/// Formats a duration in its largest unit.
 pub(super) fn span(seconds: u64) -> String {
     match seconds {
         0..=119 => format!("{seconds} s"),
@@ -12,7 +12,7 @@ pub(super) fn span(seconds: u64) -> String {
     }
 }
 
-/// A count, its thousands apart.
+/// Formats a count with thousands separators.
 pub(super) fn count(n: u64) -> String {
     let digits = n.to_string();
     let mut text = String::new();

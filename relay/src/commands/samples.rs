@@ -1,11 +1,11 @@
-//! Reads the text in which a relay tells its metrics.
+//! Parses a relay's Prometheus metrics.
 //! Spec: §7
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-/// One number of one family.
+/// One sample of a metric family.
 #[derive(Clone, Debug, PartialEq)]
 struct Sample {
     name: String,
@@ -13,38 +13,39 @@ struct Sample {
     value: f64,
 }
 
-/// What a relay told of itself at one moment.
+/// A snapshot of a relay's metrics.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Samples(Vec<Sample>);
 
 impl Samples {
-    /// Reads the text format 0.0.4, as far as a relay writes it: `None` for anything else.
+    /// Parses the subset of text format 0.0.4 that a relay writes. Returns `None` for anything
+    /// else.
     ///
-    /// Labels are words of fixed lists, so nothing in them needs an escape, on a terminal either.
+    /// Label values come from fixed lists, so they need no escaping, even on a terminal.
     pub(super) fn read(text: &str) -> Option<Self> {
         let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         let samples = lines.map(sample).collect::<Option<Vec<_>>>()?;
         (!samples.is_empty()).then_some(Self(samples))
     }
 
-    /// The sum over all labels of a family; 0 when it is not told.
+    /// Returns the sum over all labels of a family, or 0 if the family is absent.
     pub(super) fn total(&self, name: &str) -> f64 {
         self.of(name).map(|sample| sample.value).sum()
     }
 
-    /// The sum of a family as a count.
+    /// Returns the sum of a family as an integer.
     pub(super) fn count(&self, name: &str) -> u64 {
         whole(self.total(name))
     }
 
-    /// The count under one label.
+    /// Returns the count for one label value.
     pub(super) fn count_of(&self, name: &str, label: &str, word: &str) -> u64 {
         whole(
             self.by(name, label).find(|(found, _)| *found == word).map_or(0.0, |(_, value)| value),
         )
     }
 
-    /// A label's words with their values, in the order in which they are told.
+    /// Returns each value of a label with its sample, in the order reported.
     pub(super) fn by<'a>(
         &'a self,
         name: &'a str,
@@ -54,7 +55,8 @@ impl Samples {
             .filter_map(move |sample| Some((sample.labels.get(label)?.as_str(), sample.value)))
     }
 
-    /// The bound under which `share` of a histogram's observations lie; `None` when there are none.
+    /// Returns the upper bound of the first bucket that covers `share` of a histogram's
+    /// observations, or `None` if there are none.
     pub(super) fn quantile(&self, histogram: &str, share: f64) -> Option<f64> {
         let all = self.total(&format!("{histogram}_count"));
         let buckets = format!("{histogram}_bucket");
@@ -62,7 +64,7 @@ impl Samples {
         reached.and_then(|(bound, _)| bound.parse().ok())
     }
 
-    /// Every number, for programs.
+    /// Returns all samples as JSON.
     pub(super) fn object(&self) -> Value {
         let list = self.0.iter().map(
             |sample| json!({"name": sample.name, "labels": sample.labels, "value": sample.value}),
@@ -98,7 +100,7 @@ fn is_word(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"_.+-".contains(&b))
 }
 
-/// A count or a size that was told as a number with a point.
+/// Rounds a floating-point count or size to an integer.
 #[allow(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,

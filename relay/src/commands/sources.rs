@@ -1,4 +1,4 @@
-//! The flags of serving, each with where its value came from.
+//! The server's flags, each with the source of its value.
 //! Spec: §7
 
 use clap::parser::ValueSource;
@@ -26,24 +26,24 @@ impl Source {
     }
 }
 
-/// One setting as it stands.
+/// One setting with its effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Setting {
     /// The flag's name without its dashes.
     pub(super) name: String,
-    /// Its text as it was given, several ones with commas; `None` when there is none.
+    /// The value as given, with multiple values joined by commas. `None` if unset.
     pub(super) value: Option<String>,
     pub(super) source: Source,
 }
 
 impl Setting {
-    /// The variable that sets it.
+    /// Returns the name of the setting's environment variable.
     pub(super) fn variable(&self) -> String {
         format!("MESSAGING_RELAY_{}", self.name.replace('-', "_").to_uppercase())
     }
 }
 
-/// The flags of serving, with their sources.
+/// The server's flags, with their sources.
 #[derive(Clone, Debug)]
 pub(super) struct Sourced {
     pub(super) flags: Flags,
@@ -53,7 +53,7 @@ pub(super) struct Sourced {
 impl Args for Sourced {
     fn augment_args(command: Command) -> Command {
         let command = Flags::augment_args(command);
-        // They stand in the help of the relay itself.
+        // Hide the flags here, because the relay's own help lists them.
         settings()
             .into_iter()
             .fold(command, |command, id| command.mut_arg(id, |flag| flag.hide(true)))
@@ -70,7 +70,8 @@ impl FromArgMatches for Sourced {
     }
 
     fn from_arg_matches_mut(matches: &mut ArgMatches) -> Result<Self, clap::Error> {
-        // Reading the flags takes their values out.
+        // Collect the settings first, because parsing the flags removes their values from
+        // `matches`.
         let settings = settings().iter().map(|id| setting(matches, id)).collect();
         Ok(Self { flags: Flags::from_arg_matches_mut(matches)?, settings })
     }

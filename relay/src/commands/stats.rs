@@ -1,4 +1,4 @@
-//! `stats`: what a running relay tells of itself, for a person.
+//! `stats`: shows a running relay's metrics in human-readable form.
 //! Spec: §7
 
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -118,7 +118,7 @@ fn page(samples: &Samples, now: u64) -> String {
     table(&rows.map(|(name, text)| [name.to_owned(), text]))
 }
 
-/// The words of a label that count at least 1, the most first.
+/// Lists the label values that have a nonzero count, highest count first.
 fn words(samples: &Samples, name: &str, label: &str) -> String {
     let mut words: Vec<(&str, u64)> = samples
         .by(name, label)

@@ -1,4 +1,4 @@
-//! `version`: which release this is, and which stores and protocol it speaks.
+//! `version`: prints the program, database schema and protocol versions.
 //! Spec: §7
 
 use clap::Args;
@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::Refusal;
 
-/// What `--version` prints behind the program's name.
+/// The text that `--version` prints after the program's name.
 pub(super) const LINE: &str =
     concat!(env!("CARGO_PKG_VERSION"), " (store schema 1, protocol messaging/1)");
 

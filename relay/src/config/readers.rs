@@ -1,4 +1,4 @@
-//! Readers for the values of flags and variables, as operators write them in env files.
+//! Parsers for the values of flags and variables, as operators write them in env files.
 //! Spec: §7
 
 use std::any::TypeId;
@@ -12,7 +12,8 @@ use messaging_runtime::variables;
 
 use super::Wrong;
 
-/// Cleans every path of `command` and its subcommands, and lets a blank variable mean that an optional setting is off.
+/// Normalizes every path argument of `command` and its subcommands, and treats a blank variable for
+/// an optional setting as unset.
 pub(crate) fn with_readers(command: Command) -> Command {
     command.mut_args(with_reader).mut_subcommands(with_readers)
 }
@@ -45,7 +46,7 @@ fn with_reader(mut arg: Arg) -> Arg {
 pub(crate) struct Listed<T>(Vec<T>);
 
 impl<T> Listed<T> {
-    /// Reads a list with `item`.
+    /// Parses a list, using `item` for each element.
     pub(crate) fn read<E>(text: &str, item: impl Fn(&str) -> Result<T, E>) -> Result<Self, E> {
         input::list(text).map(item).collect::<Result<_, _>>().map(Self)
     }
@@ -80,6 +81,6 @@ pub(super) fn level(text: &str) -> Result<Level, Wrong> {
     Level::parse(&word).ok_or(Wrong("give one of error, warn, info, debug"))
 }
 
-/// More than one process can hold.
+/// The upper limit for connection counts, which is more than one process can handle.
 const MOST_CONNECTIONS: usize = 1_000_000;
 const POSITIVE: Wrong = Wrong("give a whole number, at least 1, in digits only");

@@ -1,28 +1,29 @@
-//! Requests to the account service: straight to it, without a proxy.
+//! Requests to the account service, sent directly without a proxy.
 //! Spec: §2, §15.2, §7, §15.10
 
 use std::time::Duration;
 
 use messaging_egress::{Reply, Request, Trust, Unanswered, WAIT};
 
-/// Asks the account service. It is known by the system's certificates.
+/// The HTTP client for the account service. It verifies the server against the system's
+/// certificates.
 #[derive(Debug, Default)]
 pub(crate) struct Egress {
     trust: Trust,
 }
 
 impl Egress {
-    /// A `GET`.
+    /// Sends a `GET`.
     pub(crate) async fn get(&self, url: &str) -> Result<Reply, Unanswered> {
         self.get_within(url, WAIT).await
     }
 
-    /// A `GET` for somebody who cannot wait longer.
+    /// Sends a `GET` with the timeout `wait`.
     pub(crate) async fn get_within(&self, url: &str, wait: Duration) -> Result<Reply, Unanswered> {
         self.ask(&Request::get(url)?, wait).await
     }
 
-    /// A `POST` of a form.
+    /// Sends a form with `POST`.
     pub(crate) async fn post(&self, url: &str, form: &[(&str, &str)]) -> Result<Reply, Unanswered> {
         self.ask(&Request::post(url, form.iter().copied())?, WAIT).await
     }

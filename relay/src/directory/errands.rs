@@ -1,4 +1,4 @@
-//! Does what the brain sends for, beside the owner's thread, and brings each answer to the inbox.
+//! Runs the engine's errands off the owner thread, and delivers each answer to the inbox.
 //! Spec: §15.2, §15.10, §7
 
 use std::panic::resume_unwind;
@@ -18,30 +18,31 @@ use super::egress::Egress;
 use super::{Witness, WitnessError};
 use crate::inbox::WayBack;
 
-/// Sends for what the brain needs.
+/// The runner for the engine's errands.
 pub(crate) struct Errands {
     runtime: Handle,
     way_back: WayBack,
     outside: Arc<Outside>,
 }
 
-/// Where errands lead to.
+/// The external resources that errands use.
 pub(crate) struct Outside {
     issuer: String,
     egress: Egress,
     witness: Mutex<Witness>,
-    /// Where the deletions are read, once the account service has said so.
+    /// The URL of the deletion feed, cached from the account service's metadata.
     feed: Mutex<Option<String>>,
     log: Logger,
 }
 
 impl Errands {
-    /// Errands to `outside`, answered by `way_back`. Call it inside a tokio runtime.
+    /// Creates a runner that uses `outside` and answers through `way_back`. Must be called inside a
+    /// tokio runtime.
     pub(crate) fn new(outside: Outside, way_back: WayBack) -> Self {
         Self { runtime: Handle::current(), way_back, outside: Arc::new(outside) }
     }
 
-    /// Does an errand, without waiting for it.
+    /// Starts an errand without waiting for it.
     pub(crate) fn send(&self, errand: Errand) {
         let way_back = self.way_back.clone();
         let outside = Arc::clone(&self.outside);
@@ -86,7 +87,8 @@ impl Outside {
         }
     }
 
-    /// Writes the witness. Any answer lets the head be served, so a shared witness gives none until it has the head.
+    /// Appends to the witness. Any answer lets the engine serve the tree head, so a shared witness
+    /// answers only once it has stored the head.
     fn remember(&self, lines: &[WitnessLine], way_back: &WayBack) {
         let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
         while way_back.is_open() {
@@ -122,7 +124,7 @@ impl Outside {
             _ => match self.good("feed", reply) {
                 Some(page) => FeedAnswer::Page(page),
                 None => {
-                    // It may have moved.
+                    // The feed may have moved, so forget its URL.
                     *self.known_feed() = None;
                     FeedAnswer::Failed
                 }
@@ -130,7 +132,8 @@ impl Outside {
         }
     }
 
-    /// Where the account service says that deletions are read. Another origin than its own is not believed.
+    /// Returns the deletion feed's URL from the account service's metadata. A URL with another
+    /// origin is rejected.
     async fn feed_url(&self) -> Option<String> {
         if let Some(url) = self.known_feed().clone() {
             return Some(url);
@@ -163,7 +166,7 @@ impl Outside {
         }
     }
 
-    /// The body of a 200. Anything else is logged.
+    /// Returns the body of a 200 response, and logs any other outcome.
     fn good(&self, place: &'static str, reply: Result<Reply, Unanswered>) -> Option<Vec<u8>> {
         match reply {
             Ok(Reply { status: 200, body, .. }) => return Some(body),
@@ -179,7 +182,8 @@ impl Outside {
     }
 }
 
-/// How long a key document may take. Somebody's first binding waits for it, and has ten seconds with its `hello`.
+/// The timeout for fetching a key document. A device's first binding waits for it, within the ten
+/// seconds allowed for its `hello`.
 const KEYS_WAIT: Duration = Duration::from_secs(4);
 
 fn feed_of(metadata: &[u8], issuer: &str) -> Option<String> {
@@ -189,7 +193,7 @@ fn feed_of(metadata: &[u8], issuer: &str) -> Option<String> {
     (origin.is_some() && url::origin(feed) == origin).then(|| feed.to_owned())
 }
 
-/// Lends an epoch a second thread, once at a time.
+/// Splits an epoch's work over two threads, with at most one extra thread at a time.
 #[derive(Debug, Default)]
 pub struct TwoThreads {
     lent: AtomicBool,

@@ -1,4 +1,4 @@
-//! The flags of a key directory, and what they mean together.
+//! The flags of a key directory, and validation across them.
 //! Spec: §7, §15.8, §15.10
 
 use std::ffi::OsString;
@@ -15,31 +15,32 @@ use crate::FileStore;
 use crate::config::readers::{Listed, at_least_1};
 use crate::config::{Place, RelayId, SIGN_INS_PER_HOUR, Wrong};
 
-/// What an operator decides for a directory.
+/// The settings of a key directory.
 #[derive(Clone, Debug)]
 pub struct DirectorySettings {
     /// The account service, exactly as its tokens write `iss`.
     pub issuer: String,
-    /// What its tokens name in `aud`.
+    /// The `aud` claim of the account service's tokens.
     pub resource: String,
-    /// Domains of verified addresses whose persons are of one organisation.
+    /// The domains whose verified email addresses mark people as members of one organisation.
     pub org_domains: Vec<String>,
-    /// Whether two persons of one organisation are paced like strangers.
+    /// Whether two people in one organisation are rate-limited like strangers.
     pub pace_same_org: bool,
     /// The key that signs tree heads from now on.
     pub epoch_key: KeyFile,
-    /// The key that signed the last one, when another one did.
+    /// The key that signed the last tree head, if it differs from `epoch_key`.
     pub previous_epoch_key: Option<KeyFile>,
-    /// What the relay speaks to the account service with, the first one first.
+    /// The keys that authenticate the relay to the account service. The first one signs.
     pub service_keys: Vec<KeyFile>,
-    /// Whether the account service's deletions are followed.
+    /// Whether to follow the account service's deletion feed.
     pub deletion_feed: bool,
-    /// The file that remembers every tree head. With PostgreSQL it is a shared folder or an `s3://` URL.
+    /// The file that records every tree head. With PostgreSQL it is a shared folder or an `s3://`
+    /// URL.
     pub witness: PathBuf,
 }
 
 impl DirectorySettings {
-    /// What the brain is told, once the relay's origin is known.
+    /// Builds the engine's directory configuration for the relay's origin.
     pub(crate) fn for_relay(&self, relay_id: &RelayId) -> DirectoryConfig {
         let service_key =
             |file: &KeyFile| ServiceKey { kid: file.kid.clone(), key: file.key.clone() };
@@ -130,9 +131,9 @@ pub(crate) struct DirectoryFlags {
 }
 
 impl DirectoryFlags {
-    /// What the flags mean together; `None` for a relay of teams.
+    /// Validates the flags and builds the settings. Returns `None` for a team relay.
     ///
-    /// Errors: the first rule that they break.
+    /// Errors: the first rule that the flags break.
     pub(crate) fn settings(self, place: Place<'_>) -> Result<Option<DirectorySettings>, Wrong> {
         if !self.directory {
             let is_meant = self.issuer.is_some() || self.epoch_key.is_some();
@@ -212,7 +213,7 @@ pub(crate) fn witness(given: Option<PathBuf>, place: Place<'_>) -> Result<PathBu
     }
 }
 
-/// The witness file of a database.
+/// Returns the default witness path for a database file.
 pub(crate) fn beside(db: &Path) -> PathBuf {
     let mut name = OsString::from(db);
     name.push(".sth-witness");

@@ -16,15 +16,16 @@ use crate::config::Wrong;
 /// A private key and its name. `Debug` shows the public half only.
 #[derive(Clone, Debug)]
 pub struct KeyFile {
-    /// The key's name in a key set. A file that gives none has the key's thumbprint (RFC 7638), by which others may know it.
+    /// The key's id in a key set. Defaults to the key's thumbprint (RFC 7638), which others can
+    /// derive too.
     pub kid: String,
     /// The key.
     pub key: SigningKey,
 }
 
-/// Largest file, bytes.
+/// The maximum file size, in bytes.
 const MOST_BYTES: u64 = 4_096;
-/// Longest name of a key, characters.
+/// The maximum length of a key id, in characters.
 const KID_CHARS: usize = 200;
 
 const NOT_A_KEY: Wrong = Wrong(
@@ -32,22 +33,22 @@ const NOT_A_KEY: Wrong = Wrong(
 );
 
 impl KeyFile {
-    /// The key under its own name.
+    /// Wraps a key, using its thumbprint as the id.
     #[must_use]
     pub fn new(key: SigningKey) -> Self {
         let public = json!({"crv": "Ed25519", "kty": "OKP", "x": key.machine()});
-        // Three words have a canonical text.
+        // Canonicalizing three strings cannot fail.
         let kid = jcs::canonical(&public).map(|text| b64::encode(&text.digest()));
         Self { kid: kid.unwrap_or_default(), key }
     }
 
     /// Reads a key file.
     ///
-    /// Errors: the rule that it breaks. Nothing of what it holds is shown.
+    /// Errors: the rule that the file breaks. Its contents are never shown.
     pub fn read(path: &Path) -> Result<Self, Wrong> {
         const UNREADABLE: Wrong = Wrong("the file does not exist, or cannot be read");
         const IRREGULAR: Wrong = Wrong("not a regular file");
-        // A pipe would be waited for: it is looked at before it is opened.
+        // Check the file type before opening, because opening a pipe would block.
         if !std::fs::metadata(path).map_err(|_| UNREADABLE)?.is_file() {
             return Err(IRREGULAR);
         }
@@ -90,20 +91,21 @@ impl KeyFile {
         }
     }
 
-    /// Writes it to a new file that only its owner can read: all of it, or no file has that name.
+    /// Writes the key atomically to a new file that only its owner can read.
     ///
-    /// Errors: there is a file already, or none can be made.
+    /// Errors: the file already exists, or cannot be created.
     pub fn create(&self, path: &Path) -> io::Result<()> {
         let jwk = json!({
             "kty": "OKP", "crv": "Ed25519", "kid": self.kid,
             "x": self.key.machine(), "d": b64::encode(&*self.key.seed()),
         });
-        // Half a key would be taken for one that was in use: it has another name, one for each key, until it is whole.
+        // Write under a temporary name that is unique to the key, because a partial file would be
+        // mistaken for a key in use.
         let mut part = path.as_os_str().to_owned();
         part.push(format!(".{}.part", self.key.machine()));
         let part = Path::new(&part);
         let written = files::write_new(part, format!("{jwk}\n").as_bytes());
-        // A link never takes the place of a file that is there.
+        // Unlike a rename, a hard link never replaces an existing file.
         let named = written.and_then(|()| std::fs::hard_link(part, path));
         let _ = std::fs::remove_file(part);
         named

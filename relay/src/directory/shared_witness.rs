@@ -1,8 +1,8 @@
 //! The witness of a directory: a file, or with PostgreSQL one object for each tree head in storage that all relays share.
 //! Spec: §15.10 "Restores"
 //!
-//! An object is named after the head's size, and is never replaced. So of two relays that sign a head for the same epoch, as after
-//! a database failover that lost commits, only one can serve it.
+//! Each object is named after the head's size and is never replaced. If two relays sign a head for
+//! the same epoch, as after a database failover that lost commits, only one can serve it.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -21,7 +21,7 @@ pub(crate) enum Witness {
 }
 
 impl Witness {
-    /// Opens it, and reads the line of the largest tree head.
+    /// Opens the witness and reads the line of the largest tree head.
     pub(crate) fn open(
         place: &Path,
         is_shared: bool,
@@ -69,7 +69,8 @@ async fn create(objects: &Objects, line: &WitnessLine) -> Result<(), WitnessErro
     if is_ours { Ok(()) } else { Err(WitnessError::Taken { size: line.size.get() }) }
 }
 
-/// Finds the last head by bisection: sizes have no gaps, and a listing would grow for ever.
+/// Finds the last head by binary search. Sizes have no gaps, and a listing would grow without
+/// limit.
 async fn largest(objects: &Objects) -> Result<Option<WitnessLine>, WitnessError> {
     let mut last = None;
     let mut found = 0_u64;

@@ -1,8 +1,9 @@
 //! The witness file: every tree head that was published, kept apart from the database.
 //! Spec: §15.10 "Restores"
 //!
-//! A database that was restored from an old copy does not know what it has signed since. The file does, as long as it was
-//! not restored with it. What it says of the database is the brain's to judge; this module keeps whole lines in it.
+//! A database restored from an old backup lacks the heads that were signed later. The file still
+//! has them, unless it was restored too. The engine compares the two; this module only stores
+//! complete lines.
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
@@ -14,30 +15,30 @@ use std::path::Path;
 use messaging_core::directory::WitnessLine;
 use messaging_runtime::files;
 
-/// An open witness file. It ends with a whole line, or is cut back to one before the next is written.
+/// An open witness file. A partial last line is truncated before the next append.
 #[derive(Debug)]
 pub(crate) struct WitnessFile {
     file: File,
-    /// Bytes of the whole lines.
+    /// The total length of the complete lines, in bytes.
     length: u64,
 }
 
-/// Why a witness file stops the start.
+/// A witness error that prevents the relay from starting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WitnessError {
-    /// It cannot be read or written.
+    /// The witness cannot be read or written.
     Io(ErrorKind),
-    /// This line, counted from 1, is none of a witness.
+    /// A line is not a valid witness line.
     Unreadable {
-        /// Its number.
+        /// The line number, counted from 1.
         line: u64,
     },
-    /// This line, counted from 1, is of another realm than the one before.
+    /// A line belongs to a different realm than the line before it.
     Mixed {
-        /// Its number.
+        /// The line number, counted from 1.
         line: u64,
     },
-    /// Shared storage fails, for this reason.
+    /// Shared storage failed, for this reason.
     Store(&'static str),
     /// Shared storage has another head of this size.
     Taken {
@@ -71,16 +72,17 @@ impl From<io::Error> for WitnessError {
     }
 }
 
-/// Longest line that is read, bytes.
+/// The maximum line length, in bytes.
 const LINE_BYTES: u64 = 1_024;
-/// What is read of a long file's end, bytes: it only grows, so the largest tree head stands there. A busy year is gigabytes.
+/// How many bytes to read from the end of a long file. The file is append-only, so the largest tree
+/// head is at the end. A busy year adds gigabytes.
 const TAIL_BYTES: u64 = 256 * 1_024;
 
 impl WitnessFile {
-    /// Opens the file, made when it is missing, and reads the line of the largest tree head. A last line without its end was
-    /// never served, and is cut off.
+    /// Opens or creates the file, and reads the line of the largest tree head. An incomplete last
+    /// line was never served, and is truncated.
     ///
-    /// Errors: see [`WitnessError`]; the file is as it was.
+    /// Errors: see [`WitnessError`]. The file is unchanged.
     pub(crate) fn open(path: &Path) -> Result<(Self, Option<WitnessLine>), WitnessError> {
         let file = open(path, true)?;
         let (length, largest) = read(&file)?;
@@ -89,7 +91,7 @@ impl WitnessFile {
         Ok((witness, largest))
     }
 
-    /// The line that [`open`](Self::open) would give. Nothing is made or cut off.
+    /// Returns the line that [`open`](Self::open) would, without creating or truncating the file.
     ///
     /// Errors: as [`open`](Self::open).
     pub(crate) fn look(path: &Path) -> Result<Option<WitnessLine>, WitnessError> {
@@ -101,7 +103,8 @@ impl WitnessFile {
 
     /// Appends lines, and returns when they are on disk.
     ///
-    /// Errors: the file did not take them all; it is as before, or is cut back with the next append.
+    /// Errors: the write failed. The file is restored to its previous length, now or by the next
+    /// append.
     pub(crate) fn append(&mut self, lines: &[WitnessLine]) -> io::Result<()> {
         let mut text = String::new();
         for line in lines {
@@ -116,14 +119,14 @@ impl WitnessFile {
                 Ok(())
             }
             Err(error) => {
-                // What was half written must not stand between two lines.
+                // Remove the partial write, so that it does not end up between two complete lines.
                 let _ = self.cut();
                 Err(error)
             }
         }
     }
 
-    /// Goes to the end of the whole lines, and cuts off what follows.
+    /// Truncates the file after the last complete line, and seeks there.
     fn cut(&mut self) -> io::Result<()> {
         if self.file.metadata()?.len() > self.length {
             self.file.set_len(self.length)?;
@@ -142,13 +145,14 @@ fn open(path: &Path, make: bool) -> Result<File, WitnessError> {
     }
 }
 
-/// Where the last whole line ends, and the line of the largest tree head. Cost: bounded, however long the file is.
+/// Returns the end offset of the last complete line, and the line of the largest tree head. Cost:
+/// bounded, however long the file is.
 fn read(mut file: &File) -> Result<(u64, Option<WitnessLine>), WitnessError> {
     let mut length = 0;
     let mut largest = None;
     let tail = file.metadata()?.len().saturating_sub(TAIL_BYTES);
     if tail > 0 {
-        // The first line says whose file it is.
+        // The first line identifies the realm.
         read_lines(file, 1, &mut length, &mut largest)?;
         file.seek(SeekFrom::Start(tail))?;
         let mut rest = BufReader::new(file).take(LINE_BYTES);
@@ -160,7 +164,7 @@ fn read(mut file: &File) -> Result<(u64, Option<WitnessLine>), WitnessError> {
     Ok((length, largest))
 }
 
-/// Reads at most `most` lines from `length` on, which moves behind each whole one.
+/// Reads at most `most` lines from offset `length`, and advances `length` past each complete line.
 fn read_lines(
     mut file: &File,
     most: u64,
@@ -191,7 +195,7 @@ fn read_lines(
     Ok(())
 }
 
-/// The number of the line that begins at `at`, counted from 1.
+/// Returns the number of the line that begins at `at`, counted from 1.
 fn number_at(mut file: &File, at: u64) -> io::Result<u64> {
     file.seek(SeekFrom::Start(0))?;
     let mut before = BufReader::new(file).take(at);
@@ -263,7 +267,7 @@ mod tests {
         let path = folder.path().join("w");
         let (mut witness, _) = WitnessFile::open(&path).unwrap();
         witness.append(&[line(1, 1)]).unwrap();
-        // As a full disk leaves it when the cut fails too.
+        // A partial line, as left by a full disk when the truncation fails too.
         let mut other = OpenOptions::new().append(true).open(&path).unwrap();
         other.write_all(b"{\"leaf\":").unwrap();
         witness.append(&[line(1, 2)]).unwrap();
@@ -281,7 +285,7 @@ mod tests {
         let lines: Vec<String> = (1..=5_000).map(text).collect();
         let long = lines.concat();
         assert!(long.len() as u64 > 2 * TAIL_BYTES);
-        // What stands between is not looked at: it would take as long as the file is.
+        // The middle is not read, because that would take time proportional to the file's length.
         let damaged = |at: usize| {
             let mut lines = lines.clone();
             lines[at] = lines[at].replace("realm", "reals");

@@ -1,4 +1,4 @@
-//! Which files exist, whose they are, and how much of each quota they use.
+//! The index of stored files, with their owners and quota usage.
 //! Spec: §6.10
 
 use std::collections::{BTreeSet, HashMap};
@@ -11,21 +11,22 @@ use messaging_core::time::Ms;
 
 use super::FileSettings;
 
-/// How long an unfinished upload may rest.
+/// How long an unfinished upload may be idle.
 const UNFINISHED_MS: u64 = 24 * 3_600_000;
-/// How long an unfinished upload may rest while another one needs its room.
+/// How long an unfinished upload may be idle when another upload needs its space.
 const IDLE_MS: u64 = 600_000;
-/// A file outlives its upload by a message's lifetime and this, because the message is sent after it.
+/// Extra time that a file is kept beyond a message's lifetime, because the message is sent after
+/// the upload.
 const GRACE_MS: u64 = 3_600_000;
-/// The least that a file counts, which limits their number.
+/// The minimum size charged for a file, which limits the number of files.
 const LEAST_BYTES: u64 = 64 * 1_024;
-/// The most segments in memory: of one device, and of all.
+/// The limits on segments in memory: per device, and in total.
 const TRANSFERS: (usize, usize) = (12, 128);
 
 /// A device in its realm.
 pub(crate) type Owner = (Hash, MachineId);
 
-/// All that is fixed about a file. Its text is the folder of the file's objects.
+/// A file's immutable attributes. Its text form names the folder of the file's objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Name {
     pub(super) id: FileId,
@@ -37,11 +38,11 @@ pub(super) struct Name {
 pub(super) struct Entry {
     pub(super) name: Name,
     pub(super) segments: BTreeSet<u32>,
-    /// When it was last written to; `None` once it is only waiting to be deleted.
+    /// The time of the last write, or `None` once the file is awaiting deletion.
     written_at: Option<Ms>,
 }
 
-/// A limit that a file would pass.
+/// A limit that a file would exceed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Over {
     pub(super) which: &'static str,
@@ -82,7 +83,7 @@ impl fmt::Display for Name {
 }
 
 impl Entry {
-    /// Returns the first missing segment, or their number if none is missing.
+    /// Returns the first missing segment, or the segment count if none is missing.
     pub(super) fn next(&self) -> u32 {
         (0..).find(|segment| !self.segments.contains(segment)).unwrap_or(0)
     }
@@ -118,8 +119,9 @@ impl Index {
         self.files.get(&id).filter(|entry| entry.is_live(now))
     }
 
-    /// Reserves room for a new file, unless its id is taken. `free` is the room on the disk, if that is known.
-    /// `siblings` are the devices of the owner's person, or `None` for its whole team.
+    /// Reserves space for a new file, unless its id is taken. `free` is the free disk space, if
+    /// known. `siblings` are the devices of the owner's person, who share a quota. `None` means
+    /// that the whole team shares it.
     pub(super) fn reserve(
         &mut self,
         name: Name,
@@ -169,7 +171,7 @@ impl Index {
         Ok(())
     }
 
-    /// Records a segment that the store has. A file that was deleted meanwhile comes back as expired.
+    /// Records a stored segment. A file that was deleted meanwhile is added again as expired.
     pub(super) fn stored(&mut self, name: Name, segment: u32, now: Ms) {
         let entry = self.insert(name);
         entry.segments.insert(segment);
@@ -183,7 +185,7 @@ impl Index {
         entry.written_at = entry.written_at.max(Some(at));
     }
 
-    /// Lets files expire now.
+    /// Expires the matching files immediately.
     pub(super) fn expire(&mut self, which: impl Fn(&Name) -> bool) {
         self.files
             .values_mut()
@@ -191,7 +193,7 @@ impl Index {
             .for_each(|entry| entry.written_at = None);
     }
 
-    /// Lets the uploads expire that have been idle for too long.
+    /// Expires the uploads that have been idle for too long.
     pub(super) fn expire_idle(&mut self, now: Ms) {
         for entry in self.files.values_mut().filter(|entry| !entry.is_whole()) {
             entry.written_at.take_if(|at| now.since(*at) >= IDLE_MS);

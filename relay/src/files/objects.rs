@@ -1,4 +1,5 @@
-//! The object store. An error is a word for the log: the library's own text may hold a URL.
+//! The object store. Errors are fixed strings for the log, because the library's own messages may
+//! contain a URL.
 //! Spec: §6.10
 
 use std::io::ErrorKind;
@@ -26,13 +27,13 @@ pub(crate) struct Objects {
 }
 
 impl Objects {
-    /// Checks the settings, and touches nothing. `None` for no store.
+    /// Validates the settings without accessing the store. Returns `None` if storage is off.
     pub(crate) fn open(store: &FileStore) -> Result<Option<Self>, &'static str> {
         Ok(Some(match store {
             FileStore::Off => return Ok(None),
             FileStore::Folder(folder) => {
                 let folder = std::path::absolute(folder).map_err(|_| "invalid folder")?;
-                // The library takes no `..`.
+                // The library rejects paths with `..`.
                 let real = |known: &std::path::Path| {
                     Some(
                         messaging_runtime::files::real(known)
@@ -56,7 +57,7 @@ impl Objects {
         }))
     }
 
-    /// Creates the folder, and returns the room in it. `None` if the store does not say.
+    /// Creates the folder and returns its available space, or `None` if that is unknown.
     pub(super) fn room(&self) -> Result<Option<u64>, &'static str> {
         let Some(folder) = &self.folder else { return Ok(None) };
         messaging_runtime::files::create_private_folders(folder)
@@ -128,7 +129,7 @@ impl Objects {
                 .await
                 .map_err(word);
         };
-        // This also deletes what a crash left half written, which the library does not list.
+        // This also deletes partial files left by a crash, which the library does not list.
         match tokio::fs::remove_dir_all(folder.join(name.to_string())).await {
             Err(error) if error.kind() != ErrorKind::NotFound => Err("cannot delete"),
             _ => Ok(()),
@@ -154,7 +155,7 @@ impl Objects {
         }
     }
 
-    /// Copies every segment that `to` lacks, and compares each. Returns their number.
+    /// Copies and verifies every segment that `to` lacks. Returns the total number of segments.
     pub(crate) async fn copy_to(&self, to: Option<&Self>) -> Result<usize, &'static str> {
         let mut segments = Vec::new();
         self.list(|name, segment, _| segments.push((name, segment))).await?;

@@ -1,4 +1,5 @@
-//! The routes below `/v1/files/`. No body is read before its sender is known as a current device.
+//! The routes below `/v1/files/`. No body is read until its sender is authenticated as a current
+//! device.
 //! Spec: §6.10
 
 use std::sync::Arc;
@@ -21,14 +22,15 @@ use super::index::{Name, Over};
 use super::{Files, Objects, Owner};
 use crate::http::{self, Reply};
 
-/// How long a segment may take to arrive or leave.
+/// The timeout for uploading or downloading a segment.
 pub(crate) const SEGMENT_TIME: Duration = Duration::from_secs(300);
 
-/// An extension of each request, which is set when its socket has earned [`SEGMENT_TIME`].
+/// A request extension that is set after authentication, to extend the socket's timeout to
+/// [`SEGMENT_TIME`].
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Transferring(pub(crate) Arc<AtomicBool>);
 
-/// A status, and the word in `error`.
+/// An HTTP status and the code for the `error` field.
 struct Refusal(StatusCode, &'static str);
 
 const NOT_FOUND: Refusal = Refusal(StatusCode::NOT_FOUND, "not_found");
@@ -36,7 +38,7 @@ const INVALID: Refusal = Refusal(StatusCode::BAD_REQUEST, "invalid_request");
 const BUSY: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "busy");
 const STORAGE: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "storage");
 
-/// A segment in memory, which counts until it is dropped.
+/// A segment in memory, which counts against the transfer limits until it is dropped.
 struct Transfer {
     files: Arc<Files>,
     by: Owner,
@@ -133,7 +135,7 @@ impl Files {
         if let Err(Over { which, limit, used }) = reserved {
             self.counts.over_limit.fetch_add(1, Ordering::Relaxed);
             let refusal = match which {
-                // Older daemons know only the word `total_quota`.
+                // Older daemons know only the code `total_quota`.
                 "team_quota" | "person_quota" => {
                     json!({"error": "total_quota", "quota": which, "limit": limit, "used": used})
                 }
@@ -146,7 +148,8 @@ impl Files {
         Ok(http::json(StatusCode::OK, json!({"next": entry.next()}).to_string()))
     }
 
-    /// A stored segment is never replaced, so a captured token cannot alter a file.
+    /// Stores a segment. A stored segment is never replaced, so a captured token cannot alter a
+    /// file.
     async fn put(
         self: &Arc<Self>,
         objects: &Objects,
@@ -195,7 +198,7 @@ impl Files {
         Ok(Reply::new(Bytes::from_owner(transfer).into()))
     }
 
-    /// Returns a file that the caller may know of, and whether a segment of it is stored.
+    /// Returns a file that is visible to the caller, and whether `segment` is stored.
     fn find(
         &self,
         id: FileId,

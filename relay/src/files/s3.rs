@@ -12,10 +12,11 @@ use object_store::client::{
 use object_store::{ClientOptions, RetryConfig};
 
 const WAIT: Duration = Duration::from_secs(60);
-/// The largest answer: a segment, or a page of a listing.
+/// The size limit for a response, which is a segment or one page of a listing.
 const ANSWER_BYTES: usize = 8 << 20;
 
-/// Reads the `AWS_*` variables. Devices repeat their requests, so the library hardly does.
+/// Builds the S3 client from the `AWS_*` variables. It retries little, because devices retry their
+/// own requests.
 pub(super) fn open(bucket: &str) -> object_store::Result<AmazonS3> {
     let retry = RetryConfig { max_retries: 2, ..RetryConfig::default() };
     AmazonS3Builder::from_env()

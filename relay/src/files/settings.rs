@@ -17,9 +17,9 @@ const TOTAL_BYTES: u64 = 200 << 30;
 /// The settings of stored files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileSettings {
-    /// Where they are.
+    /// Where files are stored.
     pub store: FileStore,
-    /// The largest file.
+    /// The maximum size of one file.
     pub max_bytes: u64,
     /// The quota of one device.
     pub device_bytes: u64,
@@ -40,13 +40,13 @@ pub enum FileStore {
     S3 {
         /// The bucket.
         bucket: String,
-        /// The start of every object's name.
+        /// The prefix of every object's name.
         prefix: String,
     },
 }
 
 impl FileSettings {
-    /// The default limits, and the folder `<db>-files`.
+    /// Returns the default limits, with the folder `<db>-files`.
     #[must_use]
     pub fn beside(db: &Path) -> Self {
         let mut folder = db.as_os_str().to_owned();
@@ -62,7 +62,8 @@ impl FileSettings {
 }
 
 impl FileStore {
-    /// Returns the store of a relay. A shard has its own part of a shared one, because it deletes what it does not know as finished.
+    /// Returns a relay's file store. Each shard gets its own prefix in shared storage, because a
+    /// shard deletes files that it does not know to be complete.
     pub(crate) fn of(given: Option<Self>, place: Place<'_>) -> Self {
         match (given, place) {
             (given, Place::Beside(db)) => given.unwrap_or_else(|| FileSettings::beside(db).store),

@@ -1,4 +1,4 @@
-//! The families of a key directory. A relay of teams has none of them.
+//! The metric families of a key directory. A team relay has none of them.
 //! Spec: §7
 
 use messaging_relay_engine::{DirectoryGauges, ErasedBy, Metrics, Polled, WakeOutcome};

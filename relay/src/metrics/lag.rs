@@ -1,7 +1,8 @@
-//! How late the runtime is: the delay of a 20 ms ticker.
+//! Measures runtime lag as the delay of a 20 ms ticker.
 //! Spec: §7
 //!
-//! A task that holds a thread for long, or a machine that gives none, shows here before clients notice.
+//! A task that blocks a thread, or a host that is short of CPU, shows up here before clients
+//! notice.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 #[derive(Debug, Default)]
 pub(crate) struct Lag(Mutex<Delays>);
 
-/// Delays, counted by size in steps of an eighth.
+/// A histogram of delays, with eight buckets per doubling.
 #[derive(Clone, Debug)]
 pub(crate) struct Delays {
     counts: [u64; SIZES],
@@ -22,11 +23,11 @@ pub(crate) struct Delays {
 }
 
 const PERIOD: Duration = Duration::from_millis(20);
-/// Eight sizes for each doubling, from 8 µs to more than an hour.
+/// The number of buckets: eight per doubling, from 8 µs to more than an hour.
 const SIZES: usize = 8 * 30;
 
 impl Lag {
-    /// Ticks for ever.
+    /// Measures the delay of each tick, forever.
     pub(crate) async fn measure(&self) -> std::convert::Infallible {
         loop {
             let due = Instant::now() + PERIOD;
@@ -35,7 +36,7 @@ impl Lag {
         }
     }
 
-    /// The delays until now.
+    /// Returns the delays so far.
     pub(crate) fn delays(&self) -> Delays {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -57,22 +58,22 @@ impl Delays {
         self.longest = self.longest.max(delay);
     }
 
-    /// How many there were.
+    /// Returns the number of delays.
     pub(crate) fn count(&self) -> u64 {
         self.count
     }
 
-    /// All of them together.
+    /// Returns the sum of all delays.
     pub(crate) fn sum(&self) -> Duration {
         self.sum
     }
 
-    /// The longest.
+    /// Returns the longest delay.
     pub(crate) fn longest(&self) -> Duration {
         self.longest
     }
 
-    /// What `percent` of them did not pass, an eighth too much at the most.
+    /// Returns the `percent`th percentile, overestimated by at most an eighth.
     pub(crate) fn percentile(&self, percent: u64) -> Duration {
         let wanted = (self.count * percent).div_ceil(100);
         let mut seen = 0;
@@ -86,7 +87,7 @@ impl Delays {
     }
 }
 
-/// The size that a delay counts as.
+/// Returns the bucket index of a delay.
 fn size(delay: Duration) -> usize {
     let micros = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX).max(8);
     let doublings = micros.ilog2() - 3;
@@ -95,7 +96,7 @@ fn size(delay: Duration) -> usize {
     usize::try_from(size).unwrap_or(SIZES).min(SIZES - 1)
 }
 
-/// No delay of this size is longer.
+/// Returns the upper bound of a bucket.
 fn bound(size: usize) -> Duration {
     Duration::from_micros(((size as u64 % 8) + 9) << (size / 8))
 }

@@ -1,7 +1,7 @@
-//! The address of its own where the metrics are served.
+//! Serves the metrics on a separate address.
 //! Spec: §7 "Metrics"
 //!
-//! Whoever reaches it may read: it belongs on loopback or into a private network.
+//! There is no authentication, so the address should be on loopback or a private network.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,17 +21,17 @@ use tokio::time::timeout;
 use super::{Text, Watch};
 use crate::http::{Reply, empty};
 
-/// Serves the page.
+/// The server for the metrics page.
 pub(crate) struct Listener<'a> {
     listener: &'a TcpListener,
     watch: Arc<Watch>,
 }
 
-/// Sockets at once.
+/// The limit on concurrent sockets.
 const SOCKETS: usize = 32;
-/// How long one may stay. A scraper asks anew.
+/// The maximum lifetime of a socket. A scraper then reconnects.
 const STAY: Duration = Duration::from_secs(120);
-/// How long a request's head may take.
+/// The timeout for a request's headers.
 const HEAD: Duration = Duration::from_secs(10);
 
 impl<'a> Listener<'a> {
@@ -68,7 +68,7 @@ async fn answer_all(stream: TcpStream, watch: Arc<Watch>) {
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD)
         .serve_connection(TokioIo::new(stream), service);
-    // Whatever ends it, there is nobody to tell.
+    // Errors are ignored, because there is nowhere to report them.
     let _ = requests.await;
 }
 

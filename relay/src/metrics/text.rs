@@ -1,25 +1,25 @@
 //! The Prometheus text format, version 0.0.4.
 //! Spec: §7 "Metrics"
 //!
-//! A name, a help text, a label and its value are `&'static str`: whatever a peer chose cannot get here. None of ours holds a
-//! character that the format escapes, which a test of the whole page checks.
+//! Names, help texts, labels and label values are `&'static str`, so peer input cannot reach the
+//! page. None contains a character that needs escaping, which a test of the whole page checks.
 
 use std::fmt::{Display, Write as _};
 
-/// A page, family by family.
+/// A builder for a metrics page.
 #[derive(Debug, Default)]
 pub(crate) struct Text(String);
 
-/// What kind of number a family holds.
+/// The type of a metric family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// It only grows, from 0 at the start of the process.
+    /// A value that only increases, from 0 at process start.
     Counter,
-    /// It goes up and down.
+    /// A value that can go up and down.
     Gauge,
-    /// Counts by size.
+    /// Counts of observations per bucket.
     Histogram,
-    /// Sizes by share.
+    /// Quantiles of observations.
     Summary,
 }
 
@@ -38,13 +38,13 @@ impl Text {
     /// The content type of a page.
     pub(crate) const TYPE: &'static str = "text/plain; version=0.0.4; charset=utf-8";
 
-    /// Begins a family. Its samples follow at once.
+    /// Begins a family. Its samples must be written next.
     pub(crate) fn family(&mut self, name: &'static str, kind: Kind, help: &'static str) {
         self.line(format_args!("# HELP {name} {help}"));
         self.line(format_args!("# TYPE {name} {}", kind.name()));
     }
 
-    /// A family of one sample without labels.
+    /// Writes a family with one unlabelled sample.
     pub(crate) fn one(
         &mut self,
         name: &'static str,
@@ -56,7 +56,7 @@ impl Text {
         self.sample(name, &[], value);
     }
 
-    /// A family of one sample for each value of one label.
+    /// Writes a family with one sample for each value of a label.
     pub(crate) fn each<V: Display>(
         &mut self,
         name: &'static str,
@@ -71,7 +71,7 @@ impl Text {
         }
     }
 
-    /// One sample of the family that was begun last.
+    /// Writes one sample of the current family.
     pub(crate) fn sample(
         &mut self,
         name: impl Display,
@@ -88,7 +88,7 @@ impl Text {
         self.line(format_args!("{name}{shown}{end} {value}"));
     }
 
-    /// The page.
+    /// Returns the finished page.
     pub(crate) fn finish(self) -> String {
         self.0
     }

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::io::ErrorKind;
 
-/// A certificate or key file that the relay cannot use. It never holds the content of either.
+/// An error in the certificate or key file. It never includes the content of either.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TlsError {
     /// The certificate file cannot be read.

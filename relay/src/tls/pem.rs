@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::TlsError;
 
-/// Larger than any certificate chain.
+/// The file size limit, which is larger than any certificate chain.
 const MOST_BYTES: u64 = 1 << 20;
 
 /// Reads a file as UTF-8 or UTF-16 text, without byte order marks, indentation or carriage returns.
@@ -29,7 +29,7 @@ pub(super) fn read(path: &Path) -> Result<String, ErrorKind> {
     Ok(text.split(['\r', '\n']).flat_map(|line| [line.trim(), "\n"]).collect())
 }
 
-/// Every certificate in the text, in order.
+/// Parses every certificate in the text, in order.
 pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let chain: Vec<_> =
         CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<_, _>>().map_err(
@@ -38,7 +38,7 @@ pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, T
     if chain.is_empty() { Err(TlsError::CertMissing) } else { Ok(chain) }
 }
 
-/// The first private key in the text: PKCS#8, SEC1 or PKCS#1.
+/// Parses the first private key in the text: PKCS#8, SEC1 or PKCS#1.
 pub(super) fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| match error {
         _ if is_encrypted(text) => TlsError::KeyEncrypted,

@@ -1,43 +1,43 @@
 //! From bytes to messages: the receiving half of RFC 6455, server side. No IO.
 //! Spec: §7 "Pre-auth frames"
 //!
-//! A message lives in its own allocation, which is handed on whole: an idle connection holds nothing, whatever it has
-//! received before. A length is believed only as its bytes arrive.
+//! Each message has its own allocation, which is passed on whole, so an idle connection holds no
+//! memory. A declared length is not trusted: memory grows as the bytes arrive.
 
 use std::num::NonZeroU16;
 
-/// What a peer said.
+/// A message from the peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Message {
-    /// A text, whole.
+    /// A complete text message.
     Text(String),
     /// A ping, to be answered with the same bytes.
     Ping(Vec<u8>),
     /// A pong.
     Pong,
-    /// A goodbye, with the code to answer when it has one.
+    /// A close frame, with the code to reply with, if any.
     Close(Option<NonZeroU16>),
 }
 
-/// Why nothing more can be read.
+/// An error after which nothing more can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// A message over the limit.
     TooLarge,
-    /// A binary message, text that is not UTF-8, or bytes that are no frame of a client.
+    /// A binary message, text that is not UTF-8, or bytes that are not a valid client frame.
     Garbage,
 }
 
-/// Reads one connection's bytes, in whatever pieces they come.
+/// An incremental decoder for one connection's bytes.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     /// The largest message, bytes.
     limit: usize,
-    /// The frame that is coming: its head, then its payload.
+    /// The frame being decoded: first its header, then its payload.
     coming: Coming,
     /// The text so far, when a message has begun.
     text: Option<Vec<u8>>,
-    /// The payload so far of a control frame, which may stand between the fragments of a message.
+    /// The partial payload of a control frame, which may arrive between the fragments of a message.
     control: Vec<u8>,
 }
 
@@ -58,27 +58,28 @@ enum Frame {
     Pong,
 }
 
-/// The longest head: two bytes, a length of eight, a mask of four.
+/// The longest frame header: two bytes, an eight-byte length, and a four-byte mask.
 const HEAD: usize = 14;
 /// The longest payload of a control frame.
 const CONTROL: usize = 125;
-/// Room taken for a message before its bytes have come, at most.
-const TRUST: usize = 16 * 1024;
+/// The most memory to reserve for a message before its bytes arrive.
+const MAX_RESERVE: usize = 16 * 1024;
 
 impl Decoder {
-    /// A reader of messages of at most `limit` bytes.
+    /// Creates a decoder for messages of at most `limit` bytes.
     pub(crate) fn new(limit: usize) -> Self {
         Self { limit, coming: NOTHING, text: None, control: Vec::new() }
     }
 
-    /// Takes messages of another size from the next frame on.
+    /// Changes the message size limit, from the next frame on.
     pub(crate) fn set_limit(&mut self, limit: usize) {
         self.limit = limit;
     }
 
-    /// Takes bytes from the front of `input` until a message is whole (`Some`) or there are no more (`None`).
+    /// Consumes bytes from `input` until a message is complete (`Some`) or the input is exhausted
+    /// (`None`).
     ///
-    /// Errors: [`Fault`]; what follows cannot be read.
+    /// Errors: [`Fault`], after which the stream cannot be decoded.
     pub(crate) fn decode(&mut self, input: &mut &[u8]) -> Result<Option<Message>, Fault> {
         loop {
             match &mut self.coming {
@@ -118,7 +119,7 @@ impl Decoder {
         }
     }
 
-    /// A head is whole.
+    /// Validates a complete header and starts the frame's payload.
     fn begin(&mut self, head: [u8; HEAD]) -> Result<(), Fault> {
         let [first, second, ..] = head;
         let last = first & 0x80 != 0;
@@ -131,7 +132,7 @@ impl Decoder {
             (10, _) => Frame::Pong,
             _ => return Err(Fault::Garbage),
         };
-        // No extension was agreed on, and a client masks.
+        // No extension was negotiated, and clients must mask their frames.
         if reserved != 0 || second & MASKED == 0 {
             return Err(Fault::Garbage);
         }
@@ -150,7 +151,7 @@ impl Decoder {
             if length > self.limit.saturating_sub(text.len()) {
                 return Err(Fault::TooLarge);
             }
-            text.reserve(length.min(TRUST));
+            text.reserve(length.min(MAX_RESERVE));
         } else if !last || length > CONTROL {
             return Err(Fault::Garbage);
         }
@@ -158,7 +159,7 @@ impl Decoder {
         Ok(())
     }
 
-    /// A payload is whole. `None` for a part of a message that goes on.
+    /// Finishes a frame whose payload is complete. Returns `None` for a non-final fragment.
     fn end(&mut self, frame: Frame) -> Result<Option<Message>, Fault> {
         Ok(match frame {
             Frame::Text { last: false } => None,
@@ -178,7 +179,8 @@ impl Decoder {
     }
 }
 
-/// Returns the code that answers a close frame: its own if it may be sent (RFC 6455, section 7.4), else the protocol error's.
+/// Returns the code for replying to a close frame: the peer's own code if it may be sent (RFC 6455,
+/// section 7.4), otherwise an error code.
 fn answer_to_close(payload: &[u8]) -> Option<NonZeroU16> {
     const PROTOCOL_ERROR: u16 = 1002;
     const NOT_UTF8: u16 = 1007;
@@ -198,7 +200,7 @@ const NOTHING: Coming = Coming::Head { bytes: [0; HEAD], have: 0 };
 const MASKED: u8 = 0x80;
 const LENGTH: u8 = 0x7f;
 
-/// How long a head is, as far as the bytes that have come tell.
+/// Returns the header's length, as far as the bytes received so far determine it.
 fn head_len(bytes: &[u8; HEAD], have: usize) -> usize {
     let [_, second, ..] = bytes;
     let length = match second & LENGTH {
@@ -211,7 +213,7 @@ fn head_len(bytes: &[u8; HEAD], have: usize) -> usize {
     2 + length + mask
 }
 
-/// Appends a payload's next bytes, unmasked, and turns the mask to where the one after them begins.
+/// Unmasks and appends the next payload bytes, and rotates the mask for the bytes that follow.
 fn append_unmasked(target: &mut Vec<u8>, masked: &[u8], mask: &mut [u8; 4]) {
     let start = target.len();
     target.extend_from_slice(masked);
@@ -236,7 +238,7 @@ mod tests {
     use tokio_tungstenite::tungstenite::protocol::{Role, WebSocket, WebSocketConfig};
     use tokio_tungstenite::tungstenite::{self, Error};
 
-    /// A frame as a client may send it, rightly or not.
+    /// Builds a client frame, which need not be valid.
     fn frame(first: u8, mask: Option<[u8; 4]>, payload: &[u8]) -> Vec<u8> {
         let flag = if mask.is_some() { MASKED } else { 0 };
         let mut bytes = vec![first];
@@ -263,7 +265,7 @@ mod tests {
         frame(first, Some(MASK), payload)
     }
 
-    /// Everything that is read until the bytes or the patience end.
+    /// Decodes messages until the input ends or a fault occurs.
     fn read(limit: usize, pieces: &[&[u8]]) -> (Vec<Message>, Option<Fault>) {
         let mut decoder = Decoder::new(limit);
         let mut messages = Vec::new();
@@ -296,7 +298,8 @@ mod tests {
         assert_eq!(read(100, &[&parts]).0, [Message::Text("x".repeat(100))]);
         let parts = [client(0x01, &[b'x'; 60]), client(0x80, &[b'x'; 41])].concat();
         fault(&parts, Fault::TooLarge);
-        // A head alone is enough, and reserves nothing that is not there.
+        // The header alone causes the fault, and no memory is reserved for bytes that have not
+        // arrived.
         fault(
             &[0x81, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4],
             Fault::TooLarge,
@@ -304,7 +307,7 @@ mod tests {
         let mut decoder = Decoder::new(1 << 20);
         let mut head: &[u8] = &[0x81, 0xff, 0, 0, 0, 0, 0, 0x10, 0, 0, 1, 2, 3, 4];
         assert_eq!(decoder.decode(&mut head), Ok(None));
-        assert!(decoder.text.unwrap().capacity() <= TRUST);
+        assert!(decoder.text.unwrap().capacity() <= MAX_RESERVE);
     }
 
     #[test]
@@ -349,7 +352,7 @@ mod tests {
         fault(&client(0x81, b"\xed\xa0\x80"), Fault::Garbage);
     }
 
-    /// A socket that holds bytes and swallows answers.
+    /// A mock socket that returns fixed bytes and discards writes.
     struct Held(Cursor<Vec<u8>>);
 
     impl Read for Held {
@@ -370,7 +373,7 @@ mod tests {
         }
     }
 
-    /// The same bytes, read by another implementation up to the first goodbye or fault.
+    /// Decodes the same bytes with another implementation, up to the first close frame or fault.
     fn oracle(limit: usize, bytes: Vec<u8>) -> (Vec<Message>, Option<Fault>) {
         let config =
             WebSocketConfig::default().max_frame_size(Some(limit)).max_message_size(Some(limit));
@@ -411,9 +414,11 @@ mod tests {
         (first, prop::option::weighted(0.97, any::<[u8; 4]>()), payload).prop_map(
             |(first, mask, payload)| {
                 let payload = match first {
-                    // A close of another shape is told apart there; here every close is a goodbye.
+                    // Use only empty close frames, because the two implementations report other
+                    // payloads differently.
                     _ if first & 0x0f == 8 => Vec::new(),
-                    // Text that is not UTF-8 is refused there at once, here when it is whole.
+                    // The other implementation rejects invalid UTF-8 at once, and ours when the
+                    // message is complete.
                     0x81 => payload,
                     _ => String::from_utf8_lossy(&payload).into_owned().into_bytes(),
                 };
@@ -440,7 +445,7 @@ mod tests {
             }
             let (expected, expected_fault) = oracle(300, bytes);
             prop_assert_eq!(messages, expected);
-            // Where a frame breaks two rules, each names the one it asks first.
+            // If a frame breaks two rules, the implementations may report different ones.
             prop_assert_eq!(fault.is_some(), expected_fault.is_some());
         }
 

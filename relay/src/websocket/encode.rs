@@ -1,18 +1,18 @@
 //! From messages to bytes: the sending half of RFC 6455, server side. No IO.
 //! Spec: §7
 //!
-//! A text is written from where it stands, shared by everybody it goes to: nothing is copied, and nothing of it stays when it
-//! is out.
+//! Text is written directly from a buffer that all its recipients share. Nothing is copied, and
+//! nothing is kept after the write.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice};
 use std::sync::Arc;
 
-/// The frames of one connection on their way out.
+/// The queue of one connection's outgoing frames.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
     frames: VecDeque<Frame>,
-    /// Bytes of the first frame that are out.
+    /// The number of bytes of the first frame that are already written.
     out: usize,
     closed: bool,
 }
@@ -23,9 +23,9 @@ enum Frame {
     Control { opcode: u8, payload: Vec<u8> },
 }
 
-/// Frames given to one write.
+/// The most frames in one write.
 const BATCH: usize = 16;
-/// Room for frames that an empty queue may keep.
+/// The capacity, in frames, that an empty queue may keep.
 const KEPT: usize = 4;
 
 const TEXT: u8 = 1;
@@ -34,19 +34,19 @@ const PING: u8 = 9;
 const PONG: u8 = 10;
 
 impl Encoder {
-    /// Adds a text.
+    /// Queues a text message.
     pub(crate) fn text(&mut self, text: Arc<str>) {
         self.frames.push_back(Frame::Text(text));
     }
 
-    /// Adds a ping.
+    /// Queues a ping.
     pub(crate) fn ping(&mut self) {
         self.frames.push_back(Frame::Control { opcode: PING, payload: Vec::new() });
     }
 
-    /// Answers a ping, before the texts that wait. Only the latest ping needs an answer.
+    /// Queues a pong ahead of the waiting texts. Only the latest ping needs an answer.
     pub(crate) fn pong(&mut self, payload: Vec<u8>) {
-        // What has begun cannot be changed any more, nor interrupted.
+        // A partly written frame cannot be changed or interrupted.
         let begun = usize::from(self.out > 0);
         let unsent = self.frames.iter_mut().skip(begun).find_map(|frame| match frame {
             Frame::Control { opcode: PONG, payload } => Some(payload),
@@ -58,31 +58,32 @@ impl Encoder {
         }
     }
 
-    /// Adds a goodbye, with a code or without.
+    /// Queues a close frame with an optional code.
     pub(crate) fn close(&mut self, code: Option<u16>) {
         let payload = code.map_or_else(Vec::new, |code| code.to_be_bytes().to_vec());
         self.frames.push_back(Frame::Control { opcode: CLOSE, payload });
         self.closed = true;
     }
 
-    /// Whether a goodbye was added.
+    /// Whether a close frame was queued.
     pub(crate) fn is_closed(&self) -> bool {
         self.closed
     }
 
-    /// Whether everything is out.
+    /// Whether all frames are written.
     pub(crate) fn is_empty(&self) -> bool {
         self.frames.is_empty()
     }
 
-    /// How many frames wait.
+    /// Returns the number of queued frames.
     pub(crate) fn len(&self) -> usize {
         self.frames.len()
     }
 
-    /// Writes until everything is out or `write` would block. Returns the bytes of the texts that went out whole.
+    /// Writes until the queue is empty or `write` would block. Returns the total size of the texts
+    /// that were completed.
     ///
-    /// Errors: those of `write`, and `WriteZero` when it takes nothing.
+    /// Errors: those of `write`, and `WriteZero` if it accepts no bytes.
     pub(crate) fn write(
         &mut self,
         mut write: impl FnMut(&[IoSlice<'_>]) -> io::Result<usize>,
@@ -123,7 +124,8 @@ impl Encoder {
         write(slices.get(..used).unwrap_or_default())
     }
 
-    /// Bytes went out; returns those of the texts that are whole now.
+    /// Advances past `bytes` written bytes. Returns the total size of the texts that this
+    /// completes.
     fn advance(&mut self, bytes: usize) -> usize {
         let mut done = 0;
         self.out += bytes;
@@ -159,7 +161,7 @@ impl Frame {
     }
 }
 
-/// A frame's head: two, four or ten bytes. A server does not mask.
+/// A frame header of two, four or ten bytes. A server does not mask.
 #[derive(Clone, Copy, Debug, Default)]
 struct Head {
     bytes: [u8; 10],
@@ -203,7 +205,7 @@ mod tests {
     use tokio_tungstenite::tungstenite::Message;
     use tokio_tungstenite::tungstenite::protocol::{Role, WebSocket};
 
-    /// What a socket takes that accepts at most so many bytes at a time, and blocks in between.
+    /// Writes to a mock socket that accepts `sizes` bytes at a time, and blocks in between.
     fn written(encoder: &mut Encoder, sizes: &[usize]) -> (Vec<u8>, usize) {
         let mut bytes = Vec::new();
         let mut done = 0;
@@ -244,7 +246,7 @@ mod tests {
         }
     }
 
-    /// The bytes, read by another implementation's client.
+    /// Decodes the bytes with another implementation's client.
     fn oracle(bytes: Vec<u8>) -> Vec<Message> {
         let mut socket = WebSocket::from_raw_socket(Held(Cursor::new(bytes)), Role::Client, None);
         std::iter::from_fn(|| socket.read().ok()).collect()

@@ -1,4 +1,5 @@
-//! A socket with the frames that are on their way out of it. Any thread may write; none waits for the socket.
+//! A socket with its queue of outgoing frames. Any thread may write, and writes never wait for the
+//! socket.
 //! Spec: §7
 
 use std::io;
@@ -7,7 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::Stream;
 use super::encode::Encoder;
 
-/// Texts that are taken for one write. Those not taken yet can still be dropped at once.
+/// The most texts to take for one write. Texts that stay in the mailbox can still be dropped
+/// immediately.
 const TEXTS_AT_ONCE: usize = 16;
 
 /// The sending side of a WebSocket.
@@ -17,7 +19,8 @@ pub(crate) struct Outlet {
     encoder: Mutex<Encoder>,
 }
 
-/// The sole right to write. Texts are taken under it, so they leave in their order whoever writes them.
+/// Exclusive write access. Texts are taken while it is held, so they are sent in order whichever
+/// thread writes.
 pub(crate) struct Writer<'a> {
     stream: &'a Stream,
     pub(super) encoder: MutexGuard<'a, Encoder>,
@@ -28,24 +31,25 @@ impl Outlet {
         Self { stream, encoder: Mutex::default() }
     }
 
-    /// Waits for whoever writes at this moment.
+    /// Takes the write lock, waiting for any other writer.
     pub(crate) fn writer(&self) -> Writer<'_> {
-        // A panic ends the process: nobody meets what it left.
+        // Poisoning can be ignored, because a panic ends the process.
         let encoder = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
         Writer { stream: &self.stream, encoder }
     }
 
-    /// None while somebody else writes.
+    /// Takes the write lock, or returns `None` if another thread holds it.
     pub(crate) fn writer_if_free(&self) -> Option<Writer<'_>> {
         Some(Writer { stream: &self.stream, encoder: self.encoder.try_lock().ok()? })
     }
 }
 
 impl Writer<'_> {
-    /// Writes what waits, then texts of `next`, until there is none or the socket takes no more; says whether everything that
-    /// was taken is out. `wrote` hears of the bytes of texts as they leave. Behind a goodbye no text is taken.
+    /// Writes the queued frames, then texts from `next`, until none is left or the socket would
+    /// block. Returns whether everything taken was written. Calls `wrote` with the size of
+    /// completed texts. No text is taken after a close frame.
     ///
-    /// Errors: the socket is of no more use.
+    /// Errors: the socket is unusable.
     pub(crate) fn write(
         mut self,
         mut next: impl FnMut() -> Option<Arc<str>>,

@@ -10,10 +10,10 @@ use tokio_rustls::server::TlsStream;
 
 /// The most plaintext that is encrypted ahead of the socket: one record.
 const RECORD: usize = 16 * 1024;
-/// Socket reads in search of plaintext before others get their turn.
+/// The most socket reads in one attempt to get plaintext, so that other tasks can run.
 const READS: usize = 8;
 
-/// A socket and, behind TLS, its session.
+/// A socket with an optional TLS session.
 #[derive(Debug)]
 pub(crate) struct Stream {
     /// For readiness and shutdown. Data goes through the methods.
@@ -59,7 +59,8 @@ impl Stream {
         Err(ErrorKind::Interrupted.into())
     }
 
-    /// Accepts some of the bytes. With TLS they may stay here until [`Stream::flush`] says true.
+    /// Writes some of the bytes. With TLS they may stay buffered until [`Stream::flush`] returns
+    /// true.
     pub(super) fn try_write(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
         let Some(mut session) = self.session() else { return self.tcp.try_write_vectored(slices) };
         if !self.send(&mut session)? {
@@ -68,12 +69,12 @@ impl Stream {
         session.writer().write_vectored(slices)
     }
 
-    /// Writes the records that wait, and says whether all are out.
+    /// Writes the buffered TLS records, and returns whether all were written.
     pub(super) fn flush(&self) -> io::Result<bool> {
         self.session().map_or(Ok(true), |mut session| self.send(&mut session))
     }
 
-    /// Whether records wait for the socket.
+    /// Whether TLS records are waiting to be written.
     pub(super) fn has_unsent(&self) -> bool {
         self.session().is_some_and(|session| session.wants_write())
     }
@@ -102,7 +103,7 @@ impl Stream {
     }
 }
 
-/// A socket as rustls reads and writes it.
+/// An adapter that lets rustls read and write the socket.
 struct Nonblocking<'a>(&'a TcpStream);
 
 impl Read for Nonblocking<'_> {

@@ -1,4 +1,4 @@
-//! The directory for trying and its auditor, each as whoever runs it sees it.
+//! Tests the development directory and its auditor from the command line.
 //! Spec: §15.6, §15.7
 
 use std::ffi::OsString;
@@ -16,14 +16,14 @@ use serde_json::Value;
 use crate::directory::{DevDirectory, ask, bind, done, hear};
 use crate::harness::{Client, get, now};
 
-/// The auditor, as its command line runs it.
+/// Runs the auditor with these arguments.
 fn audit(folder: &Path, words: &[&str]) -> ExitCode {
     let mut words: Vec<OsString> = words.iter().map(Into::into).collect();
     words.insert(0, "messaging-audit".into());
     if words.iter().any(|word| word == "follow" || word == "compare") {
         words.extend(["--evidence".into(), folder.join("evidence.json").into()]);
     }
-    // It has a runtime of its own.
+    // Use a thread, because the auditor starts its own runtime.
     std::thread::spawn(move || messaging_audit::main(words)).join().unwrap()
 }
 
@@ -70,10 +70,10 @@ async fn an_auditor_follows_a_directory_from_its_first_epoch_on() {
     assert!(alice.starts_with(&nobody), "what was seen stays");
     let hash = entry.hash().to_string();
     assert!(alice.contains(&hash) && !nobody.contains(&hash), "her device's entry is committed");
-    assert_eq!(follow(theirs), ExitCode::SUCCESS, "whoever comes later sees the same");
+    assert_eq!(follow(theirs), ExitCode::SUCCESS, "a later auditor sees the same");
     assert_eq!(audit(folder, &["compare", mine, theirs]), ExitCode::SUCCESS);
 
-    // Another directory on the same machine is no continuation of this one.
+    // Another directory on the same host must not be accepted as a continuation of this one.
     let other = DevDirectory::start();
     let url = format!("ws://{}/v1/connect", other.relay);
     let words = ["follow", &url, "--once", "--file", mine];

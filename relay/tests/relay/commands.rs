@@ -1,4 +1,4 @@
-//! The commands beside serving, as an operator calls them.
+//! Tests the subcommands as an operator runs them.
 //! Spec: §7 "HTTP", §8.8
 
 use std::io::{Read as _, Write as _};
@@ -18,14 +18,14 @@ fn run(args: &[&str]) -> Output {
     program().args(args).output().unwrap()
 }
 
-/// Standard output, of a command that ended with `status`.
+/// Asserts that a command exited with `status`, and returns its standard output.
 #[track_caller]
 fn said(output: &Output, status: i32) -> String {
     assert_eq!(output.status.code(), Some(status), "{output:?}");
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
-/// Standard error, of a command that was refused.
+/// Returns the standard error of a failed command.
 fn complaint(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).unwrap()
 }
@@ -118,7 +118,8 @@ fn what_the_relay_would_refuse_is_refused_with_2() {
     assert!(object["refused"].as_str().unwrap().contains("not a database"), "{object}");
 }
 
-/// Also: what stands in the queue is in the copy, and a relay that starts from it delivers it.
+/// Also checks that queued mail is in the backup, and that a relay restored from it delivers the
+/// mail.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_is_made_while_the_relay_runs_and_serves_again() {
     let relay = TestRelay::start().await;
@@ -144,7 +145,7 @@ async fn a_copy_is_made_while_the_relay_runs_and_serves_again() {
     }
 }
 
-/// What docs/relay.md says of a copy that is older than what happened since.
+/// Checks what docs/relay.md says about restoring an outdated backup.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_from_an_older_copy_repeats_mail_and_lacks_what_came_later() {
     let relay = TestRelay::start().await;
@@ -163,7 +164,7 @@ async fn a_relay_from_an_older_copy_repeats_mail_and_lacks_what_came_later() {
     let later = Team::found(&relay).await;
 
     let restored = TestRelay::on(folder, |_| {}).await;
-    // The recipient has it already, and knows it again by its id.
+    // The recipient already has this envelope, and recognizes the duplicate by its id.
     let mut link = Client::login(&restored, &team.id, &bob.identity).await;
     assert!(
         matches!(link.next().await, RelayFrame::Deliver(again) if again.env["id"] == id.to_string())
@@ -191,7 +192,7 @@ async fn backed_up(db: &Path, to: &Path) {
     let line = soon(tokio::task::spawn_blocking(move || {
         let text = said(&run(&["backup", "--db", &db, "--to", &to]), 0);
         assert!(text.ends_with("verified\n"), "{text}");
-        // A copy is never written over.
+        // A backup is never overwritten.
         let again = run(&["backup", "--db", &db, "--to", &to]);
         said(&again, 2);
         complaint(&again)

@@ -117,7 +117,7 @@ async fn before_hello_other_frames_are_forbidden_and_unknown_ones_ignored() {
     client.settle().await;
 }
 
-/// A ping frame of exactly `bytes`.
+/// Returns a ping frame of exactly `bytes`.
 fn ping_of(bytes: usize) -> String {
     let frame = |pad: usize| format!(r#"{{"t":"ping","pad":"{}"}}"#, "x".repeat(pad));
     frame(bytes - frame(0).len())
@@ -137,7 +137,8 @@ async fn frames_before_hello_hold_32_kib_and_not_a_byte_more() {
 async fn the_close_of_a_huge_frame_arrives_while_it_is_still_being_sent() {
     let relay = TestRelay::start().await;
     let (mut client, _) = Client::dial(&relay).await;
-    // Larger than what the socket's buffers hold: the relay must take it for the close not to be lost in a reset.
+    // Larger than the socket's buffers, so the relay must drain it or a reset would lose the close
+    // frame.
     client.try_message(Message::text("x".repeat(3 << 20))).await;
     assert_eq!(client.close_code().await, code_of(CloseCode::TooLarge));
 }

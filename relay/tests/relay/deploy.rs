@@ -1,4 +1,5 @@
-//! The files for operators name only what there is: metrics, alerts, flags, variables, commands.
+//! Checks that the files for operators name only metrics, alerts, flags, variables and commands
+//! that exist.
 //! Spec: §7
 
 use std::collections::BTreeSet;
@@ -10,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::program::program;
 
-/// The text files of a folder of the repository, or one of its files.
+/// Reads the text files at a path in the repository, which may be a folder or a single file.
 fn files(path: &str) -> Vec<(String, String)> {
     fn walk(path: &Path, found: &mut Vec<PathBuf>) {
         if path.is_dir() {
@@ -44,7 +45,7 @@ fn for_operators() -> Vec<(String, String)> {
     .collect()
 }
 
-/// Every run of characters that `belongs` says are of one word, with what stands behind it.
+/// Splits text into words of characters that satisfy `belongs`, each with the text that follows it.
 fn words(text: &str, belongs: impl Fn(char) -> bool) -> Vec<(&str, &str)> {
     let mut found = Vec::new();
     let mut rest = text;
@@ -57,7 +58,7 @@ fn words(text: &str, belongs: impl Fn(char) -> bool) -> Vec<(&str, &str)> {
     found
 }
 
-/// Every number that a relay tells, as `stats` reads it.
+/// Returns every metric that a relay reports, as `stats` parses it.
 fn told() -> Vec<Value> {
     let folder = TempDir::new().unwrap();
     let mut relay = program()
@@ -99,7 +100,7 @@ fn every_metric_and_every_word_of_its_labels_is_told() {
                 let known = told.iter().any(|one| {
                     one["name"] == word && one["labels"][label].as_str().is_some_and(|v| v == value)
                 });
-                // These two are the scraper's.
+                // The scraper adds these two labels.
                 assert!(
                     known || ["instance", "job"].contains(&label),
                     "{path}: {word} {label}={value}"
@@ -164,7 +165,7 @@ fn every_variable_flag_and_command_is_the_programs() {
                 assert!(variables.contains(word), "{path}: no setting {word}");
             }
         }
-        // The lines that call the program, and the flags that a text names by themselves.
+        // Check lines that run the program, and flags that the text mentions on their own.
         for line in text.lines() {
             let called = line.split_once("messaging-relay ").filter(|(before, _)| {
                 !["docker build", "install", "systemctl", "journalctl"]

@@ -1,4 +1,5 @@
-//! A directory realm end to end: an issuer, a relay, devices on sockets, and proofs that hold without either of them.
+//! Tests a directory realm end to end, with an issuer, a relay and devices on sockets, and checks
+//! that proofs verify offline.
 //! Spec: §15.10, §7 "Directory frames"
 
 use std::io::{BufRead as _, BufReader};
@@ -86,7 +87,7 @@ impl Directory {
         self.issuer.host_token(account, device).unwrap()
     }
 
-    /// The issuer's keys as a client with an empty archive finds them.
+    /// Fetches the issuer's keys as a client with an empty key archive would.
     fn keyring(&self, token: &str) -> JellyKeyring {
         let token = JellyToken::decode(token).unwrap();
         let mut keyring = JellyKeyring::default();
@@ -107,7 +108,7 @@ impl Directory {
     }
 }
 
-/// A device's next entry of its person's log, vouched for by the account service.
+/// Builds a device's next entry in its person's log, with a token from the account service.
 fn entry(
     directory: &Directory,
     account: &str,
@@ -128,7 +129,7 @@ pub(crate) fn bind(label: &str) -> LogOp {
     LogOp::Bind { label: Label::parse(label).unwrap(), kind: DeviceKind::Laptop }
 }
 
-/// Asks, and reads over pushes.
+/// Sends a request and returns its reply, skipping pushes.
 pub(crate) async fn ask(client: &mut Client, what: DirAsk) -> DirReply {
     ask_between_pushes(client, what, &mut false).await
 }
@@ -178,7 +179,7 @@ async fn admit(
     }
 }
 
-/// What was heard of a person, as texts that somebody kept.
+/// The saved responses about one person.
 pub(crate) struct Heard {
     first: TreeHead,
     sth: TreeHead,
@@ -187,7 +188,7 @@ pub(crate) struct Heard {
     view: Value,
 }
 
-/// Asks until the person's value is that of `is_there`, waiting for a push each time it is not.
+/// Repeats the lookup after each push, until the person's value satisfies `is_there`.
 pub(crate) async fn hear(
     client: &mut Client,
     person: &HostedPerson,
@@ -231,7 +232,7 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
     let desk = Identity::generate(&mut SystemRandom);
     let phone = Identity::generate(&mut SystemRandom);
 
-    // The first tree head is there before anybody is.
+    // The first tree head exists before any person does.
     let (mut reader, _) = Client::dial(&directory.relay).await;
     let DirReply::SthIs(first) = ask(&mut reader, DirAsk::Sth(SthAsk::default())).await else {
         panic!("a head")
@@ -278,7 +279,7 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
     assert_eq!(at_desk.close_code().await, Some(4003), "the next epoch ends its connection");
     let heads: DirAsk =
         DirAsk::Heads(serde_json::from_value(json!({"persons": [person]})).unwrap());
-    // Epochs take their time, and who says no `hello` is let go meanwhile.
+    // Reconnect, because a connection without a `hello` times out while the epochs are made.
     let (mut reader, _) = Client::dial(&directory.relay).await;
     let DirReply::HeadsAre(gone) = ask(&mut reader, heads).await else { panic!("heads") };
     assert_eq!(gone.persons[0]["tombstone"], json!(true));
@@ -289,7 +290,7 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
     assert_eq!(page.get("relay_frames_in_total{t=\"dir.bind\"}"), 2.0);
     assert!(page.get("relay_frames_out_total{t=\"dir.ok\"}") >= 4.0);
 
-    // Nobody is there any more, and what was heard still proves itself.
+    // The saved proofs still verify after the issuer and the relay have stopped.
     let Directory { issuer, relay, .. } = directory;
     drop((issuer, reader));
     relay.ask_to_stop().ended().await;
@@ -338,7 +339,7 @@ async fn a_database_behind_its_witness_does_not_start() {
     let (folder, _) = relay.ask_to_stop().ended().await;
     let start = async |db: &str| {
         let mut config = Config::loopback(folder.path().join(db));
-        // The realm's id follows from the origin: another one would be another directory.
+        // The realm's id is derived from the origin, so another origin would be another directory.
         config.relay_id = Some(id.parse().unwrap());
         config.directory = Some(settings(&issuer, folder.path()));
         Relay::start(config, Logger::to(Level::Error, std::io::sink())).await
@@ -355,7 +356,7 @@ async fn a_database_behind_its_witness_does_not_start() {
     }
 }
 
-/// `dev-directory`, as a process on free ports. It is to be stopped.
+/// A `dev-directory` process on free ports. The test must stop it.
 pub(crate) struct DevDirectory {
     child: Child,
     pub(crate) relay: SocketAddr,
@@ -380,7 +381,7 @@ impl DevDirectory {
         Self { child, relay, issuer: address(&issuer_url), issuer_url }
     }
 
-    /// A token for a device, as its host asks for one.
+    /// Requests a token for a device, as its host would.
     pub(crate) async fn token(&self, account: &str, device: &MachineId) -> String {
         let form = format!("account={account}&device={device}");
         let request = format!(

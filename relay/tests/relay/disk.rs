@@ -1,8 +1,9 @@
-//! Disks that fail under load: full, deleted, not to be written to. The program itself, on a file system of its own.
+//! Tests the real program under load on its own file system, with a disk that is full, deleted or
+//! read-only.
 //! Spec: §7 "Store failures", §2
 //!
-//! Each test writes mail all the time, breaks the disk, mends it, and then reads what the files hold as after a crash: whatever
-//! was acknowledged must be there, once.
+//! Each test sends mail continuously, breaks the disk, repairs it, and then reads the files as
+//! after a crash. Every acknowledged envelope must be there exactly once.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -42,7 +43,8 @@ impl Reached for Running {
 }
 
 impl Running {
-    /// On a file system of 64 MiB in memory, after `first` was done in its folder. `None`: this user may not mount.
+    /// Starts the relay on a 64 MiB tmpfs, after running `first` in its folder. Returns `None` if
+    /// this user may not mount.
     fn on_a_small_disk(first: &str) -> Option<Self> {
         let folder = TempDir::new().unwrap();
         let may_mount = Command::new("unshare")
@@ -100,7 +102,7 @@ impl Running {
         self.inside.join(format!("relay.db{suffix}"))
     }
 
-    /// Whether `/readyz` says so.
+    /// Waits until `/readyz` returns `status` and mentions `why`.
     async fn says(&self, status: u16, why: &str) {
         let waited = async {
             loop {
@@ -118,12 +120,12 @@ impl Running {
         Page::read(&get(self.metrics, "/metrics").await.2)
     }
 
-    /// The events of the log until now.
+    /// Returns the log events so far.
     fn events(&self) -> Vec<Value> {
         self.lines.try_iter().collect()
     }
 
-    /// Ends it as a power failure does, and serves what its files held then.
+    /// Kills the relay as a power failure would, and starts a new one from its files.
     async fn crash(mut self) -> TestRelay {
         let signal = |name: &str| {
             let pid = self.child.id().to_string();
@@ -147,7 +149,7 @@ impl Drop for Running {
     }
 }
 
-/// Machines that write to one that is away.
+/// Devices that send mail to an offline device.
 struct Load {
     team: Team,
     absent: Machine,
@@ -155,7 +157,7 @@ struct Load {
     senders: Vec<tokio::task::JoinHandle<Sent>>,
 }
 
-/// What became of one sender's mail.
+/// The outcome of one sender's mail.
 #[derive(Default)]
 struct Sent {
     acked: BTreeSet<Ulid>,
@@ -174,7 +176,7 @@ impl Load {
         let stop = Arc::new(AtomicBool::new(false));
         let mut senders = Vec::new();
         for writer in writers {
-            // Signed before, so that the disk is what is waited for.
+            // Sign in advance, so that the disk is the bottleneck.
             let mail: Vec<(Ulid, Value)> =
                 (0..550).map(|_| team.mail(&writer, &absent, &"x".repeat(3_000))).collect();
             let client = Client::login(relay, &team.id, &writer.identity).await;
@@ -183,7 +185,7 @@ impl Load {
         Self { team, absent, stop, senders }
     }
 
-    /// Stops writing, and looks for everything that was acknowledged in what the relay's files held.
+    /// Stops sending, and checks that the relay's files contain every acknowledged envelope.
     async fn end(self, relay: Running) -> usize {
         self.stop.store(true, Ordering::Relaxed);
         let mut acked = BTreeSet::new();
@@ -210,7 +212,7 @@ impl Load {
     }
 }
 
-/// Writes one envelope after the other. What is refused is sent again, as clients do.
+/// Sends envelopes one at a time, and resends refused ones as clients do.
 async fn write(mut client: Client, mail: Vec<(Ulid, Value)>, stop: Arc<AtomicBool>) -> Sent {
     let mut sent = Sent::default();
     for (id, envelope) in mail {
@@ -219,7 +221,7 @@ async fn write(mut client: Client, mail: Vec<(Ulid, Value)>, stop: Arc<AtomicBoo
                 return sent;
             }
             client.send(&ClientFrame::Send(envelope.clone())).await;
-            // The budget is 600 frames a minute: they must last.
+            // Stay within the rate limit of 600 frames a minute.
             tokio::time::sleep(Duration::from_millis(15)).await;
             let refused = loop {
                 match client.next().await {
@@ -306,7 +308,7 @@ async fn a_start_on_a_full_disk_serves_what_is_there_and_recovers() {
     assert_eq!(deliver.head().unwrap().id, id);
     fs::remove_file(relay.inside.join("filler")).unwrap();
     relay.says(200, "true").await;
-    // Whoever makes copies can read it again.
+    // A backup process can read the database again.
     assert!(relay.db("-shm").exists());
 }
 
@@ -331,8 +333,8 @@ async fn a_deleted_database_is_noticed_and_written_again_with_everything_in_it()
     assert!(load.end(relay).await > 0);
 }
 
-/// The system lets nobody remount a file system that is written to, but files can be made unwritable under their writer: what
-/// the relay meets is the same refusal of every write.
+/// A file system with open writers cannot be remounted, so the test makes the files unwritable
+/// instead. Every write then fails in the same way.
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_becomes_read_only_is_a_state_too() {

@@ -1,4 +1,4 @@
-//! A relay in this process, clients on sockets, and machines that sign.
+//! The test harness: an in-process relay, WebSocket clients, and devices that sign.
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -37,10 +37,10 @@ use tokio_tungstenite::{
 
 use crate::metrics::Page;
 
-/// Long enough for any machine; a test that needs it has failed.
+/// The timeout for any wait. It is long enough for any machine, so reaching it fails the test.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Waits for something that must come.
+/// Awaits a future, and panics on timeout.
 pub(crate) async fn soon<T>(what: impl Future<Output = T>) -> T {
     tokio::time::timeout(PATIENCE, what).await.expect("what was waited for came")
 }
@@ -49,7 +49,7 @@ pub(crate) fn now() -> Ms {
     Ms(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis().try_into().unwrap())
 }
 
-/// A relay that clients can dial.
+/// A relay that clients can connect to.
 pub(crate) trait Reached {
     fn reached_at(&self) -> SocketAddr;
 
@@ -65,7 +65,7 @@ impl Reached for TestRelay {
     }
 }
 
-/// A running relay. Dropping it ends it without ceremony.
+/// A running relay. Dropping it ends it without a graceful shutdown.
 pub(crate) struct TestRelay {
     pub(crate) address: SocketAddr,
     metrics: SocketAddr,
@@ -78,7 +78,7 @@ pub(crate) struct TestRelay {
 }
 
 impl TestRelay {
-    /// A relay where anybody may found a team.
+    /// Starts a relay on which any device may create a team.
     pub(crate) async fn start() -> Self {
         Self::with(|_| {}).await
     }
@@ -87,7 +87,7 @@ impl TestRelay {
         Self::on(TempDir::new().unwrap(), adjust).await
     }
 
-    /// A relay whose `relay.db` stands in `folder`, or will.
+    /// Starts a relay on `relay.db` in `folder`, creating it if needed.
     pub(crate) async fn on(folder: TempDir, adjust: impl FnOnce(&mut Config)) -> Self {
         let db = folder.path().join("relay.db");
         let mut config = Config::loopback(db.clone());
@@ -113,13 +113,14 @@ impl TestRelay {
         Stopping { folder: self.folder, served: self.served, lines: self.lines }
     }
 
-    /// The same store, served again. Its clients must be gone: a stop waits for them.
+    /// Restarts the relay on the same store. Its clients must have disconnected, because shutdown
+    /// waits for them.
     pub(crate) async fn restart(self) -> Self {
         let (folder, _) = self.ask_to_stop().ended().await;
         Self::on(folder, |_| {}).await
     }
 
-    /// What the metrics say now.
+    /// Fetches the current metrics.
     pub(crate) async fn metrics(&self) -> Page {
         let (status, head, body) = get(self.metrics, "/metrics").await;
         assert_eq!(status, 200);
@@ -141,7 +142,7 @@ impl TestRelay {
         self.metrics
     }
 
-    /// The next line of the log with this event.
+    /// Waits for the next log line with this event.
     pub(crate) fn event(&self, event: &str) -> Value {
         loop {
             let line = self.lines.recv_timeout(PATIENCE).expect("the event is logged");
@@ -161,7 +162,7 @@ pub(crate) struct Stopping {
 }
 
 impl Stopping {
-    /// Its folder and its log, once it has stopped.
+    /// Waits for the relay to stop, and returns its folder and its log.
     pub(crate) async fn ended(self) -> (TempDir, Vec<Value>) {
         soon(self.served).await.unwrap().unwrap();
         let lines = self.lines.try_iter().map(|line| serde_json::from_str(&line).unwrap());
@@ -169,7 +170,7 @@ impl Stopping {
     }
 }
 
-/// Hands every log line on.
+/// A log writer that sends each line to a channel.
 struct Lines(mpsc::Sender<String>);
 
 impl std::io::Write for Lines {
@@ -182,13 +183,13 @@ impl std::io::Write for Lines {
     }
 }
 
-/// One request over a fresh socket: status, head and body.
+/// Sends one request on a new socket. Returns the status, headers and body.
 pub(crate) async fn http(address: SocketAddr, request: &str) -> (u16, String, String) {
     let mut socket = TcpStream::connect(address).await.unwrap();
     socket.write_all(request.as_bytes()).await.unwrap();
     let mut answer = Vec::new();
     let mut chunk = [0; 4096];
-    // An upgraded socket stays open: the head is enough then.
+    // An upgraded socket stays open, so stop after the headers.
     while let Ok(n @ 1..) = soon(socket.read(&mut chunk)).await {
         answer.extend_from_slice(&chunk[..n]);
         if answer.starts_with(b"HTTP/1.1 101") {
@@ -201,7 +202,7 @@ pub(crate) async fn http(address: SocketAddr, request: &str) -> (u16, String, St
     (status, head.to_lowercase(), body.to_owned())
 }
 
-/// A plain `GET`, connection closed after it.
+/// Sends a plain `GET` with `connection: close`.
 pub(crate) async fn get(address: SocketAddr, path: &str) -> (u16, String, String) {
     http(address, &format!("GET {path} HTTP/1.1\r\nhost: relay\r\nconnection: close\r\n\r\n")).await
 }
@@ -212,17 +213,17 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Dials; the status when the relay refuses the upgrade.
+    /// Connects, or returns the HTTP status if the relay refuses the upgrade.
     pub(crate) async fn try_dial(address: SocketAddr) -> Result<Self, u16> {
         Self::dial_for(address, &[]).await
     }
 
-    /// Dials as a proxy does, with these lines of `X-Forwarded-For`.
+    /// Connects as a proxy would, with these `X-Forwarded-For` lines.
     pub(crate) async fn dial_for(address: SocketAddr, forwarded: &[&str]) -> Result<Self, u16> {
         Self::dial_url(&format!("ws://{address}/v1/connect"), forwarded).await
     }
 
-    /// Dials a whole address, as a ticket has it.
+    /// Connects to a full URL, as found in a ticket.
     pub(crate) async fn dial_url(url: &str, forwarded: &[&str]) -> Result<Self, u16> {
         let mut request = url.into_client_request().unwrap();
         for line in forwarded {
@@ -244,7 +245,7 @@ impl Client {
         Ok(Self { socket })
     }
 
-    /// Dials and reads the challenge.
+    /// Connects and reads the challenge.
     pub(crate) async fn dial(relay: &impl Reached) -> (Self, Challenge) {
         let mut client = Self::try_reach(relay).await.unwrap();
         match client.next().await {
@@ -253,7 +254,7 @@ impl Client {
         }
     }
 
-    /// Connects as a machine of a team and reads the welcome.
+    /// Connects as a device of a team and reads the welcome.
     pub(crate) async fn login(relay: &impl Reached, team: &Hash, identity: &Identity) -> Self {
         let (mut client, challenge) = Self::dial(relay).await;
         client.hello(&challenge, team, identity).await;
@@ -280,7 +281,7 @@ impl Client {
         soon(self.socket.send(message)).await.unwrap();
     }
 
-    /// Sends what may find the socket closed already.
+    /// Sends a message, ignoring errors from a closed socket.
     pub(crate) async fn try_message(&mut self, message: Message) {
         let _ = soon(self.socket.send(message)).await;
     }
@@ -290,12 +291,12 @@ impl Client {
         self.socket.send(Message::text(text)).await
     }
 
-    /// The next message of any kind; `None` when the socket ended.
+    /// Reads the next message of any kind, or `None` if the socket closed.
     pub(crate) async fn next_message(&mut self) -> Option<Message> {
         soon(self.socket.next()).await.and_then(Result::ok)
     }
 
-    /// The next frame.
+    /// Reads the next frame.
     pub(crate) async fn next(&mut self) -> RelayFrame {
         loop {
             match self.next_message().await {
@@ -308,7 +309,7 @@ impl Client {
         }
     }
 
-    /// The next frame, and after it the close: the code of both.
+    /// Reads an error frame and the close that follows it, and returns both codes.
     pub(crate) async fn refused(&mut self) -> (Code, Option<u16>) {
         let code = match self.next().await {
             RelayFrame::Error(error) => error.code,
@@ -317,7 +318,7 @@ impl Client {
         (code, self.close_code().await)
     }
 
-    /// The close code, frames before it skipped; `None` when the socket ended without one.
+    /// Skips frames until the close, and returns its code. `None` if the socket ended without one.
     pub(crate) async fn close_code(&mut self) -> Option<u16> {
         loop {
             match self.next_message().await {
@@ -335,7 +336,7 @@ impl Client {
         self.next().await
     }
 
-    /// A ping and its pong: everything sent before has been dealt with.
+    /// Pings and waits for the pong, which shows that all earlier frames were processed.
     pub(crate) async fn settle(&mut self) {
         self.send_text(r#"{"t":"ping","id":"settle"}"#).await;
         loop {
@@ -346,7 +347,7 @@ impl Client {
     }
 }
 
-/// A machine of a person.
+/// One of a person's devices.
 pub(crate) struct Machine {
     pub(crate) identity: Identity,
     pub(crate) person: RosterPerson,
@@ -393,7 +394,7 @@ pub(crate) struct Team {
 }
 
 impl Team {
-    /// Founds a team at a relay.
+    /// Creates a team at a relay.
     pub(crate) async fn found(relay: &impl Reached) -> Self {
         let admin = Machine::new("alice", "laptop");
         let entry = Self::genesis(&admin);
@@ -413,7 +414,7 @@ impl Team {
             .unwrap()
     }
 
-    /// The next entry, signed by the admin; it counts once it is applied.
+    /// Builds the next roster entry, signed by the admin, without applying it.
     pub(crate) fn entry(&self, op: &Op) -> Value {
         self.roster.sign_next(op, now(), &self.admin.identity.signing).unwrap()
     }
@@ -439,7 +440,7 @@ impl Team {
         self.append(admin, &Op::MemberAdd { member: machine.member(Role::Member) }).await
     }
 
-    /// Opens an invite and returns its ticket.
+    /// Creates an invite and returns its ticket.
     pub(crate) async fn invite(
         &mut self,
         relay: &TestRelay,
@@ -456,7 +457,7 @@ impl Team {
         serde_json::from_value(ticket).unwrap()
     }
 
-    /// Mail from one machine to another.
+    /// Builds an envelope from one device to another.
     pub(crate) fn mail(&self, from: &Machine, to: &Machine, text: &str) -> (Ulid, Value) {
         self.mail_as(random::ulid(now(), &mut SystemRandom), from, to, text)
     }
@@ -496,7 +497,7 @@ impl Team {
     }
 }
 
-/// The admin online, and one more member online.
+/// Creates a team with its admin and one other member, both online.
 pub(crate) async fn two_members(relay: &impl Reached) -> (Team, Client, Machine, Client) {
     let mut team = Team::found(relay).await;
     let mut admin = Client::login(relay, &team.id, &team.admin.identity).await;

@@ -1,7 +1,8 @@
-//! Clients that mean harm: what they send costs them their connection and nobody else anything.
+//! Tests malicious clients, which must lose their own connection without affecting others.
 //! Spec: §7 "Pre-auth frames", §12
 //!
-//! Floods and silence are in `limits`, bounds in `table`, a handshake's oddities in `http`.
+//! Floods and idle timeouts are tested in `limits`, the table of limits in `table`, and malformed
+//! handshakes in `http`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use crate::harness::{Client, Machine, Team, TestRelay, code_of, get, now, soon, 
 const UPGRADE: &str = "GET /v1/connect HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
                        sec-websocket-version: 13\r\nsec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
 
-/// One masked frame of a client, masked with zeros.
+/// Builds one client frame, masked with zeros.
 fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
     let mut frame = vec![first];
     match u16::try_from(payload.len()) {
@@ -40,13 +41,13 @@ fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
     frame
 }
 
-/// Upgrades, sends bytes, and reads to the end: the close code, when there was one.
+/// Upgrades, sends bytes, and reads to the end. Returns the close code, if any.
 async fn closed_with(address: SocketAddr, bytes: &[u8]) -> Option<u16> {
     let mut socket = TcpStream::connect(address).await.unwrap();
     socket.write_all(UPGRADE.as_bytes()).await.unwrap();
     let mut answer = vec![0; 12];
     soon(socket.read_exact(&mut answer)).await.unwrap();
-    // The relay may have had enough before everything is sent.
+    // The relay may close the socket before everything is sent.
     let _ = socket.write_all(bytes).await;
     let _ = soon(socket.read_to_end(&mut answer)).await;
     match answer.as_slice() {
@@ -83,7 +84,7 @@ async fn whoever_is_slow_at_any_stage_is_dropped() {
             let mut socket = TcpStream::connect(address).await.unwrap();
             let _ = socket.write_all(&begin).await;
             let (mut read, mut write) = socket.into_split();
-            // A byte now and then keeps it alive, or so it hopes. A space is harmless anywhere.
+            // The client tries to stay connected by trickling bytes. A space is harmless anywhere.
             let trickle = tokio::spawn(async move {
                 while write.write_all(b" ").await.is_ok() {
                     tokio::time::sleep(Duration::from_millis(20)).await;
@@ -128,7 +129,7 @@ async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
             "{what}"
         );
     }
-    // At the bounds it is a frame like any other, however wide.
+    // A frame that is just within the limits is accepted, however wide it is.
     let (mut client, _) = Client::dial(&relay).await;
     for text in [format!(r#"{{"t":"ping","x":{}}}"#, deep(31)), format!(r#"{{"t":"ping"{wide}}}"#)]
     {
@@ -166,7 +167,7 @@ async fn what_is_no_websocket_message_closes_with_4002() {
             "{what}"
         );
     }
-    // A frame that claims 2^63 bytes is refused by its head.
+    // A frame that claims 2^63 bytes is refused from its header alone.
     let mut claim = vec![0x81, 0xff];
     claim.extend(i64::MAX.to_be_bytes());
     claim.extend([0; 4]);
@@ -181,7 +182,7 @@ async fn a_hello_is_good_for_one_challenge_of_one_relay() {
     let (mut first, challenge) = Client::dial(&relay).await;
     let hello = Hello::sign(&challenge, &team.id, now(), &team.admin.identity.signing).unwrap();
     let hello = ClientFrame::Hello(hello);
-    // Heard on the way and sent again on another connection, before and after its own use.
+    // Replay a captured `hello` on another connection, before and after its real use.
     for _ in 0..2 {
         let (mut thief, _) = Client::dial(&relay).await;
         thief.send(&hello).await;
@@ -194,7 +195,8 @@ async fn a_hello_is_good_for_one_challenge_of_one_relay() {
     assert!(
         matches!(first.next().await, RelayFrame::Error(error) if error.code == Code::InvalidRequest)
     );
-    // A member that dialled another relay signed that one's name: a challenge that was handed on is of no use.
+    // A member that connected to another relay signed that relay's id, so forwarding a challenge
+    // does not work.
     let (mut thief, mut challenge) = Client::dial(&relay).await;
     challenge.relay.clone_from(&other.id);
     thief.hello(&challenge, &team.id, &team.admin.identity).await;
@@ -230,7 +232,7 @@ async fn nobody_writes_in_anothers_name() {
             other => panic!("{what}: {other:?}"),
         }
     }
-    // Nothing of it reached anybody.
+    // None of these envelopes was delivered or queued.
     admin.settle().await;
     assert_eq!(relay.metrics().await.get("relay_queue_rows"), 0.0);
 }
@@ -270,7 +272,7 @@ async fn thousands_that_knock_leave_nothing_behind() {
     soon(left).await;
 }
 
-/// Whatever peers say, the page has the series that it had before anybody spoke: the words of all labels are ours.
+/// Peer input never adds a series to the page, because all label values are fixed by the relay.
 #[tokio::test]
 async fn no_text_of_a_peer_makes_a_series() {
     let relay = TestRelay::with(|config| config.limits.frames_per_minute = 1 << 40).await;
@@ -278,7 +280,8 @@ async fn no_text_of_a_peer_makes_a_series() {
     let before = series().await;
     let (_team, mut admin, _bob, mut link) = two_members(&relay).await;
     let mut runner = TestRunner::deterministic();
-    // Names of frames, of codes and of anything else, with all that the format of the page gives a meaning.
+    // Names for frames, codes and other fields, with every character that is special in the metrics
+    // format.
     let names = "[a-z.\\\\\"{}=,# \n\u{0}é\u{202e}]{0,24}|ping|send|other|internal|relay_ready 0";
     let names = string_regex(names).unwrap();
     for _ in 0..500 {
@@ -296,7 +299,7 @@ async fn no_text_of_a_peer_makes_a_series() {
     assert_eq!(series().await, before);
 }
 
-/// What peers choose: every text of theirs that a relay reads, spelt so that it would break out of a label.
+/// Fills every peer-controlled string that a relay reads with text that would break out of a label.
 #[tokio::test]
 async fn no_label_and_no_line_of_the_log_holds_what_a_peer_chose() {
     const MARK: &str = "zq7marked";
@@ -336,7 +339,7 @@ async fn no_label_and_no_line_of_the_log_holds_what_a_peer_chose() {
         relay.ask_to_stop().ended().await
     };
     for line in log {
-        // Where it listens is the operator's own word.
+        // `relay.listening` is exempt, because its values come from the operator.
         let told = line["event"] == "relay.listening";
         assert!(told || names.iter().all(|name| !line.to_string().contains(name)), "{line}");
     }

@@ -85,7 +85,7 @@ async fn a_slow_request_is_dropped_before_and_after_another() {
         let mut socket = TcpStream::connect(relay.address).await.unwrap();
         socket.write_all(format!("{start}GET /healthz HTTP/1.1\r\nho").as_bytes()).await.unwrap();
         let mut answer = String::new();
-        // The end of the socket is the event that is waited for.
+        // Wait for the relay to close the socket.
         let _ = crate::harness::soon(socket.read_to_string(&mut answer)).await;
         assert_eq!(answer.contains("200 OK"), !start.is_empty(), "{answer}");
     }
@@ -98,7 +98,7 @@ async fn a_peer_that_asks_and_never_reads_loses_its_socket() {
             .await;
     let socket = TcpStream::connect(relay.address).await.unwrap();
     let request = b"GET /healthz HTTP/1.1\r\nhost: x\r\n\r\n";
-    // Until the answers fill every buffer there is, and then until the relay has had enough.
+    // Write until the responses fill every buffer, and then until the relay closes the socket.
     crate::harness::soon(async {
         while socket.writable().await.is_ok() {
             match socket.try_write(request) {
@@ -124,7 +124,7 @@ async fn a_full_gate_answers_503() {
     assert_eq!(Client::try_dial(relay.address).await.err(), Some(503));
     assert_eq!(relay.event("conn.preauth_full")["scope"], "address");
 
-    // Behind a trusted proxy the client counts, not the proxy.
+    // Behind a trusted proxy, the limit applies to the client's address and not the proxy's.
     let forwarded = |address: &str| {
         format!(
             "GET /v1/connect HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
@@ -145,7 +145,7 @@ async fn a_full_gate_answers_503() {
     assert_eq!(status, 503);
     assert_eq!(relay.event("conn.preauth_full")["scope"], "total");
 
-    // A place comes back when its connection is gone.
+    // The slot is released when its connection closes.
     drop(first);
     crate::harness::soon(async {
         while Client::try_dial(relay.address).await.is_err() {

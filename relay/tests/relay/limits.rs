@@ -1,4 +1,4 @@
-//! What a connection may cost.
+//! Tests the resource limits of a connection.
 //! Spec: §7 "Limits", §2
 
 use std::io::{Read as _, Write as _};
@@ -25,12 +25,12 @@ async fn a_silent_connection_is_pinged_and_then_dropped() {
         config.timings.silence = Duration::from_millis(200);
     })
     .await;
-    // A client that answers pings lives: it sees many of them.
+    // A client that answers pings stays connected, and receives many of them.
     let (mut alive, _) = Client::dial(&relay).await;
     for _ in 0..15 {
         assert!(matches!(alive.next_message().await, Some(Message::Ping(_))));
     }
-    // One that never answers is dropped without a close.
+    // A client that never answers is dropped without a close frame.
     let mut socket = TcpStream::connect(relay.address).await.unwrap();
     socket.write_all(UPGRADE).await.unwrap();
     let mut taken = Vec::new();
@@ -48,7 +48,7 @@ async fn a_reader_that_stops_is_dropped_and_the_others_are_served() {
     })
     .await;
     let (_team, mut admin, _bob, mut link) = two_members(&relay).await;
-    // Pages asked for and never read, until the relay has had enough.
+    // Request pages without reading them, until the relay drops the connection.
     let flood =
         async { while link.try_send_text(r#"{"t":"roster.sync","req":"r"}"#).await.is_ok() {} };
     soon(flood).await;
@@ -84,7 +84,7 @@ async fn a_flood_of_what_is_no_message_keeps_nobody_waiting() {
         ("pongs", &[], [0x8a, 0x80, 0, 0, 0, 0]),
     ] {
         let served = Arc::new(AtomicBool::new(false));
-        // Threads of their own, as the peers of a real relay are: this one is the relay's.
+        // Run the peers on their own threads, because this thread runs the relay.
         let floods = [(); 2].map(|()| {
             let address = relay.address;
             let served = Arc::clone(&served);
@@ -102,7 +102,7 @@ async fn a_flood_of_what_is_no_message_keeps_nobody_waiting() {
     }
 }
 
-/// Floods a connection until somebody else was served (`true`), or for as long as nobody should wait (`false`).
+/// Floods a connection until another client is served (`true`) or a timeout passes (`false`).
 fn pour(address: SocketAddr, begin: &[u8], flood: &[u8], served: &AtomicBool) -> bool {
     let mut socket = std::net::TcpStream::connect(address).unwrap();
     socket.write_all(UPGRADE).unwrap();
@@ -110,7 +110,7 @@ fn pour(address: SocketAddr, begin: &[u8], flood: &[u8], served: &AtomicBool) ->
     socket.write_all(begin).unwrap();
     let patience = Instant::now() + Duration::from_secs(8);
     while Instant::now() < patience {
-        // The relay may drop it at any time, which is one way to go on.
+        // The relay may drop the connection at any time, which also counts as success.
         if served.load(Ordering::Relaxed) || socket.write_all(flood).is_err() {
             return true;
         }

@@ -1,4 +1,4 @@
-//! Envelopes from hand to hand.
+//! Tests sending and delivering envelopes.
 //! Spec: §7 "send", "Delivery", "Dedupe"
 
 use messaging_core::code::Code;
@@ -37,11 +37,12 @@ async fn mail_is_acked_delivered_whole_and_deleted_once_taken() {
     take(&mut link, &team.admin, id).await;
     link.settle().await;
 
-    // Taken: a new link has nothing waiting.
+    // The envelope was acknowledged, so a new connection has nothing waiting.
     let mut again = Client::login(&relay, &team.id, &bob.identity).await;
     again.settle().await;
 
-    // An identical resend is acked again and not delivered again; another content under the id is refused.
+    // An identical resend is acked again but not delivered again. Different content with the same
+    // id is refused.
     admin.send(&ClientFrame::Send(envelope.clone())).await;
     acked(&mut admin, id).await;
     again.settle().await;

@@ -1,6 +1,8 @@
-//! The relay end to end: real sockets, a real store, a client that is not ours.
+//! End-to-end tests of the relay, with real sockets, a real store, and a third-party WebSocket
+//! client.
 //!
-//! Nothing here waits for a clock: every wait is for a frame, a close or an answer, and a wait that lasts half a minute fails.
+//! No test waits for a fixed time. Every wait is for a frame, a close or a response, and fails
+//! after half a minute.
 #![allow(
     clippy::expect_used,
     clippy::panic,

@@ -10,7 +10,7 @@ use messaging_wire::RelayFrame;
 
 use crate::harness::{Client, TestRelay, get, http, two_members};
 
-/// A page in the text format, read as strictly as a scraper does, and then some.
+/// A parsed metrics page. The parser is stricter than a scraper's.
 #[derive(Debug)]
 pub(crate) struct Page {
     pub(crate) samples: BTreeMap<String, f64>,
@@ -56,7 +56,7 @@ impl Page {
         *self.samples.get(series).unwrap_or_else(|| panic!("no {series}"))
     }
 
-    /// The words of a label of a family.
+    /// Returns the values of one label of a family.
     fn words(&self, family: &str, label: &str) -> BTreeSet<&str> {
         let begin = format!("{family}{{{label}=\"");
         let series = self.samples.keys().filter_map(|series| series.strip_prefix(&begin));
@@ -94,7 +94,7 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
         ("relay_internal_errors_total", "counter"),
         ("relay_event_loop_delay_seconds", "summary"),
         ("process_start_time_seconds", "gauge"),
-        // Ours, for the bounds on what is remembered.
+        // Additional families, for the limits of the deduplication table.
         ("relay_seen_rows", "gauge"),
         ("relay_seen_full_total", "counter"),
     ] {

@@ -1,4 +1,5 @@
-//! Many relays behind one origin: the path of a team's address says which one has it (docs/scale.md).
+//! Tests several relays behind one origin, where the path of a team's URL selects its relay
+//! (docs/scale.md).
 //! Spec: §7 "Relay id"
 
 use std::net::SocketAddr;
@@ -10,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::harness::{Client, Team, TestRelay};
 
-/// Takes `/s/<place>` off a request's path and hands the connection on to that place.
+/// Strips `/s/<place>` from a request's path and proxies the connection to that relay.
 async fn hand_on(mut client: TcpStream, places: [SocketAddr; 2]) {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
@@ -21,7 +22,7 @@ async fn hand_on(mut client: TcpStream, places: [SocketAddr; 2]) {
     let place: usize = place.parse().unwrap();
     let mut relay = TcpStream::connect(places[place]).await.unwrap();
     relay.write_all(format!("GET /{rest}").as_bytes()).await.unwrap();
-    // Either side may go first.
+    // Either side may close first.
     let _ = copy_bidirectional(&mut client, &mut relay).await;
 }
 

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// The program, with nothing set in its environment.
+/// Returns a command for the program, without any `MESSAGING_` variables.
 pub(crate) fn program() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_messaging-relay"));
     for (name, _) in std::env::vars_os() {
@@ -20,7 +20,7 @@ pub(crate) fn program() -> Command {
     command
 }
 
-/// A relay on a free port, and its `relay.listening`.
+/// Starts a relay on a free port. Returns the process, its log, and its `relay.listening` event.
 fn start(db: &Path) -> (Child, BufReader<std::process::ChildStderr>, Value) {
     let mut child = program().args(["--listen", "127.0.0.1:0", "--db"]).arg(db).spawn().unwrap();
     let mut log = BufReader::new(child.stderr.take().unwrap());
@@ -105,7 +105,7 @@ fn a_database_is_served_by_one_relay_and_read_beside_it() {
     let output = beside(&["check-config", "--listen", "127.0.0.1:0"]);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
 
-    // Killed, it leaves nothing in the way of the next one.
+    // A killed relay leaves nothing that blocks the next start.
     child.kill().unwrap();
     child.wait().unwrap();
     let (mut child, _log, listening) = start(&db);

@@ -1,4 +1,4 @@
-//! A stop in order.
+//! Tests graceful shutdown.
 //! Spec: §7
 
 use messaging_wire::{ClientFrame, CloseCode, RelayFrame};
@@ -62,7 +62,7 @@ async fn a_stopped_relay_starts_again_where_it_was() {
 async fn a_stop_takes_less_than_ten_seconds_whoever_is_connected() {
     let relay = TestRelay::start().await;
     let team = Team::found(&relay).await;
-    // They take nothing, so they hear no goodbye and answer none.
+    // These clients never read, so they neither see nor answer the close frame.
     let mut deaf = Vec::new();
     for _ in 0..3 {
         deaf.push(Client::dial(&relay).await);

@@ -1,7 +1,9 @@
-//! Every row of the table of limits, driven to its limit over real sockets: the answer, the metric, the line in the log.
+//! Drives every row of the table of limits to its limit over real sockets, and checks the response,
+//! the metric and the log line.
 //! Spec: §7 "Limits"
 //!
-//! Slow sockets and silence are in `limits`, what engines decide without a socket in the engine's own tests.
+//! Slow sockets and idle timeouts are tested in `limits`. Rules that need no socket are tested in
+//! the engine.
 
 use messaging_core::code::Code;
 use messaging_core::limits::{FRAME_BYTES, PRE_AUTH_FRAME_BYTES};
@@ -12,14 +14,14 @@ use tokio::net::TcpStream;
 
 use crate::harness::{Client, Machine, Team, TestRelay, code_of, get, soon, two_members};
 
-/// A ping of exactly `bytes` bytes.
+/// Returns a ping of exactly `bytes` bytes.
 fn ping_of(bytes: usize) -> String {
     let begin = r#"{"t":"ping","pad":""#;
     let end = r#""}"#;
     format!("{begin}{}{end}", "x".repeat(bytes - begin.len() - end.len()))
 }
 
-/// Sends an envelope: nothing when it was acknowledged, else the code.
+/// Sends an envelope. Returns `None` if it is acknowledged, or else the error code.
 async fn sent(client: &mut Client, envelope: &Value) -> Option<Code> {
     client.send(&ClientFrame::Send(envelope.clone())).await;
     match answer(client).await {
@@ -29,7 +31,7 @@ async fn sent(client: &mut Client, envelope: &Value) -> Option<Code> {
     }
 }
 
-/// The next frame that answers one, behind whatever comes by itself.
+/// Reads the next reply, skipping pushed frames.
 async fn answer(client: &mut Client) -> RelayFrame {
     loop {
         match client.next().await {
@@ -56,7 +58,7 @@ async fn connections_in_total() {
     let page = relay.metrics().await;
     assert_eq!(page.get(r#"relay_connections_refused_total{reason="full"}"#), 1.0);
     assert_eq!(page.get(r#"relay_auth_failures_total{code="rate_limited"}"#), 1.0);
-    // A newer connection of the same machine adds none, and is let in.
+    // A newer connection from the same device replaces the old one, so it is accepted.
     let _newer = Client::login(&relay, &team.id, &team.admin.identity).await;
     assert_eq!(admin.close_code().await, code_of(CloseCode::Replaced));
     assert_eq!(relay.event("conn.closed")["code"], 4004);
@@ -75,7 +77,7 @@ async fn bytes_buffered_for_all_sockets() {
         async { while link.try_send_text(r#"{"t":"roster.sync","req":"r"}"#).await.is_ok() {} };
     soon(flood).await;
     assert_eq!(relay.event("conn.slow")["reason"], "budget");
-    // Whoever reads what it asks for stays.
+    // A client that reads its responses stays connected.
     admin.settle().await;
     let page = relay.metrics().await;
     assert_eq!(page.get(r#"relay_slow_terminations_total{reason="budget"}"#), 1.0);
@@ -95,12 +97,12 @@ async fn connections_before_hello() {
     let _held = [
         dial(&["203.0.113.9"]).await.unwrap(),
         dial(&["2001:db8:1:2::1"]).await.unwrap(),
-        // The proxy in front of ours is trusted too: the client stands before it.
+        // The proxy in front of ours is trusted too, so the client is the address before it.
         dial(&["198.51.100.1, 10.1.1.1"]).await.unwrap(),
     ];
     for forged in [
         &["203.0.113.9"][..],
-        // What a client writes itself stands on the left, or in an earlier line.
+        // Addresses that a client forges appear on the left, or in an earlier line.
         &["192.0.2.77, 203.0.113.9"],
         &["192.0.2.77", "203.0.113.9"],
         &["10.9.9.9, 203.0.113.9"],
@@ -120,7 +122,7 @@ async fn connections_before_hello() {
     assert_eq!(page.get(r#"relay_connections_refused_total{reason="preauth_address"}"#), 8.0);
     assert_eq!(page.get(r#"relay_connections_refused_total{reason="preauth_total"}"#), 1.0);
     relay.shows(r#"relay_connections{state="preauth"}"#, 4.0).await;
-    // The rest of the relay answers.
+    // The relay's other routes still respond.
     assert_eq!(get(relay.address, "/readyz").await.0, 200);
 }
 
@@ -184,7 +186,7 @@ async fn frames_and_bytes_a_minute() {
     }
     let (_, envelope) = team.mail(&bob, &team.admin, "one too many");
     assert_eq!(sent(&mut link, &envelope).await, LIMITED);
-    // The budget is the machine's, not the connection's, which stays open.
+    // The rate limit applies to the device and not the connection, which stays open.
     link.send_text(r#"{"t":"ping"}"#).await;
     assert!(
         matches!(link.next().await, RelayFrame::Error(error) if error.code == Code::RateLimited)
@@ -194,7 +196,7 @@ async fn frames_and_bytes_a_minute() {
     relay.shows("relay_rate_limited_total", 3.0).await;
     relay.shows(r#"relay_nacks_total{code="rate_limited"}"#, 2.0).await;
 
-    // Of bytes it has 100,000: two such frames are too much.
+    // The byte limit is 100,000, so two such frames exceed it.
     admin.send_text(ping_of(60_000)).await;
     assert!(matches!(answer(&mut admin).await, RelayFrame::Pong(_)));
     admin.send_text(ping_of(60_000)).await;
@@ -304,7 +306,7 @@ async fn deliveries_under_way() {
         RelayFrame::Deliver(deliver) => deliver.head().unwrap().id,
         other => panic!("{other:?}"),
     };
-    // The third waits for an ack, however often the first two come again.
+    // The third envelope waits for an ack, however often the first two are redelivered.
     let mut times = [0; 2];
     while times.iter().any(|times| *times < 3) {
         let id = next().await;
@@ -349,11 +351,11 @@ async fn raw_sockets() {
         held.push(TcpStream::connect(relay.address).await.unwrap());
     }
     let mut late = TcpStream::connect(relay.address).await.unwrap();
-    // It is dropped before anything is read from it.
+    // The socket is dropped before anything is read from it.
     assert!(matches!(soon(late.read(&mut [0])).await, Ok(0) | Err(_)));
     held.truncate(200);
     let served = async {
-        // The relay learns of those that left by and by.
+        // The relay notices the closed sockets only gradually.
         loop {
             let mut socket = TcpStream::connect(relay.address).await.unwrap();
             let request = b"GET /healthz HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";

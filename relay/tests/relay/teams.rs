@@ -1,4 +1,4 @@
-//! Founding, joining and leaving through a relay.
+//! Tests creating, joining and leaving a team through a relay.
 //! Spec: §4, §7
 
 use std::collections::BTreeSet;
@@ -73,7 +73,7 @@ async fn a_ticket_lets_a_machine_read_the_chain_join_and_connect() {
         matches!(client.next().await, RelayFrame::Welcome(welcome) if Some(&welcome.head) == roster.head().as_ref())
     );
 
-    // The proof is bound to its connection, and a used invite is no longer one.
+    // The proof is bound to its connection, and an invite can be used only once.
     let (mut other, _) = Client::dial(&relay).await;
     other.send(&ClientFrame::Join(join)).await;
     assert!(

@@ -39,7 +39,7 @@ impl Pair {
         save(folder, &self.cert, &self.key)
     }
 
-    /// The relay at `address`, for a client that trusts only this certificate.
+    /// Returns the relay at `address`, as reached by a client that trusts only this certificate.
     fn at(&self, address: SocketAddr) -> Trusted {
         let mut roots = RootCertStore::empty();
         roots.add(self.der.clone()).unwrap();
@@ -70,7 +70,7 @@ fn save(folder: &Path, cert: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> TlsFile
     files
 }
 
-/// The program in `folder`, with these arguments first.
+/// Returns a command that runs the program in `folder`, with these arguments first.
 fn relay_in(folder: &Path, args: &[&str]) -> Command {
     let mut command = program();
     command.current_dir(folder).args(args).args(["--listen", "127.0.0.1:0"]);

@@ -53,16 +53,18 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// Reads a command line whose first word is the program's name.
+    /// Parses a command line whose first word is the program's name.
     pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<Args, clap::Error> {
         let words: Vec<OsString> = words.into_iter().collect();
         let is_bare = words.len() < 2;
         Ok(Args { is_bare, ..Args::try_parse_from(words)? })
     }
 
-    /// The home, and the host that starts the daemon on it when one does: by its flags, or by its environment and no flag.
+    /// Returns the home and the supervising host, if any. A host is configured by flags, or by
+    /// environment variables when no flag is given.
     ///
-    /// Errors: a host's variable beside other flags or without [`host::ACTION_KEY`], and what the environment lacks.
+    /// Errors: a host variable is combined with flags or is set without [`host::ACTION_KEY`], or a
+    /// required variable is missing.
     pub(crate) fn place(
         &self,
         variable: &dyn Fn(&str) -> Option<OsString>,
@@ -164,7 +166,7 @@ mod tests {
         assert_eq!(place(&["--home", "/h"], &[("JELLY_RESOURCES", "[]")]), Err(64));
         assert_eq!(place(&[], &[("JELLY_DEVICE_LABEL", "desk")]), Err(64));
         assert_eq!(place(&[], &[key]), Err(64), "and all the others");
-        // systemd sets these two for any unit, and an empty variable is none.
+        // systemd sets these two for any unit, and an empty variable counts as unset.
         let any = [("STATE_DIRECTORY", "/s"), ("RUNTIME_DIRECTORY", "/r"), ("JELLY_RESOURCES", "")];
         assert_eq!(place(&["--home", "/h"], &any), Ok((PathBuf::from("/h"), None)));
     }

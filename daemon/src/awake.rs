@@ -1,4 +1,5 @@
-//! Notices that the machine slept, or that its clock was set: the link that was up is as good as dead.
+//! Detects that the device slept or that its clock was set. The relay link is then assumed to be
+//! dead.
 //!
 //! Spec: §8.2 "The host's sleep", §7
 
@@ -11,7 +12,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::owner::{Gone, Inbox};
 
-/// Looks at the clocks every few seconds, and tells the engine of each jump.
+/// Checks the clocks every few seconds, and reports each jump to the engine.
 pub(crate) async fn watch(clock: SystemClock, inbox: Inbox) -> Result<(), Gone> {
     let mut seen = clock.now();
     let mut look = interval(LOOK);
@@ -26,17 +27,17 @@ pub(crate) async fn watch(clock: SystemClock, inbox: Inbox) -> Result<(), Gone> 
     }
 }
 
-/// Whether something other than time passed between two looks: the wall clock ran ahead of the other or fell behind it (a
-/// sleep, a clock that was set), or nothing of this process ran at all.
+/// Whether time jumped between two checks: the wall clock diverged from the monotonic clock (after
+/// a sleep or a clock change), or the process was suspended.
 fn jumped(before: Now, now: Now) -> bool {
     let passed = now.mono.since(before.mono);
-    before.wall.plus(passed).distance(now.wall) > APART_MS || passed > STOPPED_MS
+    before.wall.plus(passed).distance(now.wall) > MAX_CLOCK_DRIFT_MS || passed > STOPPED_MS
 }
 
 const LOOK: Duration = Duration::from_secs(5);
-/// A clock that is slewed stays far below.
-const APART_MS: u64 = 10_000;
-/// A process that was not run for so long has missed its relay's pings.
+/// The clock divergence that counts as a jump. A slewed clock stays far below it.
+const MAX_CLOCK_DRIFT_MS: u64 = 10_000;
+/// The gap that counts as a suspension. A process suspended this long has missed its relay's pings.
 const STOPPED_MS: u64 = 45_000;
 
 #[cfg(test)]
@@ -69,7 +70,7 @@ mod tests {
     async fn an_even_clock_is_no_news() {
         let (inbox, mut arrivals) = Inbox::new();
         let watching = tokio::spawn(watch(SystemClock::start(), inbox));
-        // The clocks of the system stand nearly still while those of the runtime are turned.
+        // The system clocks barely move while the runtime's clock is advanced.
         for _ in 0..12 {
             tokio::time::advance(LOOK).await;
             tokio::task::yield_now().await;

@@ -28,12 +28,12 @@ pub(crate) enum Server {
     Tau,
     /// The relay of `messaging team host`.
     Relay,
-    /// With this protocol.
+    /// The SCP server, with this protocol.
     Scp(String),
 }
 
 impl Server {
-    /// Returns its arguments, or `None` while the settings do not ask for it.
+    /// Returns the server's arguments, or `None` if the settings do not enable it.
     fn arguments(&self, home: &Path) -> Option<Vec<OsString>> {
         let in_home = |words: &[&str]| {
             words.iter().map(OsString::from).chain(["--home".into(), home.into()]).collect()
@@ -46,7 +46,8 @@ impl Server {
     }
 }
 
-/// Keeps a server running while the settings ask for it, until the daemon stops. Each reload replaces it.
+/// Keeps a server running while the settings enable it, until the daemon stops. Each reload
+/// restarts it.
 pub(crate) async fn supervise(
     server: Server,
     home: PathBuf,
@@ -75,7 +76,8 @@ pub(crate) async fn supervise(
     }
 }
 
-/// Never returns. The running child is kept in `slot`, so that the caller can end it.
+/// Restarts the server whenever it exits, and never returns. The running child is kept in `slot`,
+/// so that the caller can end it.
 async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Option<Child>) {
     let mut failures = 0;
     while let Some(arguments) = server.arguments(home) {

@@ -1,4 +1,5 @@
-//! `config.json` on disk: read strictly, written whole, keys of other releases kept.
+//! Reads and writes `config.json`. Parsing is strict, writes replace the whole file, and keys from
+//! other versions are kept.
 //!
 //! Spec: §8.5, §8.1
 
@@ -17,7 +18,7 @@ use crate::exit::{PrivacyRule, StartError};
 use crate::home::Home;
 use crate::private_file;
 
-/// Reads the settings, or their defaults when there is no file, and names the unknown keys.
+/// Returns the settings (the defaults if there is no file) and the unknown keys.
 ///
 /// Errors: [`StartError::Config`], naming the key or the rule.
 pub(crate) fn load(home: &Home) -> Result<(Config, Vec<ConfigKey>), StartError> {
@@ -25,10 +26,10 @@ pub(crate) fn load(home: &Home) -> Result<(Config, Vec<ConfigKey>), StartError> 
     Config::read(&Value::Object(members)).map_err(StartError::Config)
 }
 
-/// Writes a membership into the file as it stands now: what a person changed
-/// in it since the start is kept.
+/// Saves a membership. The file is read again first, so that the user's edits since startup are
+/// kept.
 ///
-/// Errors: the file is not wire JSON any more, or cannot be written. It is then unchanged.
+/// Errors: the file is no longer valid wire JSON, or cannot be written. It is then unchanged.
 pub(crate) fn save_membership(
     home: &Home,
     relay: &RelayUrl,
@@ -40,28 +41,28 @@ pub(crate) fn save_membership(
     write(home, &Config::with_relay_key(members, relay_key))
 }
 
-/// Writes the names of a personal team into the file as it stands now.
+/// Saves the names of a personal team, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_names(home: &Home, person: &PersonId, label: &Label) -> Result<(), StartError> {
     write(home, &Config::with_names(&read(home)?, person, label))
 }
 
-/// Writes the team's id into the file as it stands now.
+/// Saves the team's id, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_team(home: &Home, team: &Hash) -> Result<(), StartError> {
     write(home, &Config::with_team(&read(home)?, team))
 }
 
-/// Writes the directory realm that this home joined into the file as it stands now.
+/// Saves the directory realm that this home joined, keeping the file's other contents.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_realm(home: &Home, realm: &Pins) -> Result<(), StartError> {
     write(home, &Config::with_realm(&read(home)?, realm))
 }
 
-/// Makes a home its host's, and puts it into the host's realm where it is in none yet.
+/// Marks a home as run by a host, and saves the host's realm if the home has none yet.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_host(home: &Home, realm: Option<&Pins>) -> Result<(), StartError> {
@@ -76,7 +77,7 @@ fn write(home: &Home, members: &Map<String, Value>) -> Result<(), StartError> {
     let mut text = serde_json::to_vec_pretty(members).map_err(|_| system(io::ErrorKind::Other))?;
     text.push(b'\n');
     if text.len() > CONFIG_BYTES {
-        // No daemon would read it.
+        // A daemon would refuse to read a file this large.
         return Err(StartError::Config(Failure::invalid("the file would be too large")));
     }
     private_file::write_private(&home.config(), &text).map_err(|error| system(error.kind()))

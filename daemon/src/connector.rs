@@ -1,4 +1,4 @@
-//! How this machine reaches others: directly or past a proxy, and by which certificates it knows them.
+//! Outgoing connections: direct or through a proxy, and the certificates that verify them.
 //!
 //! Spec: §7 "TLS"; decision 0024
 
@@ -8,7 +8,7 @@ use messaging_daemon_engine::LinkFault;
 use messaging_egress::{Proxies, ProxyFault, Trust};
 use tokio::net::TcpStream;
 
-/// The ways out of an environment.
+/// The proxy and certificate settings for outgoing connections.
 #[derive(Clone)]
 pub(crate) struct Connector {
     pub(crate) proxies: Proxies,
@@ -16,14 +16,15 @@ pub(crate) struct Connector {
 }
 
 impl Connector {
-    /// A bare connection to `host`, a name or an address without brackets. The caller bounds the time.
+    /// Opens a TCP connection to `host`, a name or an address without brackets. The caller must
+    /// apply a timeout.
     pub(crate) async fn connect(
         &self,
         host: &str,
         port: u16,
         secure: bool,
     ) -> Result<TcpStream, LinkFault> {
-        // Plain text never leaves this machine, and so never meets a proxy.
+        // Plaintext never leaves this device, so it never uses a proxy.
         let tunnel = if secure { self.proxies.tunnel(host, port).await } else { Ok(None) };
         match tunnel {
             Ok(Some(stream)) => Ok(stream),
@@ -39,7 +40,8 @@ impl Connector {
 async fn direct(host: &str, port: u16, secure: bool) -> Result<TcpStream, LinkFault> {
     let addresses: Vec<SocketAddr> =
         tokio::net::lookup_host((host, port)).await.map_err(|_| LinkFault::Unresolved)?.collect();
-    // `localhost` is only a name: plain text must not leave this machine whatever it resolves to.
+    // Check the resolved addresses: plaintext must not leave this device, whatever `localhost`
+    // resolves to.
     if !secure && !addresses.iter().all(|address| address.ip().is_loopback()) {
         return Err(LinkFault::NotLoopback);
     }

@@ -1,4 +1,5 @@
-//! A daemon from its start to its stop, as a value: the program runs one, tests run many.
+//! A daemon's lifecycle from start to stop, as a value. The program runs one daemon, and tests run
+//! many.
 //!
 //! Spec: §8.1
 
@@ -40,16 +41,16 @@ use crate::wake::Waker;
 use crate::web::{self, Web};
 use crate::{awake, keys, link, log, repair};
 
-/// What a start is told.
+/// The options for starting a daemon.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The home folder.
     pub home: PathBuf,
-    /// The host that runs the daemon in the person's place, when one does.
+    /// The supervising host that runs the daemon on the person's behalf, if any.
     pub host: Option<Supervision>,
     /// Overrides the configured log level.
     pub log_level: Option<Level>,
-    /// What the process's environment says.
+    /// The settings from the process's environment.
     pub environment: Environment,
 }
 
@@ -73,11 +74,12 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// Starts a daemon, in the order of §8.1: nothing is written to a home that is not ours, and
-    /// nothing of a home that another daemon owns is even read. Must be called in a tokio runtime; it waits only for a directory, at
-    /// a host's first start, and one that is dropped then wrote nothing.
+    /// Starts a daemon in the order of §8.1: it writes nothing to a home that is not ours, and
+    /// reads nothing from a home that another daemon owns. Must be called in a tokio runtime. It
+    /// awaits only a key directory, on a host's first start, and has written nothing if it is
+    /// cancelled there.
     ///
-    /// Errors: the first step that failed; what was taken until then is given back.
+    /// Errors: the first step that failed. Everything acquired until then is released.
     pub async fn start(options: &Options) -> Result<Daemon, StartError> {
         let clock = SystemClock::start();
         let supervision = options.host.as_ref();
@@ -132,7 +134,7 @@ impl Daemon {
             DaemonEngine::start(store, boot, clock.now(), SystemRandom).map_err(engine_error)?;
         let reactor =
             Reactor::new().map_err(|error| StartError::System { what: "threads", error })?;
-        // First, so that whoever finds the other sockets also finds this one.
+        // Bind this socket first, so that it exists by the time a client finds the others.
         let files_socket =
             bind(&local::address(&home.run(), messaging_ipc::files::SOCKET), agents)?;
         let doors = [
@@ -198,16 +200,16 @@ impl Daemon {
         })
     }
 
-    /// Where this daemon's log lines go.
+    /// Returns this daemon's logger.
     #[must_use]
     pub fn log(&self) -> &Logger {
         &self.log
     }
 
-    /// Serves until `stop` resolves or a client asks for the stop, and gives the home back.
+    /// Serves until `stop` resolves or a client requests a stop, then releases the home.
     ///
-    /// At most [`STOP_GRACE`] passes between the request and the return: the store is whole after
-    /// any crash, so a stop that hangs is not waited for.
+    /// Returns at most [`STOP_GRACE`] after the request. A stop that hangs is abandoned, because
+    /// the store survives any crash.
     pub async fn run(self, stop: impl Future<Output = ()>) {
         let Daemon {
             lock,
@@ -268,7 +270,7 @@ impl Daemon {
         });
         tokio::select! {
             () = stop => {
-                // A full door must not keep the request out for longer than the stop may take.
+                // A full inbox must not delay the request for longer than a stop may take.
                 let _ = timeout(STOP_GRACE, inbox.put(In::Stop)).await;
             }
             () = raised(&mut stopping) => {}
@@ -278,7 +280,7 @@ impl Daemon {
             join(thread);
         }
         for door in doors.into_iter().chain([files]) {
-            // They saw the stop too; what is left to do is to remove their sockets.
+            // The listeners saw the stop too, and only have to remove their sockets.
             let _ = timeout(DOOR_GRACE, door).await;
         }
         for child in children {
@@ -288,13 +290,14 @@ impl Daemon {
         if finished {
             lock.release();
         } else {
-            // The store is still in its owner's hands: the home is free when the process is gone, and not before.
+            // The owner thread still has the store open, so keep the home locked until the process
+            // exits.
             std::mem::forget(lock);
         }
     }
 }
 
-/// Waits until the home has been deleted: nobody could reach or stop the daemon then.
+/// Waits until the home has been deleted, after which no client could reach or stop the daemon.
 ///
 /// It polls, because a network file system reports no change that another computer made.
 async fn deleted(home: PathBuf, log: Logger) {
@@ -304,15 +307,16 @@ async fn deleted(home: PathBuf, log: Logger) {
     log::write(&log, &LogEvent::HomeGone {});
 }
 
-/// Waits until a flag is raised, or can be raised no more.
+/// Waits until a flag is set or its sender is dropped.
 pub(crate) async fn raised(flag: &mut watch::Receiver<bool>) {
-    // The guard that this gives must not be held: it is a lock.
+    // Drop the returned guard at once, because it holds a lock.
     let _ = flag.wait_for(|raised| *raised).await;
 }
 
 fn join(thread: std::io::Result<JoinHandle<()>>) {
     if let Ok(thread) = thread {
-        // A panic there has already ended the process, or is the embedding test's to see.
+        // A panic on that thread has already ended the process, or is left for the embedding test
+        // to detect.
         let _ = thread.join();
     }
 }

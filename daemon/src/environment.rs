@@ -1,4 +1,4 @@
-//! What the daemon takes from its environment, read once at the start.
+//! The daemon's environment variables, read once at startup.
 //!
 //! Spec: §8.1, §8.6
 
@@ -9,33 +9,33 @@ use messaging_egress::Trust;
 
 use crate::Proxies;
 
-/// The variables that mean something to a daemon. Its default is an empty environment.
+/// The variables that a daemon uses. The default is an empty environment.
 #[derive(Debug, Clone, Default)]
 pub struct Environment {
     /// Where an OpenCode service registers itself.
     pub(crate) registration: Option<PathBuf>,
     /// The user's home folder.
     pub(crate) user_home: Option<PathBuf>,
-    /// What a command that wakes a client is given, and nothing else of the environment.
+    /// The only variables that are passed to a command that wakes a client.
     pub(crate) for_commands: Vec<(OsString, OsString)>,
-    /// Which proxies lead out.
+    /// The proxies for outgoing connections.
     pub(crate) proxies: Proxies,
-    /// By which certificates relays and the account service are known.
+    /// The certificates that verify relays and the account service.
     pub(crate) trust: Trust,
 }
 
 impl Environment {
-    /// The environment of this process.
+    /// Reads the environment of this process.
     #[must_use]
     pub fn of_process() -> Self {
         let mut read = Self::read(|name| std::env::var_os(name));
-        // The system's own word, where no variable says it.
+        // Fall back to the system's home folder lookup if no variable is set.
         read.user_home = std::env::home_dir().filter(|home| home.is_absolute());
         read.registration = read.registration.or_else(|| below(read.user_home.as_ref()));
         read
     }
 
-    /// An environment that `variable` gives; an empty value counts as none.
+    /// Reads an environment through `variable`. An empty value counts as unset.
     #[must_use]
     pub fn read(variable: impl Fn(&str) -> Option<OsString>) -> Self {
         let variable = |name: &str| variable(name).filter(|value| !value.is_empty());

@@ -1,4 +1,4 @@
-//! Why a start ends, in words for a person and as an exit status.
+//! Startup errors, with their messages and exit statuses.
 //!
 //! Spec: §8.1
 
@@ -20,13 +20,13 @@ pub mod status {
     pub const INTERRUPTED: u8 = 1;
     /// Bad flag or variable.
     pub const USAGE: u8 = 64;
-    /// The store is not one this release opens.
+    /// This version cannot open the store.
     pub const STORE_REFUSED: u8 = 65;
     /// Another daemon owns the home.
     pub const ALREADY_OWNED: u8 = 69;
-    /// A fault of this program or of the machine under it.
+    /// An internal error or a system failure.
     pub const FATAL: u8 = 70;
-    /// The first start under a host did not find its realm; the next one tries again.
+    /// The first start under a host could not find its realm. The next start tries again.
     pub const TRY_AGAIN: u8 = 75;
     /// Home, `run/`, a key file or a group is not private.
     pub const FORBIDDEN: u8 = 77;
@@ -34,26 +34,25 @@ pub mod status {
     pub const CONFIG: u8 = 78;
 }
 
-/// Why the daemon did not start. Nothing was changed but what the start order of §8.1 had
-/// reached by then.
+/// Why the daemon did not start. Only the steps of §8.1 before the failure took effect.
 #[derive(Debug)]
 pub enum StartError {
-    /// An environment variable holds something that it cannot.
+    /// An environment variable has an invalid value.
     BadVariable(&'static str),
-    /// No home was named and the user has none.
+    /// No home was given, and the user has no home folder.
     NoHome,
-    /// The home's path leaves no room for a local socket's address (bytes).
+    /// The home's path is too long for a local socket's address, in bytes.
     HomeTooLong {
         /// The length of the home's absolute path.
         bytes: usize,
-        /// The longest that fits.
+        /// The maximum length.
         limit: usize,
     },
-    /// Something that must be this user's alone is not.
+    /// A file or folder that must be private to this user is not.
     NotPrivate {
-        /// What it is: `home`, `run`, `logs`, `identity.json`, ...
+        /// The file or folder: `home`, `run`, `logs`, `identity.json`, ...
         what: &'static str,
-        /// Which rule it breaks.
+        /// The rule that it breaks.
         rule: PrivacyRule,
     },
     /// `ipc.agentGroup` names a group this user is not in.
@@ -68,7 +67,7 @@ pub enum StartError {
         /// That daemon's computer.
         host: String,
     },
-    /// The store is of another generation, implementation or a later reader.
+    /// The store is from another generation or implementation, or needs a newer version.
     StoreRefused(Refusal),
     /// `config.json` breaks a rule; the failure names the key.
     Config(Failure),
@@ -76,29 +75,29 @@ pub enum StartError {
     DuplicateKey(String),
     /// `config.json` is not JSON.
     NotJson {
-        /// The line where it stops being JSON, from 1.
+        /// The line of the syntax error, counted from 1.
         line: usize,
-        /// The byte of that line, from 1.
+        /// The byte position in that line, counted from 1.
         column: usize,
     },
     /// The identity breaks a rule or does not belong to this store.
     Identity(Failure),
-    /// The keys that wait for a place in a team break a rule.
+    /// The pending keys in `pairing.json` are invalid.
     Pairing(Failure),
     /// The system refused an operation on `what`.
     System {
         /// The file or folder concerned, relative to the home.
         what: &'static str,
-        /// The system's error; its kind alone is shown.
+        /// The system's error. Only its kind is shown.
         error: io::Error,
     },
-    /// The store cannot be read or written, or holds a roster that does not verify.
+    /// The store cannot be read or written, or contains a roster that fails verification.
     Store(StoreError),
-    /// A repair of the store was begun and did not end.
+    /// A repair of the store was interrupted.
     HalfRepaired,
-    /// A repair found nothing in the store that can be read.
+    /// A repair found no readable data in the store.
     Beyond,
-    /// Something is wrong between the home and a supervising host.
+    /// A problem between the home and its supervising host.
     Host(HostFault),
     /// The keychain did not store or return the private keys.
     Keychain(KeychainError),
@@ -151,7 +150,7 @@ impl PrivacyRule {
             PrivacyRule::WritableByOthers if what == "home" => {
                 "run chmod go-w on the home folder".into()
             }
-            // These lie elsewhere, and their path is whoever named it.
+            // These are outside the home, at a path that the caller chose.
             PrivacyRule::WritableByOthers if what.starts_with("the ") => {
                 format!("run chmod go-w on {what}")
             }
@@ -209,7 +208,7 @@ impl StartError {
         }
     }
 
-    /// The one step that helps.
+    /// Returns the suggested fix.
     #[must_use]
     pub fn remedy(&self) -> String {
         match self {

@@ -1,9 +1,10 @@
-//! Stored files: `files.sock`, the spool in the home, and transfers to and from the relay. No byte passes through a turn.
+//! Stored files: `files.sock`, the spool in the home, and transfers to and from the relay. File
+//! contents bypass the engine's turns.
 //!
 //! Spec: §6.10, §8.2 "Files"
 //!
-//! `serve` answers clients, and does the cryptography on threads of their own. `spool` keeps ciphertext on disk. `upload` moves it
-//! to the relay, through `relay`, also after a restart.
+//! `serve` answers clients, and runs each one's cryptography on its own thread. `spool` keeps
+//! ciphertext on disk. `upload` sends it to the relay through `relay`, and resumes after a restart.
 
 mod relay;
 mod serve;
@@ -25,10 +26,10 @@ use crate::owner::WeakInbox;
 pub(crate) use relay::{Access, Relay};
 pub(crate) use spool::Spool;
 
-/// The most clients at once.
+/// The limit on concurrent clients.
 const CLIENTS: usize = 32;
 
-/// What all transfers share.
+/// The state shared by all transfers.
 pub(crate) struct Files {
     pub(crate) spool: Spool,
     pub(crate) relay: Relay,
@@ -68,7 +69,7 @@ impl Files {
                     Some((permit, stream)) => {
                         let files = Arc::clone(&self);
                         let runtime = tokio::runtime::Handle::current();
-                        // Not one of the runtime's threads, whose end a stop would wait for.
+                        // Use a plain thread, because shutdown would wait for one of the runtime's.
                         let _ = std::thread::Builder::new().name("file".into()).spawn(move || {
                             let _context = (runtime.enter(), permit);
                             serve::client(&files, stream);
@@ -81,7 +82,7 @@ impl Files {
         }
     }
 
-    /// Deletes a file here and at the relay. A relay that cannot be told deletes it later by itself.
+    /// Deletes a file here and at the relay. An unreachable relay deletes it later by itself.
     async fn discard(self: Arc<Self>, id: FileId) {
         self.spool.remove(id);
         self.relay.delete(id).await;

@@ -1,9 +1,9 @@
-//! The home folder: where everything lies, and the proof that it is this user's alone.
+//! The home folder: its layout, and the checks that it is private to this user.
 //!
 //! Spec: §8.1
 //!
-//! A [`Home`] exists only after its folders passed the privacy rules, so whoever holds one may
-//! write into it. Nothing is written before every folder that already exists has passed.
+//! A [`Home`] exists only after its folders passed the privacy checks, so it is safe to write into.
+//! Nothing is written until every existing folder has passed.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -21,7 +21,8 @@ pub struct Home {
 }
 
 impl Home {
-    /// Checks the home at `path`, makes what is missing, and closes what is only too readable.
+    /// Checks the home at `path`, creates missing folders, and restricts folders that others can
+    /// only read.
     ///
     /// Errors: [`StartError::HomeTooLong`] and [`StartError::NotPrivate`], both before anything
     /// was written.
@@ -29,8 +30,8 @@ impl Home {
         Self::open_with_run(path, None)
     }
 
-    /// The same with the sockets in another folder than `run/` of the home, when one is named: it passes the same rules, and
-    /// only this user or root may write the one above it.
+    /// Opens the home with its sockets in `run`, if given, instead of the home's `run/`. That
+    /// folder must pass the same checks, and its parent must be writable only by this user or root.
     ///
     /// Errors: as [`open`](Self::open), and [`HostFault::RunTooLong`].
     pub fn open_with_run(path: &Path, run: Option<&Path>) -> Result<Home, StartError> {
@@ -47,7 +48,7 @@ impl Home {
             if bytes > MAX_RUN_BYTES {
                 return Err(HostFault::RunTooLong { bytes, limit: MAX_RUN_BYTES }.into());
             }
-            check_above(&run, &root)?;
+            check_run_parent(&run, &root)?;
         }
         let home = Home { parent_writable: parent_is_writable(&root)?, root, run };
         let folders = home.folders();
@@ -64,7 +65,8 @@ impl Home {
         Ok(home)
     }
 
-    /// Lets members of `group` search the folders on the way to the sockets (0710), and closes the others (0700).
+    /// Lets members of `group` traverse the folders that lead to the sockets (0710), and makes the
+    /// others private (0700).
     ///
     /// Errors: [`StartError::NotInGroup`].
     pub fn share_with(&self, group: Option<u32>) -> Result<(), StartError> {
@@ -74,7 +76,7 @@ impl Home {
         self.open_way(group)
     }
 
-    /// The same for a group that was looked at already.
+    /// Sets the same modes as `share_with`, for a group that was already checked.
     pub(crate) fn open_way(&self, group: Option<u32>) -> Result<(), StartError> {
         for (what, folder) in self.folders() {
             let group = group.filter(|_| self.run.starts_with(&folder));
@@ -85,13 +87,13 @@ impl Home {
         Ok(())
     }
 
-    /// The folder itself, absolute.
+    /// The home's absolute path.
     #[must_use]
     pub fn root(&self) -> &Path {
         &self.root
     }
 
-    /// Whether others may put things beside the home; logged, not refused.
+    /// Whether other users can write to the home's parent folder. This is logged, not refused.
     #[must_use]
     pub fn parent_writable(&self) -> bool {
         self.parent_writable
@@ -103,7 +105,8 @@ impl Home {
         self.run.clone()
     }
 
-    /// The folders that one daemon at a time may use: `run/` of the home, wherever the sockets are, and theirs.
+    /// Returns the folders that a daemon must lock: the home's `run/`, and the socket folder if it
+    /// is elsewhere.
     #[must_use]
     pub fn locked(&self) -> Vec<PathBuf> {
         let own = self.root.join(RUN);
@@ -116,25 +119,25 @@ impl Home {
         self.root.join("logs")
     }
 
-    /// The store.
+    /// The path of the database.
     #[must_use]
     pub fn store(&self) -> PathBuf {
         self.root.join("messaging.db")
     }
 
-    /// The settings.
+    /// The path of the settings file.
     #[must_use]
     pub fn config(&self) -> PathBuf {
         self.root.join("config.json")
     }
 
-    /// The private keys.
+    /// The path of the private keys.
     #[must_use]
     pub fn identity(&self) -> PathBuf {
         self.root.join("identity.json")
     }
 
-    /// Keys that wait for a place in a team.
+    /// The path of the keys that are waiting to be added to a team.
     #[must_use]
     pub fn pairing(&self) -> PathBuf {
         self.root.join("pairing.json")
@@ -146,7 +149,7 @@ impl Home {
         local::address(&self.run, AGENT_SOCKET)
     }
 
-    /// The socket of all tiers.
+    /// The admin socket, which serves all tiers.
     #[must_use]
     pub fn admin_socket(&self) -> PathBuf {
         local::address(&self.run, ADMIN_SOCKET)
@@ -163,8 +166,8 @@ impl Home {
     }
 }
 
-/// The absolute path without `.`, doubled or trailing separators: `lstat` of `link/` would
-/// follow the link.
+/// Returns the absolute path without `.` and doubled or trailing separators, because `lstat` of
+/// `link/` would follow the link.
 fn absolute(path: &Path) -> Result<PathBuf, StartError> {
     if path.as_os_str().is_empty() {
         return Err(StartError::NoHome);
@@ -178,8 +181,9 @@ fn length(path: &Path) -> usize {
     path.as_os_str().as_encoded_bytes().len()
 }
 
-/// Whoever may write the folder above the sockets could put another one in the place of theirs.
-fn check_above(run: &Path, root: &Path) -> Result<(), StartError> {
+/// Checks the socket folder's parent, because a user who can write to it could replace the socket
+/// folder.
+fn check_run_parent(run: &Path, root: &Path) -> Result<(), StartError> {
     let what = "the parent of the sockets' folder";
     let Some(above) = run.parent().filter(|above| *above != root) else { return Ok(()) };
     let found = access::stat(above).map_err(|error| StartError::System { what, error })?;
@@ -200,7 +204,7 @@ fn parent_is_writable(root: &Path) -> Result<bool, StartError> {
     Ok(owner.is_some_and(|owner| owner.writable_by_others() && !owner.sticky))
 }
 
-/// The mode of a folder that passes the rules, `None` when it does not exist.
+/// Checks a folder against the privacy rules. Returns its mode, or `None` if it does not exist.
 fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, StartError> {
     let found = access::stat(folder).map_err(|error| StartError::System { what, error })?;
     let Some(owner) = found else { return Ok(None) };
@@ -219,27 +223,28 @@ fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, StartE
 fn settle_folder(what: &'static str, folder: &Path, mode: Option<u32>) -> Result<(), StartError> {
     match mode {
         None => messaging_runtime::files::create_private_folders(folder),
-        // 0710 belongs to a running daemon with `ipc.agentGroup`: a second one that is about to
-        // lose the race for the lock must not shut the group out. `share_with` decides.
+        // Keep 0710, which may belong to a running daemon with `ipc.agentGroup`. A second daemon
+        // that is about to fail on the lock must not shut the group out. `share_with` sets the
+        // final mode.
         Some(CLOSED | SEARCHABLE) => Ok(()),
         Some(_) => access::set_mode_and_group(folder, CLOSED, None),
     }
     .map_err(|error| StartError::System { what, error })
 }
 
-/// The folder of a home for its locks, and for its sockets unless a host names another one.
+/// The home's folder for locks, and for sockets unless a host specifies another.
 const RUN: &str = "run";
 /// The agent tier's socket in `run/`.
 pub(crate) const AGENT_SOCKET: &str = "agent.sock";
-/// The socket of all tiers in `run/`.
+/// The admin socket in `run/`, which serves all tiers.
 pub(crate) const ADMIN_SOCKET: &str = "admin.sock";
 
 const CLOSED: u32 = 0o700;
 const SEARCHABLE: u32 = 0o710;
 
-/// The longest home: both sockets' names are equally long.
+/// The maximum length of a home's path. Both socket names are equally long.
 pub const MAX_HOME_BYTES: usize = local::PATH_BYTES - "/run/agent.sock".len();
-/// The longest folder of sockets.
+/// The maximum length of the socket folder's path.
 const MAX_RUN_BYTES: usize = local::PATH_BYTES - "/agent.sock".len();
 
 #[cfg(test)]
@@ -305,7 +310,7 @@ mod tests {
         }
         assert_eq!(std::fs::read_dir(&real).unwrap().count(), 0);
 
-        // A bad `logs` must be seen before `run` is made.
+        // A bad `logs` must be detected before `run` is created.
         symlink("/tmp", real.join("logs")).unwrap();
         assert_eq!(rule_of(Home::open(&real).unwrap_err()), ("logs", PrivacyRule::NotDirectory));
         assert!(!real.join("run").exists());
@@ -398,7 +403,7 @@ mod tests {
         assert_eq!((home.run(), mode_of(&run)), (run.clone(), 0o700));
         assert_eq!(home.admin_socket(), run.join("admin.sock"));
 
-        // The group passes where the sockets are, and nowhere else.
+        // The group can traverse only the socket folder.
         let own = rustix::process::getegid().as_raw();
         home.open_way(Some(own)).unwrap();
         assert_eq!(

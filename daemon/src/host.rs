@@ -1,9 +1,10 @@
-//! Under a supervising host: how one starts the daemon, and on which home.
+//! Starting the daemon under a supervising host.
 //!
 //! Spec: §8.11
 //!
-//! A host names everything, by flags or by its environment, and never both: `flags` and `variables` read them. `key` reads
-//! the key that its grants are signed with, `realm` sees that the home is in the realm that the host means.
+//! A host passes all settings either as flags or as environment variables, never both; `flags` and
+//! `variables` read them. `key` reads the key that verifies the host's grants, and `realm` checks
+//! that the home is in the host's realm.
 
 mod fault;
 mod flags;
@@ -26,10 +27,10 @@ pub(crate) use flags::HostFlags;
 pub(crate) use realm::settle;
 pub(crate) use variables::{ACTION_KEY, MEANT_FOR_A_HOST, read as by_environment};
 
-/// What a host says when it starts the daemon.
+/// The settings that a host passes when it starts the daemon.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Supervision {
-    /// The file of its public action key.
+    /// The file with the host's public action key.
     pub action_key: PathBuf,
     /// This device's label.
     pub label: Label,
@@ -39,14 +40,15 @@ pub struct Supervision {
     pub socket_group: Option<u32>,
     /// Whether that group may read a snapshot, which is the whole store in plain text.
     pub shares_snapshots: bool,
-    /// The realm, when the host names it; otherwise the home's configuration does.
+    /// The realm, if the host specifies it. Otherwise it comes from the home's configuration.
     pub realm: Option<Pins>,
 }
 
 impl Supervision {
-    /// What the engine is told of the host.
+    /// Checks the socket group, reads the action key, and returns the host's description for the
+    /// engine.
     ///
-    /// Errors: [`HostFault::NotInGroup`], and what is wrong with the action key. Nothing was written.
+    /// Errors: [`HostFault::NotInGroup`], or an invalid action key. Nothing was written.
     pub(crate) fn introduce(&self) -> Result<Host, StartError> {
         // Root may give a socket to any group.
         let may_share = |gid| access::is_in_group(gid) || access::user_id() == 0;
@@ -63,9 +65,10 @@ impl Supervision {
     }
 }
 
-/// A host's name for this device as a label: lower case, each run of other characters one `-`, none at either end.
+/// Turns a host's name for this device into a label: lowercase, with each run of other characters
+/// replaced by one `-`, and no `-` at either end.
 ///
-/// None when nothing is left.
+/// Returns `None` if nothing is left.
 fn label(name: &str) -> Option<Label> {
     let mut label = String::new();
     for c in name.chars().map(|c| c.to_ascii_lowercase()) {

@@ -1,4 +1,5 @@
-//! The two local sockets: who may connect, one task per connection, lines both ways.
+//! The two local sockets: access control, one task per connection, and line-based messages in both
+//! directions.
 //!
 //! Spec: §8.2
 

@@ -1,4 +1,5 @@
-//! Checks that a worker's keeper lives, and kills the command that a dead one left behind.
+//! Checks that a worker's keeper process is alive, and kills the command that a dead keeper left
+//! behind.
 //! Spec: §11 "Workers"
 
 use messaging_daemon_engine::ProcessId;
@@ -6,7 +7,7 @@ use messaging_runtime::family::Process;
 use messaging_runtime::group::Group;
 
 /// Whether the keeper and all processes of its command are gone. Processes that this call kills
-/// count as gone at the next one.
+/// count as gone on the next call.
 pub(crate) fn is_lost(keeper: ProcessId, command: Option<ProcessId>) -> bool {
     let process = |id: ProcessId| Process { pid: id.pid, start: id.start };
     // Before the command, the keeper may have started git.

@@ -31,7 +31,7 @@ use security::Security;
 pub(crate) struct IdentityStore<K = Security> {
     home: Home,
     keychain: K,
-    /// Where a new identity goes; `None` is the file.
+    /// Where to store a new identity. `None` means the file.
     for_new: Option<KeychainChoice>,
     held: Held,
 }
@@ -56,7 +56,7 @@ pub(crate) fn open(
 
 /// Moves the keys of a stopped daemon to a keychain, or to the file for `None`. Returns a report without secrets.
 ///
-/// Errors: as a start's.
+/// Errors: the same as at startup.
 pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, StartError> {
     let home = Home::open(path)?;
     let lock = HomeLock::take(&home)?;
@@ -98,7 +98,7 @@ fn migrate_with(
 }
 
 impl<K: Keychain> IdentityStore<K> {
-    /// Reads the identity, and deletes the item that an interrupted save left.
+    /// Reads the identity, and deletes any item left by an interrupted save.
     ///
     /// Errors: [`StartError::NotPrivate`] and [`StartError::Identity`] for the file. [`StartError::Keychain`] if the file is a
     /// pointer and its keys cannot be read: that is never reported as "no identity", which would invite new keys.

@@ -1,17 +1,18 @@
-//! The daemon: one process per home that owns the keys, the store, the relay link and the two
-//! local sockets, and decides nothing: the decisions are the engine's.
+//! The daemon: one process per home that owns the keys, the store, the relay link and the two local
+//! sockets. All decisions are made by the engine.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! # Starting
-//! [`run_as_program`] is `messagingd`; [`Daemon::start`] is the same start inside another process.
-//! [`home`] and [`lock`] prove that the home is ours, [`exit`] says why a start ended. A
-//! supervising `host` starts it its own way.
+//! [`run_as_program`] is `messagingd`, and [`Daemon::start`] starts the same daemon inside another
+//! process. [`home`] and [`lock`] check that the home is private and not in use, and [`exit`] has
+//! the startup errors. `host` handles starts by a supervising host.
 //! # Running
-//! `owner` runs the engine on one thread, in its `reactor`; `ipc` serves the sockets, `link` the relay, `web` asks the
-//! account service; all three only translate. `ways` lead out, past a `proxy` and by `tls`. `wake` calls clients that are
-//! away, `awake` notices that the machine slept. `environment`, `config`, `keys` and `log` are what it reads,
-//! `os` the door to the system.
+//! `owner` runs the engine on one thread, in its `reactor`. `ipc` serves the sockets, `link`
+//! connects to the relay, and `web` calls the account service; all three only do I/O for the
+//! engine. `connector` and `tls` open outgoing connections, through a proxy if one is set. `wake`
+//! wakes idle clients, and `awake` detects that the device slept. `environment`, `config` and
+//! `keys` read the daemon's inputs, and `log` writes its log.
 #![forbid(unsafe_code)]
 
 mod args;

@@ -1,9 +1,10 @@
-//! The WebSocket to the relay: dialled when the engine asks, one at a time, translated both ways.
+//! The WebSocket link to the relay. It connects when the engine asks, one link at a time, and
+//! passes frames in both directions.
 //!
 //! Spec: §7 "Connecting", §2
 //!
-//! It decides nothing but what only a socket can know: that a dial failed, that a peer fell
-//! silent, that a frame is too large.
+//! Its only decisions concern the socket: a failed connection attempt, an idle timeout, or an
+//! oversized frame.
 
 mod dial;
 
@@ -26,19 +27,19 @@ use crate::connector::Connector;
 use crate::owner::{Gone, Inbox};
 use dial::dial;
 
-/// What the engine asks of the link, in order.
+/// A command from the engine to the link. Commands are handled in order.
 #[derive(Debug)]
 pub(crate) enum LinkCommand {
-    /// Close what is open and dial `url`.
+    /// Close the current link and connect to `url`.
     Dial { link: LinkId, url: String, relay_key: Option<Hash>, max_frame: usize },
-    /// Send one text on `link`, if that is the one that is open.
+    /// Send one text message on `link`, if it is the current link.
     Send { link: LinkId, text: String },
     /// Close `link`.
     Close { link: LinkId },
 }
 
-/// Serves commands until their sender is gone. Reports wait for room at the owner's door, which
-/// slows the relay down.
+/// Handles commands until their sender is dropped. Reports wait for space in the owner's inbox,
+/// which applies backpressure to the relay.
 pub(crate) async fn serve(
     mut commands: mpsc::UnboundedReceiver<LinkCommand>,
     inbox: Inbox,
@@ -50,7 +51,7 @@ pub(crate) async fn serve(
             Some(command) => command,
             None => commands.recv().await.ok_or(Gone)?,
         };
-        // A send or close for a link that is not open any more has nothing to do.
+        // Ignore a send or close for a link that is no longer open.
         let LinkCommand::Dial { link, url, relay_key, max_frame } = command else { continue };
         match (Call { link, commands: &mut commands, inbox: &inbox })
             .run(&url, relay_key, max_frame, &ways)
@@ -62,13 +63,13 @@ pub(crate) async fn serve(
     }
 }
 
-/// How a call ended.
+/// How a connection ended.
 enum End {
     Down {
         close: Option<u16>,
         why: LinkFault,
     },
-    /// The engine dialled anew: it has already forgotten this link.
+    /// The engine asked for a new connection, and has already forgotten this link.
     Replaced(LinkCommand),
 }
 
@@ -80,7 +81,7 @@ impl From<LinkFault> for End {
 
 type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
-/// One dial and what follows it.
+/// One connection, from the attempt to connect until it ends.
 struct Call<'a> {
     link: LinkId,
     commands: &'a mut mpsc::UnboundedReceiver<LinkCommand>,
@@ -107,8 +108,9 @@ impl Call<'_> {
         self.converse(socket).await
     }
 
-    /// Both directions at once, so that two peers that are both writing never wait for each other; and the engine is heard
-    /// while a write waits, so that a relay that reads nothing cannot hold its link.
+    /// Reads and writes concurrently, so that two peers that are both writing cannot deadlock.
+    /// Commands are still handled while a write is blocked, so a relay that stops reading cannot
+    /// keep the link open.
     async fn converse(self, socket: Socket) -> Result<End, Gone> {
         let (mut sink, mut stream) = socket.split();
         let Call { link, commands, inbox } = self;
@@ -128,7 +130,7 @@ impl Call<'_> {
                         let text = text.as_str().to_owned();
                         inbox.put(In::LinkFrame { link, text }).await?;
                     }
-                    // Answered by the library; their arrival is what counts.
+                    // The library answers pings. Here they only reset the idle timeout.
                     Message::Ping(_) | Message::Pong(_) => {}
                     Message::Close(frame) => {
                         let close = frame.map(|frame| u16::from(frame.code));
@@ -145,7 +147,7 @@ impl Call<'_> {
                 match commands.recv().await.ok_or(Gone)? {
                     LinkCommand::Send { link: of, text } if of == link => {
                         backlog.add(text.len());
-                        // Its reader lives as long as this does.
+                        // This cannot fail, because the receiver lives as long as this future.
                         let _ = texts.send(text);
                     }
                     LinkCommand::Close { link: of } if of == link => {
@@ -176,7 +178,7 @@ impl Call<'_> {
                     Ok(Ok(())) => bytes.into_iter().for_each(|bytes| backlog.left(bytes)),
                 }
             }
-            // Politeness: the relay learns that we left on purpose.
+            // Send a close frame, so that the relay knows that we left on purpose.
             let _ = sink.close().await;
             LinkFault::Closed
         });
@@ -195,14 +197,14 @@ impl Call<'_> {
     }
 }
 
-/// What ends a conversation from this side.
+/// The command that ends a connection from this side.
 enum Heard {
     Close,
     Dial(LinkCommand),
 }
 
-/// What waits to be written. While it is too much nothing more is read: what a relay sends makes this machine answer, and
-/// one that reads no answers must not fill the memory with them.
+/// The bytes waiting to be written. Reading pauses while there are too many, so that a relay that
+/// sends frames but never reads the replies cannot exhaust memory.
 #[derive(Default)]
 struct Backlog {
     bytes: AtomicUsize,
@@ -219,7 +221,7 @@ impl Backlog {
         self.less.notify_one();
     }
 
-    /// Waits until little enough waits to be written.
+    /// Waits until the backlog is within its limit.
     async fn room(&self) {
         while self.bytes.load(Ordering::Relaxed) > BACKLOG {
             self.less.notified().await;
@@ -227,7 +229,7 @@ impl Backlog {
     }
 }
 
-/// While a dial is under way: its own close, or the next dial.
+/// Waits for a command that cancels a connection attempt: a close for this link, or the next dial.
 async fn wait_for_end(
     link: LinkId,
     commands: &mut mpsc::UnboundedReceiver<LinkCommand>,
@@ -241,10 +243,10 @@ async fn wait_for_end(
     }
 }
 
-/// Our own word for what the library says: its texts may quote the peer.
+/// Maps a library error to a `LinkFault`, because the library's messages may quote the peer.
 fn fault_of(error: &Error) -> LinkFault {
     match error {
-        // The last one is a relay that was killed: it says no goodbye.
+        // The last case is a killed relay, which sends no close frame.
         Error::ConnectionClosed
         | Error::AlreadyClosed
         | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => LinkFault::Closed,
@@ -255,16 +257,16 @@ fn fault_of(error: &Error) -> LinkFault {
     }
 }
 
-/// Resolving, connecting and both handshakes together.
+/// The timeout for resolving, connecting and both handshakes together.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
-/// A link that is quiet is pinged so often; the relay's answer is a sign of life.
+/// The interval between pings. The relay's pong shows that a quiet link is alive.
 const PING: Duration = Duration::from_secs(20);
-/// A link without a frame, a ping or an answer for so long is dead.
+/// The idle timeout: a link without a frame, ping or pong for this long is dead.
 const SILENCE: Duration = Duration::from_secs(50);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// What may wait to be written before reading pauses, bytes: more than the window of the outbox ever holds.
+/// The unwritten bytes at which reading pauses. This is more than the outbox's window can hold.
 const BACKLOG: usize = 72 * 1_048_576;
-/// What a short text holds beside itself, about.
+/// The approximate memory overhead of one queued text.
 const TEXT_COST: usize = 64;
 
 #[cfg(test)]

@@ -1,14 +1,15 @@
-//! One daemon per home: an exclusive SQLite transaction that the kernel frees with its owner.
+//! Limits a home to one daemon, with an exclusive SQLite transaction that the kernel releases when
+//! the process ends.
 //!
 //! Spec: §8.1
 //!
-//! A host may put the sockets into a folder outside of the home: then the daemon holds a lock there too, so that neither two
-//! daemons share a home, nor two homes the sockets.
+//! If a host puts the sockets in a folder outside the home, the daemon locks that folder too, so
+//! that two homes cannot share sockets.
 //!
 //! The home folder itself is locked too, because a sandbox may hide `run/` and show the database.
 //!
-//! Nothing in this process may open the lock database but SQLite: closing any other handle on
-//! the file would drop the lock (POSIX locks belong to the process, not to the handle).
+//! Only SQLite may open the lock database in this process. Closing any other handle on the file
+//! would drop the lock, because POSIX locks belong to the process and not to the handle.
 
 mod claim;
 
@@ -26,7 +27,7 @@ use crate::private_file;
 /// The home's lock, held until it is dropped or the process ends.
 #[derive(Debug)]
 pub struct HomeLock {
-    // First, so that it is removed while the locks are held.
+    // Declared first, so that it is dropped while the locks are still held.
     _claim: claim::Claim,
     held: Vec<Held>,
     _home: File,
@@ -46,7 +47,8 @@ impl HomeLock {
     /// Errors: [`StartError::Owned`] when another process holds it; nothing was written then.
     pub fn take(home: &Home) -> Result<HomeLock, StartError> {
         let folder = messaging_runtime::files::folder_lock(home.root()).map_err(system)?;
-        // Any other error means a file system that cannot lock a folder; the locks below still hold there.
+        // Any other error means that the file system cannot lock folders. The locks below still
+        // work there.
         if let Err(TryLockError::WouldBlock) = folder.try_lock() {
             return Err(StartError::Owned {
                 pid: read_pid(&home.root().join("run/messagingd.lock")),
@@ -62,10 +64,10 @@ impl HomeLock {
         Ok(HomeLock { _claim: claim, held, _home: folder })
     }
 
-    /// Removes the pid file and frees the lock: the last act of a clean stop.
+    /// Removes the pid file and releases the lock, as the last step of a clean stop.
     pub fn release(self) {
         for held in &self.held {
-            // A pid file that stays names a dead process; clients are told to expect that.
+            // Ignore errors, because clients already expect stale pid files.
             let _ = std::fs::remove_file(&held.pid_file);
         }
     }
@@ -93,8 +95,8 @@ impl Held {
     }
 }
 
-/// The pid that a pid file names. It never decides who owns the home, so anything but a plain
-/// decimal pid reads as none.
+/// Reads a pid file. It never determines who owns the home, so anything but a plain decimal pid
+/// gives `None`.
 #[must_use]
 pub fn read_pid(path: &Path) -> Option<u32> {
     let (bytes, _) = private_file::read_private(path, 16).ok()??;
@@ -211,7 +213,7 @@ mod tests {
         for text in cases {
             std::fs::write(home.run().join("messagingd.lock"), text).unwrap();
             assert_eq!(read_pid(&home.run().join("messagingd.lock")), (text == init).then_some(1));
-            // Whatever it says, the home is free.
+            // The home can be locked whatever the pid file contains.
             HomeLock::take(&home).unwrap().release();
         }
         std::fs::write(home.run().join("messagingd.lock"), vec![0xff; 1 << 20]).unwrap();

@@ -2,8 +2,9 @@
 //!
 //! Spec: §8.5
 //!
-//! Each destination has a task and one slot. What arrives while the task is busy or pausing is merged in the slot, so a command
-//! that hangs delays nothing else and memory stays constant.
+//! Each destination has a task and one slot. Notifications that arrive while the task is busy or
+//! pausing are merged in the slot, so a command that hangs delays nothing else and memory stays
+//! constant.
 
 mod desktop;
 
@@ -51,13 +52,14 @@ impl Notifier {
         for slot in &self.0 {
             let mut burst = slot.waiting.lock().unwrap_or_else(PoisonError::into_inner);
             *burst = Some(Burst::merge(burst.take(), notification));
-            // A full channel means that the task will look anyway.
+            // A full channel means that a wake-up is already pending.
             let _ = slot.doorbell.try_send(());
         }
     }
 }
 
-/// Starts a task that delivers what is put into the returned slot, and pauses after each delivery.
+/// Starts a task that delivers the notifications put into the returned slot, and pauses after each
+/// delivery.
 fn serve<F: Future<Output = ()> + Send>(deliver: impl Fn(Burst) -> F + Send + 'static) -> Slot {
     let (doorbell, mut rings) = mpsc::channel(1);
     let slot = Slot { waiting: Arc::default(), doorbell };

@@ -1,10 +1,11 @@
-//! The owner thread: the one place where the engine runs, and where its wishes leave.
+//! The owner thread, which runs the engine and carries out its outputs.
 //!
 //! Spec: §8.1
 //!
-//! Connection tasks and the link put inputs at its door and wait for room; it takes what is
-//! waiting, runs one turn, and hands out what the turn released. It never waits for a socket. The link is a task of this thread,
-//! and runs between the turns; connections are read on another, which answers `daemon.health` while a turn waits for its disk.
+//! Connection tasks and the link put inputs into its bounded inbox. It takes the waiting inputs,
+//! runs one turn, and dispatches the turn's outputs, without ever waiting for a socket. The link is
+//! a task on this thread and runs between turns. Client connections are read on another thread,
+//! which can answer `daemon.health` while a turn is blocked on the disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -37,35 +38,35 @@ use crate::web::Web;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Gone;
 
-/// What arrives at the owner's door.
+/// An item in the owner's inbox.
 pub(crate) enum Arrival {
-    /// Something for the engine, with the room it takes until its turn is over.
+    /// An input for the engine, with the inbox memory that it holds until its turn ends.
     Input { input: In, room: Option<OwnedSemaphorePermit> },
-    /// A connection, with the queue to its socket.
+    /// A new connection, with its output queue.
     Opened { input: In, conn: ConnId, lines: LineQueue },
 }
 
-/// The owner's door, for everyone who brings something. What waits there is bounded in number and in memory.
+/// The sending end of the owner's inbox, which is limited in both items and memory.
 #[derive(Clone)]
 pub(crate) struct Inbox {
     door: mpsc::Sender<Arrival>,
-    /// In units of [`UNIT`] bytes.
+    /// The memory budget, in units of [`UNIT`] bytes.
     room: Arc<Semaphore>,
 }
 
 impl Inbox {
-    /// A door and its inner side.
+    /// Creates both ends of the inbox.
     pub(crate) fn new() -> (Inbox, mpsc::Receiver<Arrival>) {
         let (door, receiver) = mpsc::channel(WAITING);
         (Inbox { door, room: Arc::new(Semaphore::new(UNITS as usize)) }, receiver)
     }
 
-    /// The same door, not held open.
+    /// Returns a handle that does not keep the inbox open.
     pub(crate) fn downgrade(&self) -> WeakInbox {
         WeakInbox { door: self.door.downgrade(), room: Arc::clone(&self.room) }
     }
 
-    /// Waits for room, then brings one input.
+    /// Waits for space, then queues one input.
     pub(crate) async fn put(&self, input: In) -> Result<(), Gone> {
         let units = units_of(&input);
         let room = match units {
@@ -75,13 +76,13 @@ impl Inbox {
         self.door.send(Arrival::Input { input, room }).await.map_err(|_| Gone)
     }
 
-    /// Waits for room, then brings a connection.
+    /// Waits for space, then queues a new connection.
     pub(crate) async fn open(&self, input: In, conn: ConnId, lines: LineQueue) -> Result<(), Gone> {
         self.door.send(Arrival::Opened { input, conn, lines }).await.map_err(|_| Gone)
     }
 }
 
-/// The owner's door for whoever must not hold it open: once everybody else is gone, so is the door.
+/// A weak handle to the owner's inbox, which closes once every `Inbox` is dropped.
 #[derive(Clone)]
 pub(crate) struct WeakInbox {
     door: mpsc::WeakSender<Arrival>,
@@ -89,13 +90,14 @@ pub(crate) struct WeakInbox {
 }
 
 impl WeakInbox {
-    /// The door, while somebody holds it open.
+    /// Returns the inbox if it is still open.
     pub(crate) fn upgrade(&self) -> Option<Inbox> {
         Some(Inbox { door: self.door.upgrade()?, room: Arc::clone(&self.room) })
     }
 }
 
-/// How much room an input takes. One that is larger than all of it has it for itself.
+/// Returns the memory units that an input uses. An input larger than the whole budget uses all of
+/// it.
 fn units_of(input: &In) -> u32 {
     let bytes = match input {
         In::LinkFrame { text, .. } => text.len(),
@@ -109,7 +111,7 @@ fn units_of(input: &In) -> u32 {
 /// Everything the owner thread owns.
 pub(crate) struct Owner {
     pub(crate) engine: Loop<DaemonEngine>,
-    /// What the engine wished for when it started.
+    /// The engine's outputs from startup.
     pub(crate) first: Option<Released<Out>>,
     pub(crate) arrivals: mpsc::Receiver<Arrival>,
     pub(crate) link: mpsc::UnboundedSender<LinkCommand>,
@@ -122,13 +124,13 @@ pub(crate) struct Owner {
     pub(crate) notifier: Notifier,
     pub(crate) web: Web,
     pub(crate) snapshots: Snapshots,
-    /// How the engine is, for whoever must not wait for a turn.
+    /// The engine's health, for readers that must not wait for a turn.
     pub(crate) health: watch::Sender<DaemonHealth>,
     /// Changes with each `tau.reload`.
     pub(crate) tau_reloads: watch::Sender<()>,
     /// Tells the supervisor of the hosted relay to read its settings again.
     pub(crate) relay_reloads: watch::Sender<()>,
-    /// What transfers of files need of the engine.
+    /// The relay address and credentials for file transfers.
     pub(crate) file_access: watch::Sender<Option<Access>>,
 }
 
@@ -138,7 +140,7 @@ impl Owner {
     /// A turn blocks its thread: `link` must be the only other task there.
     pub(crate) async fn run(mut self, link: JoinHandle<Result<(), Gone>>) {
         let mut connections = BTreeMap::new();
-        // Answers to this thread's own file writes come before anything that waits outside.
+        // Results of this thread's own file writes are handled before any input from the inbox.
         let mut own = VecDeque::new();
         let mut arrived = Vec::with_capacity(MAX_BATCH);
         let mut rooms = Vec::new();
@@ -173,7 +175,7 @@ impl Owner {
                 }
             }
             let released = self.engine.turn(self.clock.now(), inputs);
-            self.tell_health();
+            self.publish_health();
             self.lend_file_access();
             for out in released {
                 if let Out::Exit = out {
@@ -183,14 +185,15 @@ impl Owner {
                 self.carry_out(out, &mut connections, &mut own);
             }
             rooms.clear();
-            // The link writes what it was given, and reads, however much waits at the door.
+            // Yield so that the link can write and read, even if the inbox is never empty.
             yield_now().await;
             self.engine.make_room();
         }
     }
 
-    /// Before the turn's effects leave, so that whoever was answered is not told of an older state.
-    fn tell_health(&self) {
+    /// Publishes the engine's health. Called before the turn's outputs are sent, so that a client
+    /// that got an answer never sees an older state.
+    fn publish_health(&self) {
         let health = self.engine.machine().health();
         self.health.send_if_modified(|told| {
             let changed = *told != health;
@@ -246,7 +249,7 @@ impl Owner {
     ) {
         match out {
             Out::IpcSend { conn, line, answers } => {
-                // A client that does not read is cut off; it resubscribes when it is back.
+                // Disconnect a client that does not read. It resubscribes when it reconnects.
                 if connections.get(&conn).is_some_and(|lines| !lines.push(line, answers)) {
                     connections.remove(&conn);
                 }
@@ -312,11 +315,11 @@ impl Owner {
     }
 
     fn to_link(&self, command: LinkCommand) {
-        // A link task that is gone ended with the process.
+        // This fails only if the process is ending.
         let _ = self.link.send(command);
     }
 
-    /// The last act: what was answered leaves, and the store is closed whole.
+    /// Shuts down: flushes the remaining frames and answers, and checkpoints and closes the store.
     async fn finish(
         mut self,
         connections: BTreeMap<ConnId, LineQueue>,
@@ -326,14 +329,16 @@ impl Owner {
         for lines in connections.values() {
             lines.end();
         }
-        // Before the door closes: a frame that finds it closed ends the link, with whatever was still to be written.
+        // Flush the link before closing the inbox. A frame that hit a closed inbox would end the
+        // link and lose its unwritten frames.
         drop(self.link);
-        let _ = timeout(FAREWELL, link).await;
-        // A copy under way ends with the process, and is deleted; its thread must not wait for this one.
+        let _ = timeout(FLUSH_TIMEOUT, link).await;
+        // A snapshot in progress is cancelled and deleted. Close the inbox first, so that its
+        // thread cannot block on this one.
         self.arrivals.close();
         self.snapshots.end();
         let store = self.engine.into_store();
-        // A log that is not folded in is folded in at the next start.
+        // If the checkpoint fails, the next start applies the log.
         let _ = store.checkpoint();
         drop(store);
         let written = async {
@@ -341,8 +346,8 @@ impl Owner {
                 lines.written().await;
             }
         };
-        // A client that does not read its last answer does not hold the stop up.
-        let _ = timeout(FAREWELL, written).await;
+        // A client that does not read its last answer must not delay the stop.
+        let _ = timeout(FLUSH_TIMEOUT, written).await;
     }
 }
 
@@ -352,13 +357,14 @@ enum Waited {
     Gone,
 }
 
-/// Inputs that may wait at the door; whoever brings the next one waits for room.
+/// The inbox's capacity in inputs. Further senders wait for space.
 const WAITING: usize = 1024;
-/// The room at the door: 64 MiB.
+/// The inbox's memory budget: 64 MiB.
 const UNITS: u32 = 65_536;
 const UNIT: usize = 1_024;
-/// What the relay gets to read its last frames, and clients their last answers.
-const FAREWELL: Duration = Duration::from_secs(1);
+/// How long shutdown waits for the relay to read its last frames, and for clients to read their
+/// last answers.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -380,7 +386,7 @@ mod tests {
             assert!(inbox.put(frame(4 * mib)).now_or_never().is_some());
         }
         assert!(inbox.put(frame(1)).now_or_never().is_none(), "64 MiB wait");
-        // What weighs nothing needs no room.
+        // An input without a payload needs no memory budget.
         assert!(inbox.put(In::Stop).now_or_never().is_some());
         drop(arrivals.recv().await);
         assert!(inbox.put(frame(4 * mib)).now_or_never().is_some());

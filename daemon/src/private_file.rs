@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use messaging_runtime::access::{self, Status, stat};
 use messaging_runtime::files;
 
-/// Makes an empty file 0600, and leaves one that exists alone: it is not even opened, because
-/// closing it would drop the locks this process holds on it through SQLite.
+/// Creates an empty file with mode 0600. An existing file is not even opened, because closing it
+/// would drop the locks that this process holds on it through SQLite.
 pub(crate) fn make_private_file(path: &Path) -> io::Result<()> {
     match files::create_new(path) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
@@ -18,8 +18,9 @@ pub(crate) fn make_private_file(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Reads a regular file of at most `max` bytes without following a symbolic link, and says who
-/// owns it. `None` when there is none. A longer file gives `max + 1` bytes: the caller refuses it.
+/// Reads a regular file of at most `max` bytes without following a symbolic link, and returns it
+/// with its owner. Returns `None` if it does not exist. A longer file gives `max + 1` bytes, which
+/// the caller must refuse.
 ///
 /// Errors: `InvalidInput` when it is not a regular file (a link, a pipe, a folder).
 pub(crate) fn read_private(path: &Path, max: usize) -> io::Result<Option<(Vec<u8>, Status)>> {
@@ -36,12 +37,13 @@ pub(crate) fn read_private(path: &Path, max: usize) -> io::Result<Option<(Vec<u8
     Ok(Some((bytes, owner)))
 }
 
-/// Replaces a file in one step: a 0600 neighbour is written and synced, renamed over it, and the
-/// folder synced. A crash leaves the old content or the new, never a part.
+/// Replaces a file atomically: writes and syncs a 0600 staging file, renames it into place, and
+/// syncs the folder. A crash leaves either the old content or the new.
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
     let staged = staging_name(path)?;
-    // A staging file of a crashed write is ours to replace: the folder is private and locked.
+    // Remove a staging file left by a crash. That is safe, because the folder is private and
+    // locked.
     match std::fs::remove_file(&staged) {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => {}
@@ -56,23 +58,25 @@ pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     files::sync(folder)
 }
 
-/// [`write_private`] for a file of keys: once the new content stands, the bytes of the old file are overwritten too, so that
-/// a key that is in it no more is nowhere. A staging file that a crash left is overwritten as well. Windows only deletes the
-/// old file.
+/// Like [`write_private`], for a file of keys. After the replacement, the old file's bytes are
+/// overwritten so that removed keys do not stay on disk. A staging file left by a crash is
+/// overwritten too. On Windows the old file is only deleted.
 pub(crate) fn write_secret(path: &Path, bytes: &[u8]) -> io::Result<()> {
     erase_staged(path)?;
     let old = if files::REPLACES_OPEN_FILES { open_own(path)? } else { None };
     write_private(path, bytes)?;
     match old {
-        // What cannot be overwritten is told, although the new content stands.
+        // Report a failure to overwrite, although the new content is in place.
         Some(mut old) => overwrite(&mut old),
         None => Ok(()),
     }
 }
 
-/// Overwrites a file and removes it, durably. One that is not there is erased. What is not a plain file is only removed.
+/// Overwrites and durably removes a file. Succeeds if it does not exist. Anything but a regular
+/// file is only removed.
 ///
-/// The file first takes its staging name, so a crash never leaves zeros under the name that is read at the next start.
+/// The file is first renamed to its staging name, so a crash never leaves zeros under the name that
+/// the next start reads.
 pub(crate) fn erase_private(path: &Path) -> io::Result<()> {
     let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
     erase_staged(path)?;
@@ -84,7 +88,7 @@ pub(crate) fn erase_private(path: &Path) -> io::Result<()> {
     erase_staged(path)
 }
 
-/// Erases the neighbour that an interrupted write or erasure of `path` left.
+/// Erases the staging file left by an interrupted write or erasure of `path`.
 pub(crate) fn erase_staged(path: &Path) -> io::Result<()> {
     let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
     let staged = staging_name(path)?;
@@ -98,7 +102,7 @@ pub(crate) fn erase_staged(path: &Path) -> io::Result<()> {
     files::sync(folder)
 }
 
-/// The plain file at `path`, to be overwritten, when it is one.
+/// Opens `path` for overwriting, or returns `None` unless it is a regular file.
 fn open_own(path: &Path) -> io::Result<Option<File>> {
     match files::open_unfollowed(File::options().write(true), path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => {
@@ -120,7 +124,7 @@ fn overwrite(file: &mut File) -> io::Result<()> {
     file.sync_all()
 }
 
-/// The name of a write's neighbour until it is renamed.
+/// Returns the path of the staging file for a write to `path`.
 fn staging_name(path: &Path) -> io::Result<PathBuf> {
     let mut name = path.file_name().ok_or(ErrorKind::InvalidInput)?.to_os_string();
     name.push(".new");
@@ -155,7 +159,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("identity.json");
         write_secret(&path, &[b'o'; 5_000]).unwrap();
-        // A handle of the old file reads what its blocks hold now.
+        // A handle to the old file shows what its blocks contain afterwards.
         let mut old = File::open(&path).unwrap();
         write_secret(&path, b"new").unwrap();
         assert_eq!(std::fs::read(&path).unwrap(), b"new");
@@ -183,7 +187,7 @@ mod tests {
                     erase_private(&path).unwrap();
                 }
             });
-            // Each look sees what a daemon would find after a crash at that moment.
+            // Each read sees what a daemon would find after a crash at that moment.
             while !changes.is_finished() {
                 let Ok(mut file) = File::open(&path) else { continue };
                 let mut held = Vec::new();

@@ -26,7 +26,7 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args = match Args::read(words) {
         Ok(args) => args,
         Err(error) => {
-            // Help and usage errors know which stream they belong to.
+            // clap prints help to stdout and usage errors to stderr.
             let _ = error.print();
             return ExitCode::from(if error.use_stderr() { status::USAGE } else { status::DONE });
         }
@@ -54,7 +54,7 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
-/// The program's command line, for its manual page.
+/// Returns the command-line definition, for generating the manual page.
 #[must_use]
 pub fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
@@ -70,7 +70,7 @@ fn maintain(args: &Args) -> Result<(), StartError> {
 }
 
 fn start(args: &Args) -> Result<(), StartError> {
-    // macOS starts a process with 256, and each agent holds several connections.
+    // The default limit on macOS is 256 open files, and each agent holds several connections.
     let _ = files::allow(OPEN_FILES);
     let (home, host) = args.place(&messaging_runtime::variables::variable)?;
     let options = Options {
@@ -114,7 +114,7 @@ fn start(args: &Args) -> Result<(), StartError> {
     served
 }
 
-/// What `--version` prints.
+/// Returns the output of `--version`.
 fn version(as_json: bool) -> String {
     if as_json {
         serde_json::json!({
@@ -130,5 +130,6 @@ fn version(as_json: bool) -> String {
 const OPEN_FILES: u64 = 1_024;
 const FATAL_EVENT: &str = "daemon.fatal";
 const PROTOCOL: &str = "messaging/1";
-/// Connection tasks do little: the work is on the owner's thread.
+/// The number of runtime threads. Connection tasks do little, because the work is on the owner
+/// thread.
 const WORKERS: usize = 2;

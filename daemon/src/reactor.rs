@@ -6,17 +6,17 @@ use std::io;
 
 use tokio::runtime::{Builder, Runtime};
 
-/// A runtime of one thread that waits for nothing when it is dropped: a name may still be resolving, and a daemon that never
-/// ran is dropped inside another runtime.
+/// A single-threaded runtime that does not block when dropped. A DNS lookup may still be running,
+/// and a daemon that never ran is dropped inside another runtime.
 pub(crate) struct Reactor(Option<Runtime>);
 
 impl Reactor {
-    /// Errors: the system gives no more files.
+    /// Errors: the process is out of file descriptors.
     pub(crate) fn new() -> io::Result<Self> {
         Ok(Self(Some(Builder::new_current_thread().enable_all().build()?)))
     }
 
-    /// Runs `work` on this thread, and what it spawns until it ends.
+    /// Runs `work` and the tasks that it spawns on this thread, until `work` completes.
     pub(crate) fn run(self, work: impl Future<Output = ()>) {
         if let Some(runtime) = &self.0 {
             runtime.block_on(work);

@@ -1,4 +1,5 @@
-//! The repair of a damaged store: what can be read goes into a new file, the old one is kept beside it.
+//! Repairs a damaged store by copying the readable data into a new file. The old file is kept
+//! beside it.
 //! Spec: §8.8; the repair is ours
 //!
 //! ```text
@@ -6,8 +7,8 @@
 //! messaging.db, its log ─▶ messaging.db.damaged-<ms>                   messaging.db.repaired ─▶ messaging.db
 //! ```
 //!
-//! A process that dies on the way leaves either the old store or the repaired one: a daemon does not start between the two,
-//! and the next repair goes on from there.
+//! An interrupted repair leaves either the old store or the repaired one. A daemon refuses to start
+//! halfway through the swap, and the next repair resumes it.
 
 use std::fs;
 use std::io;
@@ -25,9 +26,9 @@ use crate::home::Home;
 use crate::keys;
 use crate::lock::HomeLock;
 
-/// Repairs the store of a home whose daemon does not run, if it needs it, and says what came of it.
+/// Repairs the store of a stopped daemon if it is damaged, and returns a report.
 ///
-/// Errors: as a start's; [`StartError::Beyond`] when nothing can be read.
+/// Errors: the same as at startup, and [`StartError::Beyond`] if no data is readable.
 pub(crate) fn run(path: &Path) -> Result<Value, StartError> {
     let home = Home::open(path)?;
     let lock = HomeLock::take(&home)?;
@@ -36,7 +37,7 @@ pub(crate) fn run(path: &Path) -> Result<Value, StartError> {
     told
 }
 
-/// Whether a repair was begun and did not end, so that there is no store to open.
+/// Whether a repair was interrupted, so that there is no store to open.
 pub(crate) fn is_half_done(home: &Home) -> bool {
     beside(home, DONE).exists()
 }
@@ -53,7 +54,7 @@ fn repaired(home: &Home) -> Result<Value, StartError> {
     unstage(&staged).map_err(system)?;
     let told = salvaged(home, &staged);
     if told.is_err() {
-        // What could be saved is in the old store still.
+        // Discard the partial copy. The old store still has all the recoverable data.
         let _ = unstage(&staged);
     }
     told
@@ -89,7 +90,8 @@ fn salvaged(home: &Home, staged: &Path) -> Result<Value, StartError> {
     )
 }
 
-/// Whether nothing has to be repaired: every page is as it was written, and what a start reads can be read.
+/// Whether the store needs no repair: every page is intact, and the data needed at startup is
+/// readable.
 fn is_sound(home: &Home) -> Result<bool, StartError> {
     match Store::is_sound(&home.store(), &LAYOUT) {
         Ok(false) => return Ok(false),
@@ -101,11 +103,12 @@ fn is_sound(home: &Home) -> Result<bool, StartError> {
     Ok(Store::open(&home.store(), &LAYOUT, &[]).is_ok_and(|store| repair::is_whole(&store)))
 }
 
-/// Puts the old store aside and the new one in its place. Returns the old one's name.
+/// Moves the old store aside and the new one into its place. Returns the old store's new name.
 fn swap(home: &Home) -> io::Result<String> {
     let name = format!("messaging.db.damaged-{}", clock::wall());
     let aside = home.root().join(&name);
-    // The log first: it must never stand beside the new store, and the old one is read with it only under its new name.
+    // Move the write-ahead log first. It must never be beside the new store, and has to follow the
+    // old store to its new name.
     for suffix in ["-wal", ""] {
         let from = with(&home.store(), suffix);
         let to = with(&aside, suffix);

@@ -1,8 +1,8 @@
-//! The copy of a home that a backup program takes away: made on a thread of its own, whole or not there.
+//! Snapshots of a home for backup programs. Each is made on its own thread, and appears atomically.
 //! Spec: §8.2 "Backups"
 //!
-//! It is written as `run/snapshot.new` and gets its name once everything in it is on disk. What a process left behind is
-//! deleted by the next start.
+//! A snapshot is written as `run/snapshot.new` and renamed once all of it is on disk. The next
+//! start deletes any leftovers.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -26,14 +26,14 @@ use crate::home::Home;
 use crate::owner::WeakInbox;
 use crate::private_file;
 
-/// Makes and deletes copies, one act after the other.
+/// Creates and deletes snapshots, one operation at a time.
 pub(crate) struct Snapshots {
     home: Home,
     runtime: Handle,
     door: WeakInbox,
-    /// The group that may read a copy.
+    /// The group that may read a snapshot.
     readers: Option<u32>,
-    /// The last act; each waits for the one before it.
+    /// The latest operation. Each operation waits for the previous one.
     last: Option<Act>,
 }
 
@@ -43,13 +43,13 @@ struct Act {
 }
 
 impl Snapshots {
-    /// For a home; `door` is where outcomes are told. A copy is the whole store in plain text: only a host that says so lets
-    /// the members of a group read it. Spec: §8.2
+    /// Creates the manager for a home, which reports outcomes to `door`. A snapshot is the whole
+    /// store in plaintext, so a group may read it only if the host allows that. Spec: §8.2
     pub(crate) fn new(home: Home, runtime: Handle, door: WeakInbox, readers: Option<u32>) -> Self {
         Self { home, runtime, door, readers, last: None }
     }
 
-    /// Begins a copy.
+    /// Starts a snapshot.
     pub(crate) fn take(&mut self, token: SaveToken, at: Ms) {
         let home = self.home.clone();
         let readers = self.readers;
@@ -57,7 +57,7 @@ impl Snapshots {
             move |gives_up| {
                 let copied = copy(&home, at, readers, gives_up).ok();
                 if copied.is_none() {
-                    // What stays after that is deleted by the next start.
+                    // If this fails too, the next start deletes the leftovers.
                     let _ = clear(&home);
                 }
                 In::Snapshotted { token, copied }
@@ -66,7 +66,7 @@ impl Snapshots {
         );
     }
 
-    /// Ends a copy that is being made, and deletes what there is.
+    /// Cancels a snapshot in progress, and deletes any existing one.
     pub(crate) fn discard(&mut self, token: SaveToken) {
         self.give_up();
         let home = self.home.clone();
@@ -76,7 +76,8 @@ impl Snapshots {
         );
     }
 
-    /// Ends what is under way and waits for it. The door must be closed: nobody listens any more.
+    /// Cancels the current operation and waits for it. The inbox must be closed first, because
+    /// nothing reads it any more.
     pub(crate) fn end(&mut self) {
         self.give_up();
         if let Some(act) = self.last.take() {
@@ -112,7 +113,8 @@ impl Snapshots {
         match thread {
             Ok(thread) => self.last = Some(Act { thread, gives_up }),
             Err(_) => {
-                // No thread is to be had: the answer must not wait on this one, which reads the door.
+                // No thread could be spawned. Report from a task, because this thread reads the
+                // inbox and must not block on it.
                 let outcome = failed();
                 self.runtime.spawn(async move {
                     if let Some(door) = told.upgrade() {
@@ -126,12 +128,12 @@ impl Snapshots {
 
 fn tell(runtime: &Handle, door: &WeakInbox, outcome: In) {
     if let Some(door) = door.upgrade() {
-        // An owner that is gone has nobody to tell.
+        // Ignore the error if the owner has already ended.
         let _ = runtime.block_on(door.put(outcome));
     }
 }
 
-/// Deletes what a process left.
+/// Deletes snapshots left by an earlier process.
 ///
 /// Errors: [`StartError::System`].
 pub(crate) fn clear_leftovers(home: &Home) -> Result<(), StartError> {
@@ -202,7 +204,7 @@ fn clear(home: &Home) -> io::Result<()> {
         match access::stat(&path)? {
             None => {}
             Some(found) if found.is_directory() => fs::remove_dir_all(&path)?,
-            // Whatever was put there is not ours to follow.
+            // Remove a file or link without following it.
             Some(_) => fs::remove_file(&path)?,
         }
     }
@@ -217,9 +219,9 @@ fn places(home: &Home) -> (PathBuf, PathBuf) {
 const STORE: &str = "messaging.db";
 const CONFIG: &str = "config.json";
 const MANIFEST: &str = "manifest.json";
-/// Records that are worth something to whoever has them.
+/// Sensitive records, which are left out of snapshots.
 const NOT_COPIED: [&str; 1] = ["wake.pending"];
-/// The most that a configuration may hold, and more than it.
+/// The read limit for `config.json`, which is larger than any valid configuration.
 const CONFIG_BYTES: usize = 1 << 20;
 const CHUNK: usize = 256 * 1_024;
 

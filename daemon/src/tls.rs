@@ -1,4 +1,4 @@
-//! TLS for the relay link: by which certificates a relay is known, and what was wrong with one.
+//! TLS for the relay link: the trusted certificates, and the mapping of certificate errors.
 //!
 //! Spec: §7 "TLS"; decision 0024
 
@@ -6,7 +6,7 @@ use messaging_daemon_engine::LinkFault;
 use messaging_egress::{CertificateFault, NoTrust, Trust};
 use tokio_tungstenite::Connector;
 
-/// The connector for `wss://`.
+/// Returns the connector for `wss://`.
 pub(crate) async fn connector(trust: &Trust) -> Result<Connector, LinkFault> {
     match trust.config().await {
         Ok(config) => Ok(Connector::Rustls(config)),
@@ -15,12 +15,12 @@ pub(crate) async fn connector(trust: &Trust) -> Result<Connector, LinkFault> {
     }
 }
 
-/// The connector for `ws://`, which never leaves this machine.
+/// Returns the connector for `ws://`, which never leaves this device.
 pub(crate) fn plain() -> Connector {
     Connector::Plain
 }
 
-/// Why a handshake failed, as far as the certificate says.
+/// Maps a failed TLS handshake to a `LinkFault`, naming the certificate problem if there is one.
 pub(crate) fn fault_of(error: &std::io::Error) -> LinkFault {
     match CertificateFault::of(error) {
         None => LinkFault::Tls,

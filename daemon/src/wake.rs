@@ -1,10 +1,10 @@
-//! Wakes clients that are away: one task for each attempt that the engine wishes for, ended within 10 s. Also runs the
-//! judge, whose command follows the same rules.
+//! Wakes idle clients. Each attempt that the engine requests runs in its own task and ends within
+//! 10 s. Also runs the judge, whose command follows the same rules.
 //!
 //! Spec: §8.6
 //!
-//! Whom to call, how often and how many at once is the engine's. Nothing of a call is logged but how it ended: no
-//! address, no password, no folder, no session, no word of what answered.
+//! The engine decides which clients to wake, how often, and how many at once. Only an attempt's
+//! outcome is logged, never an address, password, folder, session or response.
 
 pub(crate) mod command;
 mod judge;
@@ -23,17 +23,17 @@ use tokio::runtime::Handle;
 use crate::environment::Environment;
 use crate::owner::Inbox;
 
-/// Carries attempts out.
+/// Runs wake attempts.
 pub(crate) struct Waker {
     runtime: Handle,
     inbox: Inbox,
     places: Arc<Places>,
 }
 
-/// What attempts need of this machine.
+/// The environment and paths that wake attempts need.
 pub(crate) struct Places {
     pub(crate) environment: Environment,
-    /// The daemon's home, which a command is told.
+    /// The daemon's home, which commands get as `MESSAGING_HOME`.
     home: PathBuf,
 }
 
@@ -47,12 +47,12 @@ impl Waker {
         Self { runtime, inbox, places: Arc::new(Places { environment, home }) }
     }
 
-    /// What commands are run with.
+    /// Returns the environment and paths for running commands.
     pub(crate) fn places(&self) -> &Arc<Places> {
         &self.places
     }
 
-    /// Begins an attempt; its end comes as [`In::Woken`].
+    /// Starts an attempt. Its outcome arrives as [`In::Woken`].
     pub(crate) fn begin(&self, call: WakeId, host: WakeHost, ids: Vec<Ulid>) {
         let inbox = self.inbox.clone();
         let places = Arc::clone(&self.places);
@@ -66,18 +66,18 @@ impl Waker {
                     command::run(&command, &session, &ids, &places).await
                 }
             };
-            // A daemon that is gone needs no word.
+            // Ignore the error if the daemon has stopped.
             let _ = inbox.put(In::Woken { call, end }).await;
         });
     }
 
-    /// Starts the judge's command; its end comes as [`In::Judged`].
+    /// Starts the judge's command. Its outcome arrives as [`In::Judged`].
     pub(crate) fn judge(&self, call: JudgeId, argv: Vec<String>, seconds: u16, question: PeerText) {
         let inbox = self.inbox.clone();
         let places = Arc::clone(&self.places);
         self.runtime.spawn(async move {
             let output = judge::ask(argv, seconds, question, &places).await;
-            // The next daemon asks again.
+            // If the daemon has stopped, the next one runs the judge again.
             let _ = inbox.put(In::Judged { call, output }).await;
         });
     }

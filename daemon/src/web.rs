@@ -1,9 +1,10 @@
-//! Asks the account service for the engine: one task for each request, ended within 10 s.
+//! Sends the engine's requests to the account service. Each runs in its own task and ends within 10
+//! s.
 //!
 //! Spec: §2, §15.9
 //!
-//! It leaves this machine as the relay link does: past the same proxies, by the same certificates. Nothing of a request or
-//! an answer is logged: both may hold what is worth a token.
+//! Requests use the same proxies and certificates as the relay link. Requests and responses are
+//! never logged, because both may contain credentials.
 
 use messaging_daemon_engine::In;
 use messaging_directory_client::{WebAnswer, WebAsk, WebId};
@@ -13,7 +14,7 @@ use tokio::runtime::Handle;
 use crate::connector::Connector;
 use crate::owner::Inbox;
 
-/// Carries requests out.
+/// The runner for the engine's web requests.
 pub(crate) struct Web {
     runtime: Handle,
     inbox: Inbox,
@@ -25,19 +26,19 @@ impl Web {
         Self { runtime, inbox, ways }
     }
 
-    /// Begins a request; its end comes as [`In::Answered`].
+    /// Starts a request. Its result arrives as [`In::Answered`].
     pub(crate) fn begin(&self, id: WebId, ask: WebAsk) {
         let inbox = self.inbox.clone();
         let ways = self.ways.clone();
         self.runtime.spawn(async move {
             let answer = answer(&ask, &ways).await;
-            // A daemon that is gone needs no word.
+            // Ignore the error if the daemon has stopped.
             let _ = inbox.put(In::Answered { id, answer }).await;
         });
     }
 }
 
-/// Carries one request out. None when no answer came in time.
+/// Sends one request. Returns `None` if no response arrives in time.
 pub(crate) async fn answer(ask: &WebAsk, ways: &Connector) -> Option<WebAnswer> {
     carry(ask, ways).await.ok()
 }

@@ -1,4 +1,4 @@
-//! The daemon from outside: real homes, real sockets, real processes.
+//! End-to-end tests of the daemon, with real homes, sockets and processes.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -1,4 +1,4 @@
-//! Others in tests: whoever signs certificates, and proxies that do what a test likes.
+//! Test doubles: a certificate authority and scripted proxies.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -13,7 +13,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::*;
 
-/// Somebody who signs certificates, and the file that says so.
+/// A test certificate authority, with its certificate in a file.
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pub(crate) folder: TempDir,
@@ -34,7 +34,7 @@ impl Authority {
         self.folder.path().join("ca.pem")
     }
 
-    /// The server's side of TLS, with a certificate for these names.
+    /// Returns a TLS acceptor with a certificate for these names.
     pub(crate) fn acceptor(
         &self,
         names: &[&str],
@@ -57,20 +57,20 @@ impl Authority {
     }
 }
 
-/// What a proxy does once it has been asked.
+/// How a test proxy responds to a request.
 #[derive(Clone, Copy)]
 pub(crate) enum Manner {
-    /// Leads to this port, whatever it was asked for.
+    /// Tunnels to this port, whatever the request names.
     Leads(u16),
-    /// The same, for whoever brings a password.
+    /// Tunnels to this port if the request contains this password.
     LeadsThe(u16, &'static str),
-    /// Says this and hangs up.
+    /// Sends this response and disconnects.
     Says(&'static str),
-    /// Says nothing.
+    /// Never responds.
     IsSilent,
 }
 
-/// A proxy, and the heads of what it was asked.
+/// A test proxy that records the headers of its requests.
 pub(crate) struct Double {
     pub(crate) port: u16,
     asked: Arc<Mutex<Vec<String>>>,
@@ -124,7 +124,7 @@ impl Double {
     }
 }
 
-/// The ways out of an environment that names a proxy.
+/// Returns a connector for an environment with this proxy and these certificates.
 pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> Connector {
     let proxies =
         Proxies::read(|name| proxy.filter(|_| name == "HTTPS_PROXY").map(ToOwned::to_owned));

@@ -1,4 +1,4 @@
-//! Signed requests to the relay's files, and what their answers mean.
+//! Signed requests to the relay's file routes, and the interpretation of their responses.
 //!
 //! Spec: §6.10
 
@@ -17,23 +17,23 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::connector::Connector;
 
-/// The segments that are on their way at once, in each direction.
+/// The limit on concurrent segment transfers, in each direction.
 pub(super) const IN_FLIGHT: usize = 4;
 /// How long one segment may take.
 const SEGMENT_TIME: Duration = Duration::from_secs(300);
 
-/// What the engine lends for requests.
+/// The relay address and credentials that the engine provides for requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Access {
     pub(crate) url: RelayUrl,
     pub(crate) relay_key: Option<Hash>,
     pub(crate) realm: Hash,
     pub(crate) key: SigningKey,
-    /// Whether the link is up. A change ends the pause of every upload.
+    /// Whether the link is up. A change makes every paused upload retry.
     pub(crate) is_connected: bool,
 }
 
-/// The relay's files.
+/// The client for the relay's file routes.
 pub(crate) struct Relay {
     connector: Connector,
     pub(super) access: watch::Receiver<Option<Access>>,
@@ -45,11 +45,11 @@ pub(crate) struct Relay {
 /// Why a request did not succeed.
 #[derive(Clone, Debug)]
 pub(super) enum Setback {
-    /// A later try may succeed.
+    /// A retry may succeed.
     Later(&'static str),
     /// The relay does not know the file.
     Unknown,
-    /// No try will.
+    /// A permanent failure.
     Final(Error),
 }
 
@@ -127,7 +127,8 @@ impl Relay {
     }
 }
 
-/// The files lie beside the relay's `connect`, so a shard's path is kept.
+/// Builds a signed request. The file routes are beside the relay's `connect` route, so a shard's
+/// path prefix is kept.
 fn signed(access: &Access, method: &str, target: &str) -> Option<Request> {
     let connect = access.url.as_str().split('?').next()?;
     let relay = url::origin(access.url.as_str())?;
@@ -144,7 +145,8 @@ fn signed(access: &Access, method: &str, target: &str) -> Option<Request> {
     request.bearer(&token.sign(&access.key).ok()?).ok()
 }
 
-/// Only numbers of the relay's answer are repeated.
+/// Turns an error response into a `Setback`. Only numbers from the response are shown, never its
+/// text.
 fn setback(reply: &Reply, size: u64) -> Setback {
     let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
     let [limit, used] = ["limit", "used"].map(|name| body[name].as_u64().unwrap_or(0));

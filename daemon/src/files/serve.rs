@@ -24,9 +24,11 @@ use super::spool::{self, unwritable};
 const IDLE: Duration = Duration::from_secs(300);
 /// How long a download waits without progress.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// The same for a file that the relay does not know: its message may have overtaken it.
+/// How long a download waits for a file that the relay does not know, because its message may have
+/// arrived first.
 const SHORT_PATIENCE: Duration = Duration::from_secs(1);
-/// The bytes that two scans share, so that a credential across their border is found.
+/// The overlap between two scans, in bytes, so that a credential across a segment boundary is
+/// found.
 const OVERLAP: usize = 16 * 1_024;
 
 struct Client<'a> {
@@ -42,7 +44,7 @@ pub(super) fn client(files: &Arc<Files>, stream: Blocking) {
 }
 
 impl Client<'_> {
-    /// Returns the last reply.
+    /// Handles the client's request and returns the final reply.
     fn answer(&mut self) -> Result<Reply, Error> {
         let mut line = Vec::new();
         self.socket.by_ref().take(LINE_BYTES).read_until(b'\n', &mut line).map_err(|_| gone())?;
@@ -78,7 +80,8 @@ impl Client<'_> {
         let mut file = files.spool.create(id, layout.0)?;
         let mut store = || {
             let reserving = Arc::clone(files);
-            // A relay that is away is asked again by the upload.
+            // Only a permanent error fails here. If the relay is unreachable, the upload retries
+            // later.
             if upload
                 && let Err(Setback::Final(error)) =
                     wait(async move { reserving.relay.reserve(id, layout.0).await })?
@@ -132,7 +135,7 @@ impl Client<'_> {
         Ok(())
     }
 
-    /// Repeats the state each second, which also shows when the client has gone.
+    /// Reports an upload's state at least once a second, which also detects a disconnected client.
     fn watch(&mut self, id: FileId) -> Result<Reply, Error> {
         let found =
             self.files.uploads.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
@@ -199,7 +202,7 @@ impl Client<'_> {
         let mut request = ahead.pop_front();
         let mut failing_since = None;
         loop {
-            // A request that was made ahead may have failed long ago, so it is repeated at once.
+            // A prefetched request may have failed long ago, so retry it at once.
             let is_fresh = request.is_none();
             let setback = match Handle::current()
                 .block_on(request.take().unwrap_or_else(|| fetch(segment)))
@@ -253,7 +256,8 @@ fn gone() -> Error {
     Error::new(Code::DaemonUnavailable, "the transfer was interrupted", "run the command again.")
 }
 
-/// Finds credentials in a text file, segment by segment. As for git, a file is text if its first 8,000 bytes hold no NUL.
+/// Finds credentials in a text file, segment by segment. As in git, a file is text if its first
+/// 8,000 bytes contain no NUL.
 #[derive(Default)]
 struct Scanner {
     is_text: Option<bool>,

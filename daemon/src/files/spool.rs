@@ -19,10 +19,10 @@ const UP: &str = "up";
 const LOCAL: &str = "local";
 /// The disk space that files leave for the database.
 const RESERVE: u64 = 64 << 20;
-/// How long a file is kept: as long as its message may be on its way.
+/// How long a file is kept, which is the lifetime of its message.
 pub(super) const KEPT: Duration = Duration::from_millis(TTL_MS);
 
-/// Held from counting the used bytes until the new file counts too.
+/// Serializes file creation, from the quota check until the new file counts against the quota.
 static CREATING: Mutex<()> = Mutex::new(());
 
 /// The ciphertext that this device keeps.
@@ -33,7 +33,8 @@ pub(crate) struct Spool {
 }
 
 impl Spool {
-    /// Creates the file for `size` bytes of plaintext. Errors: `too_large` without room for it.
+    /// Creates the file for `size` bytes of plaintext. Errors: `too_large` if there is not enough
+    /// space.
     pub(super) fn create(&self, id: FileId, size: u64) -> Result<File, Error> {
         files::create_private_folders(&self.folder).map_err(|why| unwritable(&why))?;
         let _turn = CREATING.lock().unwrap_or_else(PoisonError::into_inner);
@@ -82,7 +83,7 @@ impl Spool {
             .try_for_each(|folder| files::sync(folder))
     }
 
-    /// Opens a whole file.
+    /// Opens a complete file.
     pub(super) fn open(&self, id: FileId) -> Option<File> {
         [UP, LOCAL].into_iter().find_map(|state| File::open(self.path(id, state)).ok())
     }
@@ -94,7 +95,8 @@ impl Spool {
         }
     }
 
-    /// Lists the work that the last run left: whole files to upload, and others to discard.
+    /// Lists the files that the last run left, each with whether it is complete. Complete files are
+    /// uploaded, and the others discarded.
     pub(super) fn leftovers(&self) -> Vec<(FileId, bool)> {
         self.entries()
             .filter(|(_, state, _)| state != LOCAL)
@@ -102,7 +104,7 @@ impl Spool {
             .collect()
     }
 
-    /// Deletes the local files that have expired. An upload ends its own file.
+    /// Deletes the local files that have expired. Uploads delete their own files.
     pub(super) fn sweep(&self, now: SystemTime) {
         for (id, state, found) in self.entries() {
             if state == LOCAL && found.modified().is_ok_and(|at| at + KEPT < now) {
@@ -124,7 +126,7 @@ impl Spool {
     }
 }
 
-/// Reads one segment of ciphertext, which is short if the file is.
+/// Reads one segment of ciphertext. The result is short if the file is truncated.
 pub(super) fn read_segment(mut file: &File, layout: Layout, segment: u32) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(layout.sealed_length(segment));
     file.seek(SeekFrom::Start(Layout::sealed_offset(segment)))?;

@@ -1,4 +1,4 @@
-//! Uploads a spooled file, for as long as its message may be on its way.
+//! Uploads a spooled file, retrying for as long as its message may be in transit.
 //!
 //! Spec: §6.10
 
@@ -20,7 +20,8 @@ use super::spool::{self, KEPT};
 const RETRY: Backoff = Backoff::new(100, 10_000);
 
 impl Files {
-    /// Starts the upload of a whole file. The file leaves the spool when that ends, however it ends.
+    /// Starts uploading a complete file. The file is removed from the spool when the upload
+    /// succeeds or fails.
     pub(super) fn start_upload(self: &Arc<Self>, id: FileId) {
         let (state, watcher) = watch::channel(Reply::Progress { bytes: 0 });
         let files = Arc::clone(self);

@@ -1,4 +1,4 @@
-//! Why a start under a host ends, in words for whoever runs the host.
+//! Startup errors under a host, with messages for the host's operator.
 //!
 //! Spec: §8.1, §8.11
 
@@ -8,41 +8,41 @@ use messaging_core::code::{Code, Failure};
 
 use crate::exit::status;
 
-/// What is wrong between a home and its host.
+/// A problem between a home and its host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HostFault {
-    /// A variable of the host's is missing, or holds something else.
+    /// A host variable is missing or invalid.
     Variable {
-        /// Its name.
+        /// The variable's name.
         name: &'static str,
-        /// What it must hold.
+        /// A description of the valid values.
         wants: &'static str,
     },
-    /// A variable that only a host sets is there, and the start is not by the environment.
+    /// A host variable is set, but the daemon was not started through the host's environment alone.
     Mixed(&'static str),
-    /// The path of the folder for the sockets leaves no room for a socket's address (bytes).
+    /// The socket folder's path is too long for a socket's address, in bytes.
     RunTooLong {
         /// The length of the absolute path.
         bytes: usize,
-        /// The longest that fits.
+        /// The maximum length.
         limit: usize,
     },
     /// The sockets are for a group that the daemon's user is not in.
     NotInGroup,
-    /// The file of the action key holds no such key.
+    /// The action key file is missing or has no valid key.
     ActionKey(Failure),
-    /// The home is a host's, and nobody named the host.
+    /// The home is managed by a host, but the daemon was started without one.
     Unnamed,
-    /// The home is in another realm than the host says.
+    /// The home is in a different realm than the host specifies.
     OtherRealm {
-        /// The member of the realm that differs.
+        /// The realm field that differs.
         member: &'static str,
         /// Its value in the home.
         home: String,
-        /// Its value by the host.
+        /// The value that the host specifies.
         host: String,
     },
-    /// The directory did not say that it serves the host's realm.
+    /// The directory did not confirm that it serves the host's realm.
     NoRealm(Failure),
 }
 
@@ -67,7 +67,7 @@ impl HostFault {
         }
     }
 
-    /// The one step that helps.
+    /// Returns the suggested fix.
     pub(crate) fn remedy(&self) -> String {
         match self {
             Self::Variable { name, .. } => format!("configure the host to set {name}"),
@@ -111,7 +111,7 @@ impl fmt::Display for HostFault {
             Self::Unnamed => {
                 f.write_str("this home is managed by a host, and needs the host's action key")
             }
-            // Neither is a secret; whatever is odd in them is escaped.
+            // Neither value is a secret, and unusual characters are escaped.
             Self::OtherRealm { member, home, host } => {
                 write!(
                     f,

@@ -49,7 +49,7 @@ pub(crate) struct HostFlags {
 }
 
 impl HostFlags {
-    /// What they say; none for a start that is no host's.
+    /// Returns the host's settings, or `None` without `--deployment`.
     pub(crate) fn supervision(&self) -> Option<Supervision> {
         self.deployment.as_ref()?;
         Some(Supervision {

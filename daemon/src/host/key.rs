@@ -1,4 +1,4 @@
-//! The host's public action key: with it the daemon knows whose grants it takes.
+//! The host's public action key, which the daemon uses to verify the host's grants.
 //!
 //! Spec: §8.11 "`--act-key`"
 
@@ -12,10 +12,11 @@ use super::HostFault;
 use crate::exit::{PrivacyRule, StartError};
 use crate::private_file;
 
-/// Reads the key file. It is read once: another key is another start.
+/// Reads the key file. It is read only once, so changing the key needs a restart.
 ///
-/// Errors: [`StartError::NotPrivate`] for anything but a plain file of this user or root that nobody else may write;
-/// [`HostFault::ActionKey`] for a file that is not there, or holds anything but a public Ed25519 key.
+/// Errors: [`StartError::NotPrivate`] unless it is a regular file, owned by this user or root, that
+/// no other user can write; [`HostFault::ActionKey`] if the file is missing or is not a public
+/// Ed25519 key.
 pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
     let not_private = |rule| StartError::NotPrivate { what: WHAT, rule };
     let (bytes, owner) = match private_file::read_private(path, KEY_BYTES) {
@@ -39,7 +40,7 @@ pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
 }
 
 const WHAT: &str = "the action key";
-/// The largest file; what is longer is read one byte further, and refused.
+/// The maximum file size. One more byte is read to detect and refuse a longer file.
 const KEY_BYTES: usize = 4_096;
 
 #[cfg(test)]

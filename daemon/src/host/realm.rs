@@ -1,4 +1,4 @@
-//! The home of a host: in the directory realm that the host means, and served under its grants only.
+//! Checks that a host's home is in the host's directory realm, and is run only under that host.
 //!
 //! Spec: §8.11 "The first start", "Every later start"
 
@@ -12,14 +12,16 @@ use crate::config;
 use crate::exit::StartError;
 use crate::home::Home;
 
-/// The settings of a home, once it is sure that this start may serve it.
+/// Checks that this start may serve the home, and returns the home's settings.
 ///
-/// A host's first start gives the home its realm and makes it the host's, every later one sees that it is the same. Without a
-/// host nobody serves a home that is a host's. `ask` asks the directory which realm it serves. Only a first start whose host names the realm does that.
+/// A host's first start saves the realm and marks the home as managed by the host. Later starts
+/// check that the realm is unchanged. A managed home is never served without a host. `ask` queries
+/// the directory for its realm, only on a first start whose host specifies the realm.
 ///
-/// Errors: [`HostFault::NoRealm`] when the directory does not answer or serves another realm, [`HostFault::OtherRealm`] when
-/// the home is in another one, [`HostFault::Unnamed`] without its host, [`StartError::Config`] for a home that can be no
-/// host's. Nothing was written.
+/// Errors: [`HostFault::NoRealm`] if the directory does not answer or serves another realm,
+/// [`HostFault::OtherRealm`] if the home is in another realm, [`HostFault::Unnamed`] if a managed
+/// home is started without its host, [`StartError::Config`] if a host cannot run this home. Nothing
+/// was written.
 pub(crate) async fn settle(
     home: &Home,
     host: Option<&Supervision>,
@@ -59,7 +61,7 @@ pub(crate) async fn settle(
     config::load(home)
 }
 
-/// The realm that the directory serves, when it is the one that the host names.
+/// Fetches the directory's realm, and checks that it is the one that the host specifies.
 async fn served(
     named: &Pins,
     ask: impl AsyncFnOnce(WebAsk) -> Option<WebAnswer>,
@@ -115,7 +117,7 @@ mod tests {
         }
     }
 
-    /// What a directory answers that serves `pins`.
+    /// Returns the response of a directory that serves `pins`.
     fn document(pins: &Pins) -> WebAnswer {
         let mut document = pins.to_value();
         document["realm"] = json!(pins.realm.realm);
@@ -144,7 +146,7 @@ mod tests {
         .unwrap()
     }
 
-    /// A start that has nothing to ask.
+    /// Runs a later start, which must not query the directory.
     fn later<'a>(
         home: &Home,
         host: impl Into<Option<&'a Supervision>>,

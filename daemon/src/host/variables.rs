@@ -1,4 +1,4 @@
-//! The environment by which a host starts the daemon, as it starts every service of its own.
+//! The environment variables with which a host starts the daemon, like any of its other services.
 //!
 //! Spec: §8.11 "The environment"
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{HostFault, Supervision};
 
-/// The variable that begins a start by the environment.
+/// The variable that selects configuration by environment.
 pub(crate) const ACTION_KEY: &str = "JELLY_ACTION_KEY";
 const LABEL: &str = "JELLY_DEVICE_LABEL";
 const SOCKET_GROUP: &str = "JELLY_SOCKET_GROUP";
@@ -21,17 +21,17 @@ const SNAPSHOT_GROUP: &str = "JELLY_SNAPSHOT_GROUP";
 const ISSUER: &str = "JELLY_ID_ISSUER";
 const RESOURCES: &str = "JELLY_RESOURCES";
 const ANCHOR: &str = "JELLY_SERVICE_ANCHOR";
-/// systemd's, for any unit: they mean something beside the others only.
+/// systemd sets these for any unit, so they count only together with the host variables.
 const HOME: &str = "STATE_DIRECTORY";
 const RUN: &str = "RUNTIME_DIRECTORY";
 
-/// The variables that only a host sets, the one that begins a start first.
+/// The variables that only a host sets, with `ACTION_KEY` first.
 pub(crate) const MEANT_FOR_A_HOST: [&str; 7] =
     [ACTION_KEY, LABEL, SOCKET_GROUP, SNAPSHOT_GROUP, ISSUER, RESOURCES, ANCHOR];
 
-/// A home and its host, as the environment names them. An empty variable counts as none.
+/// Reads the home and the host's settings from the environment. An empty variable counts as unset.
 ///
-/// Errors: [`HostFault::Variable`] for the first one that is missing or means nothing.
+/// Errors: [`HostFault::Variable`] for the first variable that is missing or invalid.
 pub(crate) fn read(
     variable: &dyn Fn(&str) -> Option<OsString>,
 ) -> Result<(PathBuf, Supervision), HostFault> {
@@ -75,7 +75,8 @@ pub(crate) fn read(
     Ok((home, supervision))
 }
 
-/// One absolute path. systemd joins several folders with colons; on Windows a list has semicolons.
+/// Parses a single absolute path. Rejects lists, which systemd joins with colons, and Windows with
+/// semicolons.
 fn path(value: Option<OsString>) -> Option<PathBuf> {
     let value = value.filter(|value| std::env::split_paths(value).count() == 1)?;
     Some(PathBuf::from(value)).filter(|path| path.is_absolute())
@@ -83,11 +84,11 @@ fn path(value: Option<OsString>) -> Option<PathBuf> {
 
 fn group(text: &str) -> Option<u32> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());
-    // The last number is no group: to the system it means "as it is".
+    // `u32::MAX` is not a group id: the system reads it as "leave unchanged".
     text.parse().ok().filter(|group| is_plain && *group != u32::MAX)
 }
 
-/// The resource and the relay of the one service that is named `messaging`.
+/// Returns the resource and relay URL of the single service named `messaging`.
 fn messaging(text: &str) -> Option<(String, RelayUrl)> {
     let listed = json::parse(text.as_bytes(), RESOURCES_BYTES).ok()?;
     let is_ours =
@@ -106,7 +107,7 @@ const ONE_SERVICE: &str =
     "a JSON list with one service named messaging, whose url is an https:// origin";
 const ISSUER_URL: &str = "the https:// address of the account service";
 const ED25519: &str = "the Ed25519 public key of the directory";
-/// Largest list of services, bytes.
+/// The maximum size of the list of services, in bytes.
 const RESOURCES_BYTES: usize = 262_144;
 
 #[cfg(test)]
@@ -139,7 +140,7 @@ mod tests {
         super::read(&|name| variables.get(name).map(OsString::from))
     }
 
-    /// What is wrong once `name` has another value.
+    /// Returns the variable that is reported as invalid when `name` is set to `value`.
     fn fault(name: &'static str, value: &str) -> &'static str {
         let mut variables = variables();
         variables.insert(name, value.to_owned());

@@ -1,4 +1,5 @@
-//! One connection: hello first, then requests in and lines out, until either side ends it.
+//! One client connection: writes the hello, then reads requests and writes lines until either side
+//! closes it.
 //!
 //! Spec: §8.2 "Hello"
 
@@ -25,16 +26,17 @@ use crate::owner::{Gone, Inbox};
 
 /// The engine as a connection sees it.
 pub(super) struct Engine {
-    /// Where its inputs go.
+    /// The engine's inbox.
     pub(super) inbox: Inbox,
-    /// How it was after its last turn: `daemon.health` is answered from here, so that neither a slow disk nor a
-    /// long turn keeps whoever watches over the daemon waiting.
+    /// The engine's health after its last turn. `daemon.health` is answered from here, so that a
+    /// slow disk or a long turn does not delay a supervisor.
     pub(super) health: watch::Receiver<DaemonHealth>,
 }
 
-/// Serves one connection to its end. The owner hears of it only after the hello is written.
+/// Serves one connection until it ends. The owner is notified of it only after the hello is
+/// written.
 pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8], engine: &Engine) {
-    // Asked before the hello: a client may be gone right after it.
+    // Look up the lineage before the hello, because the client may exit right after it.
     let lineage = lineage(&stream);
     let (read, mut write) = stream.into_split();
     match timeout(HELLO_TIMEOUT, write.write_all(hello)).await {
@@ -50,7 +52,7 @@ pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8]
         _ = cut => {}
         () = talk(read, writer, conn, engine) => {}
     }
-    // An owner that is gone has no use for goodbyes.
+    // Ignore the error if the owner has already ended.
     let _ = engine.inbox.put(In::IpcClosed { conn }).await;
 }
 
@@ -63,7 +65,7 @@ async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine)
     };
     match ended {
         Ok(Ended::Closed) => {
-            // The client said all it had to say; what is under way is still answered.
+            // The client closed its write side. Requests in flight are still answered.
             let answered = async {
                 let _ = outlet.slots.acquire_many(ALL_SLOTS).await;
             };
@@ -78,7 +80,7 @@ async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine)
         Ok(Ended::TooLong) => {
             outlet.answer(error_line(None, Refusal::LineTooLong.into()));
             outlet.end();
-            // Reading on lets the client come to the answer: it is still busy writing.
+            // Keep draining, so that a client that is still writing can finish and read the error.
             let _ = timeout(LINGER, async {
                 speak.await;
                 discard(&mut read).await;
@@ -86,7 +88,7 @@ async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine)
             .await;
         }
         Err(Gone) => {
-            // The owner says goodbye through the queue.
+            // The owner is stopping, and closes the connection through the queue.
             let _ = timeout(LINGER, speak).await;
         }
     }
@@ -97,7 +99,8 @@ enum Ended {
     TooLong,
 }
 
-/// Who started the client. The kernel names its process; an id that was used again in the meantime is another family.
+/// Returns the client's process ancestry, starting from the pid that the kernel reports. A pid that
+/// was reused meanwhile gives another process's ancestry.
 fn lineage(stream: &Stream) -> Lineage {
     let Some(family) = local::peer(stream).and_then(Family::of) else { return Lineage::default() };
     let id = |process: Process| ProcessId { pid: process.pid, start: process.start };
@@ -105,15 +108,15 @@ fn lineage(stream: &Stream) -> Lineage {
         process: Some(id(family.me)),
         host: family.agents_host().map(id),
         is_typed: family.is_typed(),
-        // Windows cannot tell.
+        // This cannot be detected on Windows.
         has_terminal: cfg!(unix) && family.me.reads_terminal(),
         shows_agent: messaging_harness::caller::shows_agent(&family),
         ancestors: family.ancestors.iter().map(|(process, _)| id(*process)).collect(),
     }
 }
 
-/// Reads requests and brings them to the owner, while slots are free. What is no request at all
-/// is answered here, and so is who asks for the health alone.
+/// Reads requests and passes them to the owner while slots are free. Malformed requests and health
+/// checks are answered here.
 async fn listen(
     read: &mut ReadHalf,
     outlet: &Outlet,
@@ -147,7 +150,8 @@ async fn listen(
     }
 }
 
-/// Whether a request is `daemon.health` as it should be; what is wrong with another one is the engine's to say.
+/// Whether a request is a well-formed `daemon.health`. The engine reports the errors of a malformed
+/// one.
 fn asks_for_health(request: &Request) -> bool {
     let has_nothing = |params: &Value| params.as_object().is_some_and(Map::is_empty);
     request.method == Method::DaemonHealth.name()
@@ -160,11 +164,11 @@ async fn discard(read: &mut ReadHalf) {
     while read.read(&mut waste).await.is_ok_and(|bytes| bytes > 0) {}
 }
 
-/// Every slot of a connection free again.
+/// The total number of a connection's request slots.
 const ALL_SLOTS: u32 = 64;
 const _: () = assert!(ALL_SLOTS as usize == IN_FLIGHT);
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
-/// What a client that has closed its side gets for the answers under way.
+/// How long pending answers may take after a client has closed its write side.
 const LAST_ANSWERS: Duration = Duration::from_secs(2);
 const LINGER: Duration = Duration::from_secs(1);
 const CHUNK: usize = 16 * 1024;
@@ -192,7 +196,7 @@ mod tests {
 
     #[tokio::test]
     async fn health_is_answered_while_the_engine_is_in_a_turn() {
-        // Nobody takes what arrives here: a turn that waits for its disk.
+        // Nothing reads this inbox, which simulates a turn that is blocked on the disk.
         let (inbox, mut arrivals) = Inbox::new();
         let (told, seen) = watch::channel(health(false));
         let engine = Engine { inbox, health: seen };
@@ -214,7 +218,7 @@ mod tests {
         }
         assert_eq!(asked, [(0.into(), false.into()), (1.into(), true.into())]);
 
-        // What is not asked as it should be is the engine's to refuse.
+        // A malformed health request is left for the engine to refuse.
         let wrong =
             b"{\"jsonrpc\":\"2.0\",\"id\":3,\"method\":\"daemon.health\",\"params\":{\"x\":1}}\n";
         write.write_all(wrong).await.unwrap();

@@ -29,13 +29,13 @@ pub(crate) struct Door {
 #[derive(Clone)]
 pub(crate) struct Shared {
     pub(crate) inbox: Inbox,
-    /// The hello line, its end included.
+    /// The hello line, including its line feed.
     pub(crate) hello: Arc<[u8]>,
-    /// Connection ids rise across both sockets.
+    /// The counter for connection ids, shared by both sockets.
     pub(crate) ids: Arc<AtomicU64>,
     pub(crate) log: Logger,
     pub(crate) stopping: watch::Receiver<bool>,
-    /// How the engine was after its last turn.
+    /// The engine's health after its last turn.
     pub(crate) health: watch::Receiver<DaemonHealth>,
 }
 
@@ -53,7 +53,7 @@ impl Door {
             match accepted {
                 Ok(stream) => self.admit(stream, &room, &mut shared),
                 Err(_) => {
-                    // Out of descriptors, most likely: the next attempt must not spin.
+                    // Probably out of file descriptors. Pause so that the loop does not spin.
                     log::write(&shared.log, &LogEvent::IpcRefused { reason: "accept" });
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }

@@ -1,5 +1,5 @@
-//! The way out to one client: a line is written at once by whoever has it, and queued only behind a full socket. The queue is
-//! bounded in bytes, and cut when a client stops reading.
+//! Output to one client. The sending thread writes a line directly, and queues it only if the
+//! socket is full. The queue has a byte limit, and a client that stops reading is disconnected.
 //!
 //! Spec: §8.2
 
@@ -10,11 +10,11 @@ use messaging_ipc::line::{BACKLOG_BYTES, IN_FLIGHT};
 use messaging_runtime::local::WriteHalf;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-/// Where lines are put, by the owner and by the connection's task. Nothing here waits for the client.
+/// The sending side, shared by the owner and the connection's task. It never waits for the client.
 pub(super) struct Outlet {
-    /// Requests that may still be read. A slot is given back when its answer has been written.
+    /// Permits for requests in flight. A slot is released when its answer has been written.
     pub(super) slots: Semaphore,
-    /// It is the [`Writer`]'s, and closes with it.
+    /// The socket, which the [`Writer`] owns and closes.
     socket: Weak<WriteHalf>,
     queued: mpsc::UnboundedSender<Outgoing>,
     /// Held during a write, so that two lines never mix.
@@ -23,25 +23,26 @@ pub(super) struct Outlet {
 
 #[derive(Default)]
 struct Backlog {
-    /// Queued and not yet written. While there are any, the socket is the writer's alone.
+    /// The bytes queued and not yet written. While this is nonzero, only the writer uses the
+    /// socket.
     bytes: usize,
     ended: bool,
 }
 
 enum Outgoing {
-    /// What is left of a line; `answers` when it is the answer to a request.
+    /// The unwritten rest of a line. `answers` is set if the line answers a request.
     Line { rest: Vec<u8>, answers: bool },
     /// Write what came before, then close.
     End,
 }
 
-/// The owner's end. Dropping it cuts the connection at once, whatever is still queued.
+/// The owner's end. Dropping it closes the connection at once, and discards queued lines.
 pub(crate) struct LineQueue {
     outlet: Arc<Outlet>,
     _cut: oneshot::Sender<()>,
 }
 
-/// Writes what had to be queued.
+/// The task that writes the queued lines.
 pub(super) struct Writer {
     pub(super) outlet: Arc<Outlet>,
     socket: Arc<WriteHalf>,
@@ -66,7 +67,8 @@ pub(super) fn queue(socket: WriteHalf) -> (LineQueue, Writer, Cut) {
 }
 
 impl Outlet {
-    /// Answers a line that never reaches the owner. At most one for each slot can wait.
+    /// Answers a request without involving the owner. At most one such answer per slot can be
+    /// queued.
     pub(super) fn answer(&self, line: Vec<u8>) {
         self.put(line, true);
     }
@@ -77,33 +79,34 @@ impl Outlet {
         let _ = self.queued.send(Outgoing::End);
     }
 
-    /// Sends a line with its line feed, and says how many bytes wait now.
+    /// Sends a line that includes its line feed. Returns the number of bytes now queued.
     fn put(&self, mut line: Vec<u8>, answers: bool) -> usize {
         let mut backlog = self.backlog();
         let Some(socket) = self.socket.upgrade().filter(|_| !backlog.ended) else { return 0 };
         if backlog.bytes == 0 {
-            // The writer meets the same error, and ends the connection.
+            // Ignore a write error: the writer hits it too, and ends the connection.
             line.drain(..socket.try_write(&line).unwrap_or(0));
         }
         if line.is_empty() {
             self.slots.add_permits(usize::from(answers));
         } else {
             backlog.bytes += line.len();
-            // A task that has ended takes nothing more; its goodbye is on the way to the owner.
+            // This fails only if the task has ended, which the task reports to the owner itself.
             let _ = self.queued.send(Outgoing::Line { rest: line, answers });
         }
         backlog.bytes
     }
 
-    /// It changes in single steps: a panic elsewhere cannot leave it half changed.
+    /// Ignores poisoning: the backlog changes in single steps, so a panic cannot leave it
+    /// inconsistent.
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
         self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl LineQueue {
-    /// Sends one line. `false` when the client has fallen too far behind: the caller then drops
-    /// the queue, which cuts the connection.
+    /// Sends one line. Returns `false` if the client has fallen too far behind; the caller then
+    /// drops the queue, which closes the connection.
     pub(crate) fn push(&self, line: Vec<u8>, answers: bool) -> bool {
         self.outlet.put(line, answers) <= BACKLOG_BYTES
     }

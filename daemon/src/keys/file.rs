@@ -26,8 +26,8 @@ pub(super) enum Stored {
 
 /// Reads `identity.json`, or returns `None` when the home has none yet.
 ///
-/// Errors: [`StartError::NotPrivate`] for anything but this user's own plain file without access
-/// for others; [`StartError::Identity`] for a wrong shape, or keys that do not belong together.
+/// Errors: [`StartError::NotPrivate`] unless it is a regular file of this user that others cannot
+/// access; [`StartError::Identity`] for invalid contents or mismatched keys.
 pub(super) fn load(home: &Home) -> Result<Option<Stored>, StartError> {
     let Some(bytes) = read(&home.identity(), IDENTITY)? else { return Ok(None) };
     let stored = |value: &Value| match value.get("store") {
@@ -37,7 +37,7 @@ pub(super) fn load(home: &Home) -> Result<Option<Stored>, StartError> {
     parse(&bytes, stored).map(Some).map_err(StartError::Identity)
 }
 
-/// Reads the keys that wait for a place in a team, or `None` when none do.
+/// Reads the keys that are waiting to be added to a team, or returns `None` if there are none.
 ///
 /// Errors: as [`load`], with [`StartError::Pairing`] for the contents.
 pub(crate) fn load_pairing(home: &Home) -> Result<Option<PairingFile>, StartError> {
@@ -45,7 +45,8 @@ pub(crate) fn load_pairing(home: &Home) -> Result<Option<PairingFile>, StartErro
     parse(&bytes, PairingFile::read).map(Some).map_err(StartError::Pairing)
 }
 
-/// Replaces `identity.json` in one step; once this returns, `value` is on disk, and the keys that were replaced are not.
+/// Replaces `identity.json` atomically. Once this returns, `value` is on disk and the replaced keys
+/// are erased.
 pub(super) fn save(home: &Home, value: Value) -> Result<(), StartError> {
     write(&home.identity(), value).map_err(|error| StartError::System { what: IDENTITY, error })
 }
@@ -63,17 +64,18 @@ pub(super) fn same(one: &IdentityFile, other: &IdentityFile) -> bool {
     secret(one) == secret(other)
 }
 
-/// Replaces the keys that wait, as [`save`] does.
+/// Replaces the pending keys in `pairing.json`, as [`save`] does.
 pub(crate) fn save_pairing(home: &Home, pairing: &PairingFile) -> io::Result<()> {
     write(&home.pairing(), pairing.to_value())
 }
 
-/// Erases the keys that wait, from the disk too.
+/// Erases the pending keys in `pairing.json` from the disk.
 pub(crate) fn erase_pairing(home: &Home) -> io::Result<()> {
     private_file::erase_private(&home.pairing())
 }
 
-/// Erases what a write left that a crash ended: it may hold keys that this home must not have any more.
+/// Erases the temporary files of a write that a crash interrupted. They may contain keys that this
+/// home must no longer have.
 pub(crate) fn clear_leftovers(home: &Home) -> Result<(), StartError> {
     for (what, path) in [(IDENTITY, home.identity()), (PAIRING, home.pairing())] {
         private_file::erase_staged(&path).map_err(|error| StartError::System { what, error })?;
@@ -113,7 +115,7 @@ fn write(path: &Path, mut value: Value) -> io::Result<()> {
     private_file::write_secret(path, &text.map_err(io::Error::other)?)
 }
 
-/// Overwrites every text of a value that held private keys, before its memory is given back.
+/// Zeroes every string in a value that contains private keys, before its memory is freed.
 fn wipe(value: &mut Value) {
     match value {
         Value::String(text) => text.zeroize(),

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::pointer::Pointer;
 use crate::exit::status;
 
-/// Adds, reads and deletes the item that a pointer names.
+/// A keychain that can add, read and delete the item that a pointer names.
 pub(crate) trait Keychain {
     /// Adds an item that does not exist yet. The secret is printable ASCII.
     fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError>;

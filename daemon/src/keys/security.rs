@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 use super::keychain::{Keychain, KeychainError};
 use super::pointer::Pointer;
 
-/// Runs `security`.
+/// A keychain that is accessed by running `security`.
 pub(crate) struct Security {
     /// `None` on a system without a keychain.
     program: Option<PathBuf>,
@@ -25,12 +25,13 @@ pub(crate) struct Security {
 }
 
 impl Security {
-    /// Leaves a person time to answer a dialog.
+    /// Returns a keychain whose timeout leaves a person time to answer a dialog.
     pub(super) fn patient() -> Self {
         Self { program: program(), patience: Duration::from_secs(120) }
     }
 
-    /// Gives up soon, because a running daemon serves nobody while it saves keys.
+    /// Returns a keychain with a short timeout, because a running daemon is blocked while it saves
+    /// keys.
     pub(super) fn brief() -> Self {
         Self { program: program(), patience: Duration::from_secs(10) }
     }
@@ -90,7 +91,7 @@ impl Keychain for Security {
     }
 }
 
-/// Returns the path of `security`. Tests of a debug build can name a stand-in; a release build cannot.
+/// Returns the path of `security`. Only a debug build lets tests substitute another program.
 fn program() -> Option<PathBuf> {
     #[cfg(debug_assertions)]
     if let Some(program) = std::env::var_os("MESSAGING_DEBUG_SECURITY") {

@@ -1,4 +1,4 @@
-//! The identity store over a keychain in memory that can fail at any step.
+//! Tests the identity store against an in-memory keychain that can fail at any step.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ struct Double {
     steps: Cell<Option<usize>>,
     /// Whether the first failing step still takes effect.
     applies: Cell<bool>,
-    /// Stores this instead of a secret.
+    /// If set, this is stored instead of the secret.
     garbles: RefCell<Option<String>>,
     reads: Cell<usize>,
 }

@@ -1,4 +1,4 @@
-//! From an address to an open WebSocket: the way out, TLS, the upgrade.
+//! Opens a WebSocket to a URL: the TCP connection or proxy tunnel, TLS, and the upgrade.
 //!
 //! Spec: §7 "Connecting", "TLS"
 
@@ -16,7 +16,7 @@ use super::{Socket, fault_of};
 use crate::connector::Connector;
 use crate::tls;
 
-/// Opens a WebSocket. The caller bounds the time.
+/// Opens a WebSocket. The caller must apply a timeout.
 pub(super) async fn dial(
     url: &str,
     relay_key: Option<Hash>,
@@ -32,7 +32,8 @@ pub(super) async fn dial(
     let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
     let port = request.uri().port_u16().unwrap_or(if secure { 443 } else { 80 });
     let stream = ways.connect(&host, port, secure).await?;
-    // Frames are small and awaited; Nagle would hold each back for the last one's answer.
+    // Frames are small and latency-sensitive. Nagle's algorithm would delay each until the previous
+    // one is acknowledged.
     let _ = stream.set_nodelay(true);
     let connector =
         if secure { tls::connector(&ways.trust.or_pinned(relay_key)).await? } else { tls::plain() };
@@ -61,7 +62,7 @@ fn request(url: &str) -> Result<Request, LinkFault> {
     Ok(request)
 }
 
-/// Both limits, or a message in pieces would pass.
+/// Limits both frames and messages, so that a fragmented message cannot exceed the limit.
 fn limits(max_frame: usize) -> WebSocketConfig {
     WebSocketConfig::default()
         .max_frame_size(Some(max_frame))

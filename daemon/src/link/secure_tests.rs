@@ -1,4 +1,4 @@
-//! The way out: certificates and proxies.
+//! Tests the link's certificate checks and proxy support.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use super::*;
 use crate::connector::doubles::{Authority, Double, Manner, ways};
 
 impl Authority {
-    /// A relay with a certificate for these names, on a port of its own.
+    /// Starts a mock relay with a certificate for these names, and returns its port.
     async fn relay(&self, names: &[&str], change: impl FnOnce(&mut CertificateParams)) -> u16 {
         let acceptor = self.acceptor(names, change);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -38,7 +38,7 @@ impl Authority {
     }
 }
 
-/// What a dial comes to: a link, or what was wrong.
+/// Connects, and returns the link or the fault.
 async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, LinkFault> {
     let mut rig = Rig::with(ways).await;
     let url = format!("wss://{host}:{port}/v1/connect");
@@ -97,7 +97,7 @@ async fn a_proxy_that_leads_nowhere_is_told_apart() {
         let proxy = Double::new(Manner::Says(words)).await;
         let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
         let end = outcome(out, "relay.test", 443).await.err().expect("no link");
-        // Words that come later than the answer are met as a handshake that fails.
+        // Bytes that arrive after the proxy's response show up as a failed TLS handshake.
         assert!(
             end == why || words.contains("its own") && end == LinkFault::Tls,
             "{words}: {end:?}"

@@ -1,4 +1,4 @@
-//! The link against a relay's side that does what a test likes.
+//! Tests the link against a scripted relay.
 
 use futures_util::FutureExt as _;
 use messaging_egress::Trust;
@@ -15,7 +15,7 @@ use crate::owner::Arrival;
 
 pub(super) const MAX_FRAME: usize = 1_000;
 
-/// A relay's side of one connection, and the link's two ends.
+/// The relay's side of one connection, and the link's command and report channels.
 pub(super) struct Rig {
     listener: TcpListener,
     pub(super) commands: mpsc::UnboundedSender<LinkCommand>,
@@ -174,7 +174,7 @@ async fn a_new_dial_takes_the_place_of_the_old_link_without_a_word_about_it() {
     let mut first = rig.up(1).await;
     let mut second = rig.up(2).await;
     assert!(!matches!(first.next().await, Some(Ok(Message::Text(_)))));
-    // What is meant for the old link goes nowhere.
+    // A send for the old link is dropped.
     for (link, text) in [(1, "old"), (2, "new")] {
         let send = LinkCommand::Send { link: LinkId(link), text: text.into() };
         rig.commands.send(send).unwrap();
@@ -204,7 +204,7 @@ async fn a_quiet_relay_that_answers_pings_keeps_its_link_and_a_dead_one_is_found
     let began = Instant::now();
     let (last_words, mut told) = tokio::sync::oneshot::channel::<()>();
     let alive = tokio::spawn(async move {
-        // Whoever reads answers pings; then it reads no more.
+        // Reading answers pings automatically. The server stops reading when it is signalled.
         loop {
             tokio::select! {
                 _ = &mut told => return server,
@@ -228,7 +228,7 @@ async fn a_relay_that_falls_silent_is_given_up() {
     rig.expect_down(1, None, LinkFault::Silent).await;
 }
 
-/// Has the link write until the socket takes nothing more, to a relay that reads nothing.
+/// Makes the link write to a relay that never reads, until the socket is full.
 async fn clog(rig: &mut Rig) -> WebSocketStream<TcpStream> {
     let server = rig.up(1).await;
     for _ in 0..64 {
@@ -242,7 +242,7 @@ async fn clog(rig: &mut Rig) -> WebSocketStream<TcpStream> {
 async fn a_relay_that_reads_nothing_holds_neither_its_link_nor_the_next() {
     let mut rig = Rig::new().await;
     let mut clogged = clog(&mut rig).await;
-    // It still speaks, and is heard.
+    // Frames from the relay still arrive.
     clogged.send(Message::text("still here")).await.unwrap();
     assert!(matches!(rig.report().await, In::LinkFrame { .. }));
     rig.commands.send(LinkCommand::Close { link: LinkId(1) }).unwrap();
@@ -262,7 +262,7 @@ async fn a_relay_that_reads_nothing_is_given_up_in_the_end() {
     let mut clogged = clog(&mut rig).await;
     tokio::time::pause();
     tokio::spawn(async move {
-        // Its pings say that it is there.
+        // The relay's pings show that it is still alive.
         let mut ping = tokio::time::interval(SILENCE / 3);
         while clogged.send(Message::Ping(Vec::new().into())).await.is_ok() {
             ping.tick().await;

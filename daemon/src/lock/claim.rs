@@ -1,7 +1,9 @@
-//! Keeps a second daemon out of a home where locks are not shared, by a file that only one can create.
+//! Keeps a second daemon out of a home on a file system where locks are not shared, with a file
+//! that only one daemon can create.
 //! Spec: §8.1
 //!
-//! A claim of another computer never expires: that computer may be asleep, and would go on writing when it wakes.
+//! Another computer's claim never expires, because that computer may be asleep and would continue
+//! writing when it wakes.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -20,10 +22,10 @@ pub(super) struct Claim(PathBuf);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Owner {
     host: String,
-    /// The boot, and after a space the container, in which the process id means something.
+    /// The scope in which the process id is valid: the boot id, a space, and the container.
     world: String,
     process: Option<Process>,
-    /// Whether it sees the home on a shared file system.
+    /// Whether the daemon sees the home on a shared file system.
     shared: bool,
 }
 
@@ -42,7 +44,7 @@ impl Claim {
                 Ok(other) if other.may_run(&me) => {
                     return Err(StartError::Claimed { host: one_line(&other.host, 64) });
                 }
-                // Another daemon may be writing it just now.
+                // Another daemon may be writing the file right now.
                 Err(_) if me.shared => {
                     return Err(StartError::Claimed { host: "another computer".to_owned() });
                 }
@@ -67,7 +69,7 @@ impl Drop for Claim {
 }
 
 impl Owner {
-    /// Whether it may still run, although `me` holds the locks.
+    /// Whether this owner may still be running, although `me` holds the locks.
     fn may_run(&self, me: &Self) -> bool {
         let is_same_boot = self.world.split(' ').next() == me.world.split(' ').next();
         match self.host == me.host {

@@ -12,7 +12,8 @@ use serde_json::json;
 
 use super::{LIMIT, Places};
 
-/// Runs the command, with `{"session", "envelopeIds"}` as one line on its standard input. What it prints goes nowhere.
+/// Runs the command, with `{"session", "envelopeIds"}` as one line on its standard input. Its
+/// output is discarded.
 pub(super) async fn run(
     command: &WakeCommand,
     session: &SessionName,
@@ -25,12 +26,12 @@ pub(super) async fn run(
     call(command, line, limits, places).await.err().unwrap_or(WakeEnd::Done)
 }
 
-/// What a command may use.
+/// The resource limits of a command.
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {
-    /// After this time its process group is killed.
+    /// The time after which the command's process group is killed.
     pub(crate) time: Duration,
-    /// After this much its standard output is closed. With 0, its output is discarded.
+    /// The number of bytes after which standard output is closed. With 0, output is discarded.
     pub(crate) output_bytes: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The call to an OpenCode service on this machine: the file it registered in, then one request.
+//! Wakes a local OpenCode service: reads its registration file, then sends one request.
 //!
 //! Spec: §8.6
 
@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use super::LIMIT;
 use crate::private_file;
 
-/// Asks the service that is registered in `file`, if it is process `pid`, to load what the session lives in.
+/// Asks the service registered in `file`, if it is process `pid`, to load the session's location.
 pub(super) async fn call(
     file: Option<&Path>,
     pid: u32,
@@ -33,7 +33,8 @@ pub(super) async fn call(
 ) -> WakeEnd {
     let file = file.map(Path::to_path_buf);
     let attempt = async {
-        // A file on a server that is gone must not hold a thread of the runtime.
+        // Use a blocking thread, because a file on an unreachable server must not block the
+        // runtime.
         let found = tokio::task::spawn_blocking(move || registered(file, pid)).await;
         let registration = found.unwrap_or(Err(WakeEnd::NoRegistration))?;
         let stream = connect(&registration).await?;
@@ -45,7 +46,8 @@ pub(super) async fn call(
     }
 }
 
-/// The registration of the live process `pid`, as nobody else can have written it.
+/// Reads the registration, and checks that no other user could have written it and that it belongs
+/// to the live process `pid`.
 fn registered(file: Option<PathBuf>, pid: u32) -> Result<Registration, WakeEnd> {
     let file = file.ok_or(WakeEnd::NoRegistration)?;
     let (bytes, owner) = match private_file::read_private(&file, REGISTRATION_BYTES) {
@@ -74,14 +76,16 @@ async fn connect(registration: &Registration) -> Result<TcpStream, WakeEnd> {
             tokio::net::lookup_host((name, port)).await.map_err(|_| WakeEnd::Unreachable)?.collect()
         }
     };
-    // `localhost` is only a name: the password must not leave this machine whatever it resolves to.
+    // Check the resolved addresses: the password must not leave this device, whatever `localhost`
+    // resolves to.
     if !addresses.iter().all(|address| address.ip().is_loopback()) {
         return Err(WakeEnd::NotLoopback);
     }
     messaging_egress::race(&addresses).await.map_err(|_| WakeEnd::Unreachable)
 }
 
-/// One request. Of the answer only its status counts: its body is never read, and no redirect is followed.
+/// Sends one request. Only the response's status is used: the body is never read, and redirects are
+/// not followed.
 async fn ask(
     stream: TcpStream,
     registration: &Registration,
@@ -109,18 +113,18 @@ async fn ask(
     let answer = tokio::select! {
         biased;
         answer = &mut answer => answer,
-        // It has said all it will say: the answer is there, or never comes.
+        // The connection has closed, so the response has either arrived or never will.
         _ = &mut connection => answer.await,
     };
     Ok(match answer {
         Ok(answer) if answer.status().is_success() => WakeEnd::Done,
         Ok(answer) if answer.status().is_server_error() => WakeEnd::ServerError,
         Ok(_) => WakeEnd::Refused,
-        // It answered, and not in HTTP.
+        // The response is not HTTP.
         Err(error) if error.is_parse() => WakeEnd::Refused,
         Err(_) => WakeEnd::Unreachable,
     })
 }
 
-/// The largest head of an answer, bytes.
+/// The size limit for a response's headers, in bytes.
 const HEAD_BYTES: usize = 16_384;

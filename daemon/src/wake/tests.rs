@@ -1,4 +1,4 @@
-//! One attempt against services and commands that do what they like.
+//! Tests single wake attempts against scripted services and commands.
 
 use std::fs::Permissions;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -17,17 +17,17 @@ use tokio::net::TcpListener;
 use super::{Places, command, opencode};
 use crate::environment::Environment;
 
-/// What a service does once it has read a request.
+/// How a mock service responds to a request.
 #[derive(Clone, Copy)]
 enum Manner {
     Says(&'static str),
-    /// Says this, and stays.
+    /// Sends this and keeps the connection open.
     Holds(&'static str),
-    /// Says this again and again.
+    /// Sends this repeatedly.
     Floods(&'static str),
 }
 
-/// A service on this machine, what it was asked, and the folder of its registration.
+/// A mock local service, with its recorded requests and the folder of its registration.
 struct Double {
     port: u16,
     asked: Arc<Mutex<Vec<String>>>,
@@ -111,7 +111,7 @@ async fn the_call_is_the_one_of_the_text() {
     assert!(head.contains("content-type: application/json") && !head.contains("authorization"));
     let body: Value = serde_json::from_str(body).unwrap();
     assert_eq!(body, json!({"input": {"sessionID": "ses_1", "envelopeIds": [id().as_str()]}}));
-    // With a password it says so.
+    // A registered password is sent in the request.
     let url = double.url();
     let pid = std::process::id();
     double.registers(&json!({"pid": pid, "url": url, "password": "pw"}));
@@ -129,7 +129,7 @@ async fn an_answer_counts_by_its_status_and_nothing_else() {
         ("HTTP/1.1 404 None\r\ncontent-length: 0\r\n\r\n", WakeEnd::Refused),
         ("HTTP/1.1 401 Who\r\ncontent-length: 0\r\n\r\n", WakeEnd::Refused),
         ("HTTP/1.1 304 Same\r\n\r\n", WakeEnd::Refused),
-        // It ends in the middle: of the body, of the head, before the head.
+        // The response is cut off in the body, in the headers, or before the headers.
         ("HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{", WakeEnd::Done),
         ("HTTP/1.1 200 OK\r\ncontent-le", WakeEnd::Unreachable),
         ("", WakeEnd::Unreachable),
@@ -198,7 +198,7 @@ async fn a_registration_counts_only_as_its_live_owner_wrote_it() {
     symlink(double.file(), &link).unwrap();
     assert_eq!(call(Some(&link), own).await, WakeEnd::NotPrivate);
     assert_eq!(call(Some(double.folder.path()), own).await, WakeEnd::NotPrivate);
-    // Another process than the session's, and one that is gone.
+    // The registration names a different process than the session's, and then one that has exited.
     assert_eq!(call(Some(&double.file()), own + 1).await, WakeEnd::OtherProcess);
     let mut gone = std::process::Command::new("true").spawn().unwrap();
     gone.wait().unwrap();
@@ -272,7 +272,7 @@ async fn a_command_is_told_what_waits_and_given_little_else() {
     assert!(!given.contains("API_TOKEN"), "{given}");
     for line in given.lines() {
         let (name, _) = line.split_once('=').unwrap();
-        // What a shell sets by itself.
+        // Also allow the variables that a shell sets by itself.
         let known = ["HOME", "PATH", "MESSAGING_HOME", "PWD", "OLDPWD", "SHLVL", "_"];
         assert!(known.contains(&name), "{line}");
     }
@@ -285,7 +285,7 @@ async fn a_commands_status_says_how_it_went() {
         ("exit 1", WakeEnd::Failed),
         ("exit 75", WakeEnd::AgainLater),
         ("kill -9 $$", WakeEnd::Failed),
-        // One that reads nothing of what it is told, and leaves something behind that stays.
+        // A command that ignores its input and leaves a background process running.
         ("exec <&-; sleep 600 >/dev/null 2>&1 & exit 0", WakeEnd::Done),
     ] {
         assert_eq!(Script::new(text).run(&[]).await, end, "{text}");
@@ -299,7 +299,7 @@ async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
     let began = Instant::now();
     let running = script.run(&[]);
     tokio::pin!(running);
-    // Time is turned only when the script is where it will hang.
+    // Advance the clock only once the script has reached the point where it hangs.
     loop {
         tokio::select! {
             end = &mut running => panic!("{end:?}"),

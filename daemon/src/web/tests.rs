@@ -1,4 +1,4 @@
-//! Requests to account services that do what a test likes.
+//! Tests requests against scripted account services.
 
 use std::sync::{Arc, Mutex};
 
@@ -12,7 +12,7 @@ use crate::owner::Arrival;
 
 const TOKEN: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\ntoken";
 
-/// An account service that says the same to everybody, and what it was asked.
+/// A mock account service that gives a fixed response and records its requests.
 struct Service {
     port: u16,
     asked: Arc<Mutex<Vec<String>>>,
@@ -52,7 +52,7 @@ async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, says: &str) -> S
     while !is_whole(&request) {
         request.push(char::from(stream.read_u8().await.unwrap()));
     }
-    // Whoever has read enough hangs up.
+    // Ignore errors, because the client disconnects once it has read enough.
     let _ = stream.write_all(says.as_bytes()).await;
     let _ = stream.shutdown().await;
     request
@@ -68,7 +68,7 @@ fn get(url: String) -> WebAsk {
     WebAsk { url, form: None }
 }
 
-/// Carries one request out as the owner does.
+/// Sends one request as the owner does.
 async fn carried_out(ask: WebAsk, ways: Connector) -> Option<WebAnswer> {
     let (inbox, mut arrivals) = Inbox::new();
     Web::new(Handle::current(), inbox, ways).begin(WebId(7), ask);

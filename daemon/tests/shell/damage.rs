@@ -1,4 +1,5 @@
-//! A damaged store: a start that says so, a daemon that says so, and a repair that keeps what can be read.
+//! Tests a damaged store: errors at startup and while running, and a repair that keeps the readable
+//! data.
 //! Spec: §8.8; the repair is ours
 
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use super::rig::{Rig, fresh_home, refusal};
 
 const PAGE: usize = 4_096;
 
-/// A home with a hundred notices and fifty sessions, its daemon stopped.
+/// Returns a home with a hundred notifications and fifty sessions, and its daemon stopped.
 fn filled() -> (Rig, PathBuf) {
     let (folder, home) = fresh_home();
     let mut rig = Rig::start_in(folder);
@@ -32,7 +33,7 @@ fn filled() -> (Rig, PathBuf) {
     (rig, home)
 }
 
-/// Overwrites the page of the store that holds a text.
+/// Overwrites the database page that contains `text`.
 fn damage(home: &Path, text: &str) {
     let path = home.join("messaging.db");
     let mut bytes = std::fs::read(&path).unwrap();
@@ -50,7 +51,7 @@ fn repair(home: &Path) -> (Option<i32>, String, String) {
 fn repaired(home: &Path) -> Value {
     let (status, stdout, stderr) = repair(home);
     assert_eq!(status, Some(0), "{stderr}");
-    // The harness of this test binary speaks before it.
+    // Skip the test harness's own output, which comes first.
     let word = stdout.find('{').and_then(|at| stdout[at..].lines().next()).unwrap();
     serde_json::from_str(word).unwrap()
 }
@@ -60,7 +61,7 @@ fn a_daemon_on_a_damaged_store_says_so_stops_when_asked_and_is_mended() {
     let (mut rig, home) = filled();
     damage(&home, &format!("{:01500}", 50));
     let damaged = std::fs::read(home.join("messaging.db")).unwrap();
-    // What a start reads is whole: it serves, and finds the damage when it comes there.
+    // The data needed at startup is intact, so the daemon starts and finds the damage later.
     rig.launch();
     let mut admin = rig.admin();
     assert_eq!(admin.call("notice.list", &json!({"limit": 100})), Err("internal".to_owned()));
@@ -93,7 +94,7 @@ fn a_start_that_meets_damage_names_the_repair() {
     let (_rig, home) = filled();
     let path = home.join("messaging.db");
     let store = Store::open(&path, &LAYOUT, &[]).unwrap();
-    // The store names a machine, and the entry of its team that would have to verify does not even read.
+    // The store names a device, but its team's roster entry cannot even be parsed.
     store
         .write(|tx| {
             let machine = "A6EHv_POEL4dcN0Y50vAmWfk1jCbpQ1fHdyGZBJVMbg";
@@ -114,7 +115,8 @@ fn a_start_that_meets_damage_names_the_repair() {
 fn a_repair_that_died_half_way_goes_on_from_there_and_no_daemon_starts_between() {
     let (mut rig, home) = filled();
     let path = home.join("messaging.db");
-    // All is saved, and the old store is aside already: there is none to open.
+    // Simulate a repair that was interrupted after it moved the old store aside, so there is no
+    // store to open.
     std::fs::rename(&path, home.join("messaging.db.repaired")).unwrap();
     let error = refusal(&home);
     assert_eq!(error.remedy(), "run: messaging daemon repair");

@@ -1,4 +1,4 @@
-//! Homes: what is refused, before what is written, and what is left untouched.
+//! Tests which homes are refused, and that nothing is written to a refused home.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::rig::{Rig, fresh_home, refusal};
 
-/// Every file below a folder, with its mode, size and time of change.
+/// Lists every file below a folder, with its mode, size and change time.
 fn tree(folder: &Path) -> BTreeMap<PathBuf, (u32, u64, i64, i64)> {
     let mut found = BTreeMap::new();
     let mut folders = vec![folder.to_path_buf()];
@@ -42,7 +42,7 @@ fn everything_in_a_home_is_private() {
 #[test]
 fn a_second_daemon_does_not_start_and_writes_nothing() {
     let rig = Rig::start();
-    // The first one's own work after its start must be over before the picture is taken.
+    // Let the first daemon finish its startup work before the files are listed.
     assert!(rig.admin().call("daemon.status", &json!({})).is_ok());
     let before = tree(&rig.home().join("run"));
     let error = refusal(&rig.home());

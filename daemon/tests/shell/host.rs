@@ -1,4 +1,5 @@
-//! Starts under a supervising host: which way, what is refused, and that nothing was written then.
+//! Tests starts under a supervising host: both ways to configure one, and that a refused start
+//! writes nothing.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -13,7 +14,7 @@ fn public_key(seed: u8) -> String {
     SigningKey::from_seed(&[seed; 32]).machine().to_string()
 }
 
-/// Writes a host's action key and says where.
+/// Writes a host's action key and returns its path.
 fn action_key(folder: &Path) -> String {
     let path = folder.join("act.jwk");
     let key = json!({"kty": "OKP", "crv": "Ed25519", "x": public_key(1), "kid": "k"});
@@ -45,7 +46,7 @@ fn the_environment_alone_starts_it_and_a_bad_variable_is_named() {
         command.envs(environment.clone()).env(name, "");
         let (code, _, stderr) = run(&mut command);
         assert_eq!(code, Some(64), "{name}: {stderr}");
-        // Without the key the others are out of place.
+        // Without the action key, the error names one of the other host variables.
         let named = if *name == "JELLY_ACTION_KEY" { "JELLY_DEVICE_LABEL" } else { name };
         assert!(stderr.starts_with(&format!("invalid_request: {named} ")), "{stderr}");
         assert!(!home.exists());
@@ -54,7 +55,7 @@ fn the_environment_alone_starts_it_and_a_bad_variable_is_named() {
     assert_eq!(run(messagingd(&beside_flags).envs(environment.clone())).0, Some(64));
     assert_eq!(run(messagingd(&["--version"]).envs(environment.clone())).0, Some(0));
 
-    // Nobody answers there: the next start tries again.
+    // The directory is unreachable, so the exit status asks for a retry.
     let (code, _, stderr) = run(messagingd(&[]).envs(environment));
     assert_eq!(code, Some(75), "{stderr}");
     assert!(stderr.starts_with("directory_unavailable: "), "{stderr}");

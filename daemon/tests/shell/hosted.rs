@@ -1,7 +1,8 @@
-//! A host, its daemon as a process, a key directory behind TLS and an account service, with nothing between them but sockets.
+//! End-to-end tests of a host, its daemon process, a key directory behind TLS and an account
+//! service, all over sockets.
 //! Spec: §8.11
 //!
-//! The host starts the daemon by the environment, on a home that is not there yet.
+//! The host starts the daemon through environment variables, on a home that does not exist yet.
 
 use std::path::PathBuf;
 use std::process::{Child, Command};
@@ -33,7 +34,7 @@ use super::rig::{Client, PATIENCE};
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 const RESOURCE: &str = "https://messaging.example";
 
-/// A key directory and its account service on this machine.
+/// A local key directory and its account service.
 struct Realm {
     runtime: Runtime,
     /// Stops the relay, which then closes its store.
@@ -81,7 +82,7 @@ impl Realm {
                     tokio::spawn(async move {
                         let Ok(mut client) = acceptor.accept(client).await else { return };
                         let mut relay = TcpStream::connect(behind).await.unwrap();
-                        // Either side may hang up as it likes.
+                        // Either side may disconnect at any time.
                         let _ = copy_bidirectional(&mut client, &mut relay).await;
                     });
                 }
@@ -92,7 +93,7 @@ impl Realm {
         Self { runtime, relay, issuer, origin, key, folder }
     }
 
-    /// The file by which its certificate is known.
+    /// Returns the path of the directory's certificate.
     fn certificate(&self) -> PathBuf {
         self.folder.path().join("ca.pem")
     }
@@ -102,13 +103,13 @@ impl Drop for Realm {
     fn drop(&mut self) {
         if let Some((stop, served)) = self.relay.take() {
             drop(stop);
-            // A test that failed says why by itself.
+            // Ignore errors, because a failed test reports its own.
             let _ = self.runtime.block_on(served);
         }
     }
 }
 
-/// TLS with a certificate of its own, which lies in `folder`.
+/// Returns a TLS acceptor with a self-signed certificate, which is written to `folder`.
 fn certified(folder: &TempDir) -> TlsAcceptor {
     let key = KeyPair::generate().unwrap();
     let certificate =
@@ -128,7 +129,7 @@ fn certified(folder: &TempDir) -> TlsAcceptor {
 /// A host and its daemon.
 struct Host {
     realm: Realm,
-    /// Its action key.
+    /// The host's action key.
     signer: Issuer,
     folder: TempDir,
     child: Option<Child>,
@@ -136,7 +137,7 @@ struct Host {
 }
 
 impl Host {
-    /// A host whose daemon runs on a home that was not there.
+    /// Starts a host and its daemon on a new home.
     fn start() -> (Self, Client) {
         let folder = tempfile::tempdir().unwrap();
         let signer = Issuer::new([31; 32], "host-key");
@@ -202,13 +203,13 @@ impl Host {
         self.signer.sign_with(&header, &claims)
     }
 
-    /// The person wants this call.
+    /// Signs a grant that says that the person approved this call.
     fn grant(&mut self, method: &str, class: &str, params: &Value) -> String {
         let digest = params_digest(Some(params)).unwrap();
         self.sign("jelly-act+jwt", json!({"act": method, "cls": class, "in": digest}), 60)
     }
 
-    /// For what the host does by itself.
+    /// Signs a grant for the host's own actions.
     fn own_grant(&mut self) -> String {
         self.sign("jelly-act+jwt", json!({"act": "host"}), 600)
     }
@@ -217,7 +218,7 @@ impl Host {
         self.sign("jelly-session+jwt", json!({"agt": agt, "name": name}), 3_600)
     }
 
-    /// Stops the daemon as the host does, and waits for its end.
+    /// Stops the daemon as the host does, and waits for it to exit.
     fn stop(&mut self, client: &mut Client) {
         let grant = self.own_grant();
         assert_eq!(client.call_with("daemon.stop", &json!({}), Some(&grant)).unwrap()["ok"], true);
@@ -242,7 +243,8 @@ fn now_s() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()
 }
 
-/// Binds a device to Alice's account, and waits until it can send and receive. What the call says of it, its host overrules.
+/// Binds a device to Alice's account, and waits until it can send and receive. A host's label and
+/// kind override those in the call.
 fn bind(realm: &Realm, client: &mut Client, device: &MachineId) {
     let token = realm.issuer.host_token("alice", device).unwrap();
     let params = json!({"token": token, "label": "laptop", "kind": "laptop"});
@@ -253,7 +255,7 @@ fn bind(realm: &Realm, client: &mut Client, device: &MachineId) {
     });
 }
 
-/// Looks again and again until it is so.
+/// Polls until the condition is true.
 #[track_caller]
 fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
@@ -280,7 +282,7 @@ fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted
     let status = client.call("device.status", &json!({})).unwrap();
     assert_eq!((&status["label"], &status["kind"]), (&json!("joe-s-mac-2"), &json!("directory")));
 
-    // An engine: a session for the agent that its ticket names.
+    // An agent engine registers a session for the agent that its ticket names.
     let mut engine = Client::connect(&host.home().join("run/agent.sock")).unwrap();
     let mut session = json!({"key": "a-session-key-of-this-test", "agent": "codex"});
     assert_eq!(engine.call("session.register", &session).unwrap_err(), "ticket_required");
@@ -288,7 +290,7 @@ fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted
     session["ticket"] = json!(ticket);
     assert_eq!(engine.call("session.register", &session).unwrap()["name"], "builder");
 
-    // Every program of the sockets' group gets this far, and no further without the host.
+    // Any program in the sockets' group can connect, but these calls need a grant from the host.
     let none = json!({});
     for method in ["device.list", "conv.list", "daemon.stop", "grant.set"] {
         assert_eq!(client.call(method, &none).unwrap_err(), "grant_required", "{method}");
@@ -300,7 +302,7 @@ fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted
     assert_eq!((&shown["label"], &shown["kind"]), (&json!("joe-s-mac-2"), &json!("jelly-host")));
     assert_eq!(client.call_with("device.list", &none, Some(&grant)).unwrap_err(), "grant_invalid");
 
-    // Neither a kill nor a stop makes a grant good again.
+    // A used grant stays invalid after a kill and after a clean stop.
     let own = host.own_grant();
     client.call_with("notice.list", &none, Some(&own)).unwrap();
     host.kill();
@@ -332,7 +334,7 @@ fn a_daemon_that_dies_in_a_granted_call_has_done_it_with_its_grant_or_neither() 
         let line = json!({"conversation": conversation, "text": format!("line {round}")});
         let grant = host.grant("person.send", "chat", &line);
         client.ask_with("person.send", &line, Some(&grant));
-        // Each time a little later.
+        // Kill the daemon a little later in each round.
         for _ in 0..round * round * 50 {
             std::thread::yield_now();
         }
@@ -355,7 +357,7 @@ fn a_host_that_sleeps_is_woken_by_its_persons_mail_to_an_agent_that_it_named() {
     let session = json!({"key": "a-session-key-of-this-test", "agent": "codex", "ticket": ticket});
     client.call("session.register", &session).unwrap();
 
-    // Another device of the same person, which no host runs.
+    // Another device of the same person, without a host.
     let laptop = host.folder.path().join("laptop");
     std::fs::create_dir(&laptop).unwrap();
     let config: Value =
@@ -391,7 +393,7 @@ fn a_host_that_sleeps_is_woken_by_its_persons_mail_to_an_agent_that_it_named() {
     assert_eq!(woken()[0].status, 202);
     assert!(!host.log().contains(wake.rsplit('.').next().unwrap()));
 
-    // It is awake: its mail is there.
+    // Once the daemon is woken, its mail arrives.
     let mut client = host.launch();
     let own = host.own_grant();
     client.call_with("daemon.woke", &json!({}), Some(&own)).unwrap();

@@ -1,4 +1,4 @@
-//! Limits: how many clients, and what happens to those who ask and go.
+//! Tests the limit on clients, and clients that disconnect abruptly.
 
 use std::io::Write;
 use std::net::Shutdown;
@@ -16,9 +16,9 @@ fn one_connection_too_many_is_closed_without_a_hello() {
     let mut clients: Vec<Client> =
         (0..CONNECTIONS).map(|_| Client::connect(&socket).unwrap()).collect();
     assert!(Client::connect(&socket).is_none());
-    // The other socket has room of its own.
+    // The other socket has its own limit.
     assert!(rig.admin().call("daemon.health", &json!({})).is_ok());
-    // A place that is given back is taken again.
+    // A released slot can be reused.
     drop(clients.pop());
     let place = (0..10_000).find_map(|_| Client::connect(&socket));
     assert!(place.is_some());
@@ -40,7 +40,7 @@ fn a_thousand_clients_that_ask_for_much_and_die_leave_no_trace() {
         }
         client.ask("session.unregister", &json!({"key": key}));
         match round % 3 {
-            // Gone without reading a word; gone in the middle of a line; gone politely.
+            // Disconnect without reading, in the middle of a line, or cleanly.
             0 => {}
             1 => client.write(b"{\"jsonrpc\":\"2.0\",\"id\":"),
             _ => client.lines.get_ref().shutdown(Shutdown::Write).unwrap(),
@@ -60,7 +60,7 @@ fn a_client_that_reads_nothing_is_read_no_further_and_holds_up_nobody() {
     stream.set_write_timeout(Some(Duration::from_millis(300))).unwrap();
     let request = b"{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"daemon.status\"}\n";
     let flood = request.repeat(1_000);
-    // What the sockets and the slots hold is soon full.
+    // The socket buffers and request slots soon fill up.
     let taken = (0..200).take_while(|_| stream.write_all(&flood).is_ok()).count();
     assert!(taken < 200, "it took {taken} thousand requests and was read no answer");
     assert!(rig.agent().call("daemon.health", &json!({})).is_ok());

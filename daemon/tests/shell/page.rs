@@ -1,4 +1,5 @@
-//! The page for developers of a host says what is so: its example is a grant, and its lists are the table's.
+//! Checks the page for host developers: its example is a valid grant, and its lists match the
+//! method table.
 
 use messaging_core::host_grant::{ActionKey, Call, GrantScope};
 use messaging_core::keys::SigningKey;
@@ -8,7 +9,7 @@ use serde_json::Value;
 
 const PAGE: &str = include_str!("../../../docs/hosts.md");
 
-/// The words in backticks between two texts.
+/// Returns the words in backticks between two markers.
 fn names(from: &str, to: &str) -> Vec<&'static str> {
     let (_, rest) = PAGE.split_once(from).unwrap();
     let (part, _) = rest.split_once(to).unwrap();

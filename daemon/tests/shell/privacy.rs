@@ -1,4 +1,5 @@
-//! What others may see and touch of a home, whatever the user's umask and whatever lies in its place.
+//! Tests that other users cannot read or change a home, whatever the umask and whatever is already
+//! at its paths.
 //! Spec: §8.1
 
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -18,7 +19,7 @@ fn set_mode(path: &Path, mode: u32) {
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
 }
 
-/// Every file and folder below one, and itself.
+/// Visits a path and every file and folder below it.
 fn everything(path: &Path, see: &mut dyn FnMut(&Path)) {
     see(path);
     if path.is_dir() && !path.is_symlink() {
@@ -100,7 +101,7 @@ fn a_link_in_the_place_of_any_file_of_a_home_is_never_written_through() {
         ("pairing.json", Some(77)),
         ("config.json", Some(77)),
         ("run/messagingd.lock.db", Some(77)),
-        // These are replaced by files of our own.
+        // The daemon replaces these with its own files.
         ("run/messagingd.lock", None),
         ("run/admin.sock", Some(70)),
     ] {

@@ -1,4 +1,5 @@
-//! The program: its words, its signals, its exit statuses. Each test runs this very test binary again as `messagingd`.
+//! Tests the program's arguments, signals and exit statuses. Each test runs this test binary again
+//! as `messagingd`.
 
 use std::ffi::OsString;
 use std::io::Read;
@@ -10,10 +11,10 @@ use serde_json::{Value, json};
 
 use super::rig::{Client, PATIENCE, fresh_home};
 
-/// Set in the child: the words of its command line, separated by line feeds.
+/// The variable that passes the child its arguments, separated by line feeds.
 const WORDS: &str = "MESSAGING_TEST_WORDS";
 
-/// Not a test of its own: the child's `main`.
+/// The child's `main`, which is not a real test.
 #[test]
 fn child() {
     let Some(words) = std::env::var_os(WORDS) else { return };
@@ -21,7 +22,7 @@ fn child() {
     let words =
         std::iter::once("messagingd").chain(words.split('\n').filter(|word| !word.is_empty()));
     let code = messaging_daemon::run_as_program(words.map(OsString::from));
-    // The harness would turn the status into its own.
+    // Exit directly, because the test harness would replace the status with its own.
     let status = (0..=255u8).find(|status| code == ExitCode::from(*status)).unwrap();
     std::process::exit(i32::from(status));
 }
@@ -45,7 +46,7 @@ pub(crate) fn run(command: &mut Command) -> (Option<i32>, String, String) {
     (status.code(), text(stdout), text(stderr))
 }
 
-/// A daemon that answers.
+/// Starts a daemon and waits until it answers.
 fn serving(home: &Path) -> (Child, Client) {
     answering(messagingd(&["--home", home.to_str().unwrap()]), home)
 }
@@ -79,7 +80,7 @@ fn the_version_needs_no_home() {
     assert!(stdout.ends_with(&line), "{stdout}");
     let (code, stdout, _) = run(messagingd(&["--version", "--json"]).env_remove("HOME"));
     assert_eq!(code, Some(0));
-    // The harness puts its own words before.
+    // Skip the test harness's own output, which comes first.
     let value: Value = serde_json::from_str(&stdout[stdout.find('{').unwrap()..]).unwrap();
     assert_eq!(value, json!({"version": version, "storeSchema": 7, "protocol": "messaging/1"}));
 }
@@ -180,7 +181,7 @@ fn a_second_daemon_exits_69_and_a_killed_one_leaves_the_home_free() {
     child.kill().unwrap();
     assert_eq!(child.wait().unwrap().signal(), Some(9));
 
-    // What was answered is on disk: the session is there, kept, and its key takes it up again.
+    // Acknowledged changes are on disk: the session still exists, and its key resumes it.
     let (mut child, mut client) = serving(&home);
     let again = client
         .call("session.register", &json!({"key": "a-session-key-of-this-test", "agent": "codex"}));

@@ -1,4 +1,4 @@
-//! A daemon in this process and clients that speak to it line by line.
+//! The test rig: an in-process daemon, and clients that talk to it line by line.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-/// How long a test waits for what must happen.
+/// The timeout for any wait in a test.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A running daemon.
@@ -24,7 +24,7 @@ pub(crate) struct Rig {
     running: Option<JoinHandle<()>>,
 }
 
-/// A fresh folder and the path of a home in it.
+/// Returns a new temporary folder and the path of a home in it.
 pub(crate) fn fresh_home() -> (TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let home = folder.path().join("home");
@@ -36,7 +36,7 @@ pub(crate) fn options(home: &Path) -> Options {
     Options { home: home.to_path_buf(), host: None, log_level: None, environment }
 }
 
-/// Starts a daemon only to see why it does not start.
+/// Starts a daemon that must fail, and returns its error.
 pub(crate) fn refusal(home: &Path) -> StartError {
     let runtime = Runtime::new().unwrap();
     runtime.block_on(Daemon::start(&options(home))).err().expect("the start must fail")
@@ -79,13 +79,13 @@ impl Rig {
         Client::connect(&self.home().join("run/agent.sock")).expect("a hello")
     }
 
-    /// Asks the daemon to stop, as a signal would, and waits for its end.
+    /// Asks the daemon to stop, as a signal would, and waits for it to end.
     pub(crate) fn stop(&mut self) {
         drop(self.stop.take());
         self.wait();
     }
 
-    /// Waits for the daemon's end.
+    /// Waits for the daemon to end.
     pub(crate) fn wait(&mut self) {
         let running = self.running.take().unwrap();
         // The timer must be made inside the runtime.
@@ -102,7 +102,7 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Connects and reads the hello; `None` when the daemon hangs up before it.
+    /// Connects and reads the hello. Returns `None` if the daemon disconnects first.
     pub(crate) fn connect(socket: &Path) -> Option<Client> {
         let stream = UnixStream::connect(socket).ok()?;
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -111,7 +111,7 @@ impl Client {
         Some(client)
     }
 
-    /// The next line; `None` at the end.
+    /// Reads the next line, or `None` at the end of the stream.
     pub(crate) fn read(&mut self) -> Option<Value> {
         let mut line = String::new();
         match self.lines.read_line(&mut line) {
@@ -131,7 +131,7 @@ impl Client {
         self.ask_with(method, params, None)
     }
 
-    /// The same with a host's grant.
+    /// Sends a request with a host's grant, without waiting for its answer.
     pub(crate) fn ask_with(&mut self, method: &str, params: &Value, grant: Option<&str>) -> u64 {
         self.calls += 1;
         let mut request =
@@ -143,12 +143,12 @@ impl Client {
         self.calls
     }
 
-    /// Sends a request and gives its result, or its error's code.
+    /// Sends a request and returns its result or error code.
     pub(crate) fn call(&mut self, method: &str, params: &Value) -> Result<Value, String> {
         self.call_with(method, params, None)
     }
 
-    /// The same with a host's grant.
+    /// Sends a request with a host's grant, and returns its result or error code.
     pub(crate) fn call_with(
         &mut self,
         method: &str,
@@ -170,7 +170,7 @@ impl Client {
     /// Reads to the end of the connection.
     pub(crate) fn drain(&mut self) -> Vec<u8> {
         let mut rest = Vec::new();
-        // A reset after the last line is an end like any other.
+        // A reset after the last line counts as a normal end.
         let _ = self.lines.read_to_end(&mut rest);
         rest
     }

@@ -1,4 +1,4 @@
-//! A copy of the home is taken beside the owner's work.
+//! Tests that a snapshot is taken while the owner thread keeps working.
 //! Spec: §8.2 "Backups"
 
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,7 +16,7 @@ fn mode(path: &Path) -> u32 {
     std::fs::symlink_metadata(path).unwrap().permissions().mode() & 0o777
 }
 
-/// A home whose store is tens of megabytes large.
+/// Returns a home with a store of tens of megabytes.
 fn heavy() -> Rig {
     let (folder, home) = fresh_home();
     let mut rig = Rig::start_in(folder);

@@ -1,4 +1,4 @@
-//! Sockets: who says what first, what is served where, and what a bad line comes to.
+//! Tests the sockets: the hello, which methods each serves, and malformed lines.
 
 use std::net::Shutdown;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
@@ -39,7 +39,7 @@ fn each_socket_serves_its_tiers() {
     let mut agent = rig.agent();
     assert!(admin.call("daemon.health", &json!({})).is_ok());
     assert!(agent.call("daemon.health", &json!({})).is_ok());
-    // Before the parameters are read, known or not.
+    // The tier is checked before the parameters, whether or not the method exists.
     for method in ["team.list", "daemon.stop", "no.such.method"] {
         assert_eq!(agent.call(method, &json!({"nonsense": 1})), Err("forbidden".into()));
     }
@@ -133,7 +133,7 @@ fn a_key_works_only_where_it_was_registered() {
     assert_eq!(first.call("session.register", &register).unwrap()["name"], "api");
     assert!(first.call("inbox.list", &key).is_ok());
     assert_eq!(second.call("inbox.list", &key), Err("not_found".into()));
-    // Whoever knows a key may take its session up on a connection of its own.
+    // Any client with a session's key may resume the session on its own connection.
     assert_eq!(second.call("session.register", &register).unwrap()["name"], "api");
     assert!(second.call("inbox.list", &key).is_ok());
 }

@@ -1,4 +1,5 @@
-//! Stores of other releases: an older one opens whole, a later one keeps what this release does not know.
+//! Tests stores of other versions: an older store opens completely, and a newer one keeps the data
+//! that this version does not know.
 //! Spec: §8.8 "When stores grow"
 
 use std::path::Path;
@@ -9,7 +10,7 @@ use serde_json::json;
 
 use super::rig::{Rig, fresh_home, refusal};
 
-/// The next release's store: a table, a column and an index more.
+/// The next version's layout, with an extra table, column and index.
 const LATER: Layout = Layout {
     schema: LAYOUT.schema + 1,
     growth: &[Growth {
@@ -79,7 +80,7 @@ fn a_release_that_was_rolled_back_works_on_a_later_store_and_harms_nothing_in_it
     rig.admin().call("session.register", &register).unwrap();
     rig.stop();
 
-    // The next release brings the store up, and writes what only it knows.
+    // The next version upgrades the store, and writes data that only it knows.
     let store = later(&home.join("messaging.db"));
     let shape = store.shape().unwrap();
     store
@@ -91,7 +92,7 @@ fn a_release_that_was_rolled_back_works_on_a_later_store_and_harms_nothing_in_it
     store.checkpoint().unwrap();
     drop(store);
 
-    // This one runs on it, twice, and does its work.
+    // This version then runs on the store twice, and works normally.
     for name in ["second", "third"] {
         rig.launch();
         let key = format!("the-key-of-the-{name}-session");

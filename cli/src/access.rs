@@ -15,13 +15,14 @@ use crate::prompt;
 /// Who may run a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Access {
-    /// Anybody: it shows no mail, and changes nothing of the person's.
+    /// Any caller: the command shows no mail and changes none of the person's data.
     Anyone,
-    /// Also an agent, as its own session and within the limits of its tools.
+    /// The person, or an agent acting as its own session and within the limits of its tools.
     Agent,
-    /// Anybody but an agent. [`admit_call`] checks each action in the daemon further.
+    /// Any caller except an agent. [`admit_call`] also checks each call to the daemon.
     Person,
-    /// Only a caller who is seen to be the person, or says so: it acts without the daemon.
+    /// Only a caller that is detected as the person, or declares so, because the command acts
+    /// without the daemon.
     Confirmed,
 }
 
@@ -199,7 +200,7 @@ const TABLE: &[(Access, &[&str])] = &[
     ),
 ];
 
-/// What a person does who was taken for an agent, or for nobody.
+/// The next step for a person who was mistaken for an agent or could not be identified.
 pub(crate) const OWN_TERMINAL: &str = "run it in your own terminal.";
 
 fn access(command: &str) -> Option<Access> {
@@ -226,7 +227,8 @@ pub(crate) fn admit(context: &Context, command: &str) -> Result<(), Fault> {
     }
 }
 
-/// Checks that the caller may call a method. The daemon checks an agent again, but cannot see the rest.
+/// Checks that the caller may call a method. The daemon repeats the check for agents, but cannot
+/// tell other callers apart.
 ///
 /// Errors: `forbidden`.
 pub(crate) fn admit_call(context: &Context, method: Method) -> Result<(), Fault> {

@@ -1,7 +1,8 @@
-//! Whom a person means: `me`, `me/<agent>[@label]`, `<person>`, `<person>/<agent>[@label]`, `#<channel>`.
+//! Recipient addresses: `me`, `me/<agent>[@label]`, `<person>`, `<person>/<agent>[@label]`,
+//! `#<channel>`.
 //! Spec: §11
 //!
-//! In a team a person is their name. In a directory they are their handle, their whole address, or their id.
+//! In a team, a person is addressed by name. In a directory, by handle, full email address or id.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
@@ -21,25 +22,25 @@ use crate::render::line;
 /// A recipient as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Recipient {
-    /// The person themself.
+    /// The local person.
     Me,
-    /// One of the person's own agents, perhaps on a certain machine.
+    /// One of the person's own agents, optionally on a specific device.
     MyAgent(SessionName, Option<Label>),
-    /// Somebody by name, or by id.
+    /// A person, agent or channel given by name or id.
     Named(Target),
-    /// Somebody by their whole address, or an agent of theirs.
+    /// A person given by full email address, or one of their agents.
     Mailed(Email, Option<Agent>),
 }
 
-/// An agent of a person, perhaps on a certain machine.
+/// An agent's name, with an optional device label.
 type Agent = (SessionName, Option<Label>);
 
 impl Recipient {
-    /// Reads the forms; `channel:<name>` is another way to write `#<name>`.
+    /// Parses an address. `channel:<name>` is an alias for `#<name>`.
     pub(crate) fn parse(text: &str) -> Result<Self, Fault> {
         let text = &input::address(text);
         let fault = || {
-            // A long text may be a message or a ticket in the wrong place.
+            // Long input is not echoed: it may be a message or a ticket in the wrong argument.
             let shown =
                 if text.len() <= 40 { format!(" \"{}\"", line(text)) } else { String::new() };
             Fault::usage(
@@ -91,17 +92,17 @@ impl Recipient {
         Ok(own.map_or(parsed, |own| Self::MyAgent(own.agent, Some(own.label))))
     }
 
-    /// Whether it names an agent.
+    /// Whether the address names an agent.
     pub(crate) fn is_agent(&self) -> bool {
         matches!(self, Self::MyAgent(..) | Self::Named(Target::Agent(_)) | Self::Mailed(_, Some(_)))
     }
 
-    /// Whether it names a person.
+    /// Whether the address names a person.
     pub(crate) fn is_person(&self) -> bool {
         matches!(self, Self::Me | Self::Named(Target::Person(_)) | Self::Mailed(_, None))
     }
 
-    /// The conversation that it names.
+    /// Returns the conversation that the address names.
     ///
     /// Errors: usage for an agent, which has a mailbox and no conversation with the person.
     pub(crate) async fn room(self, link: &Link<'_>) -> Result<Room, Fault> {
@@ -115,9 +116,9 @@ impl Recipient {
         }
     }
 
-    /// Whom a grant is about.
+    /// Resolves the address to the subject of a grant.
     ///
-    /// Errors: usage for an agent: what is granted to a person is granted to their agents.
+    /// Errors: usage for an agent, because a grant to a person covers all their agents.
     pub(crate) async fn subject(self, link: &Link<'_>) -> Result<Subject, Fault> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(Subject { person: Some(person), channel: None }),
@@ -129,7 +130,7 @@ impl Recipient {
         }
     }
 
-    /// The person that it names.
+    /// Resolves the address to a person.
     ///
     /// Errors: usage for an agent or a channel.
     pub(crate) async fn person(self, link: &Link<'_>) -> Result<PersonId, Fault> {
@@ -142,7 +143,7 @@ impl Recipient {
         }
     }
 
-    /// What the daemon calls it: `me` and the names of a directory are put into ids.
+    /// Resolves the address to the daemon's form, replacing `me` and directory names with ids.
     ///
     /// Errors: `not_found`, or `ambiguous_address` with the choices, for a name in a directory.
     pub(crate) async fn resolve(self, link: &Link<'_>) -> Result<Target, Fault> {
@@ -165,7 +166,8 @@ impl Recipient {
     }
 }
 
-/// The person whom a name means. In a team it is the name; in a directory the handle of exactly one.
+/// Resolves a name to a person id. In a team the name is the id; in a directory it must be the
+/// handle of exactly one person.
 async fn person(link: &Link<'_>, name: PersonId) -> Result<PersonId, Fault> {
     if name.is_hosted() || !link.is_in_directory().await {
         return Ok(name);
@@ -173,12 +175,13 @@ async fn person(link: &Link<'_>, name: PersonId) -> Result<PersonId, Fault> {
     let query = Str::new(name.to_string()).map(PeopleQuery::Name)?;
     let is_called =
         |one: &Person| one.handle.as_ref().is_some_and(|it| it.as_untrusted() == name.as_str());
-    // A handle comes from an address that its owner chose: a stranger is named by the whole of it.
+    // A handle comes from an email address that its owner chose, so a stranger must be named by
+    // full address.
     let fits = |one: &Person| is_called(one) && one.relation != Relation::Stranger;
     lookup(link, name.as_str(), query, fits).await
 }
 
-/// The person whom a whole address means.
+/// Resolves a full email address to a person id.
 async fn mailed(link: &Link<'_>, email: Email) -> Result<PersonId, Fault> {
     if !link.is_in_directory().await {
         return Err(Fault::usage(
@@ -189,7 +192,8 @@ async fn mailed(link: &Link<'_>, email: Email) -> Result<PersonId, Fault> {
     lookup(link, email.as_str(), PeopleQuery::Email(email.clone()), |_| true).await
 }
 
-/// The one person of a search who `fits` the name. Without the directory, that is somebody known on this device.
+/// Returns the only search result for which `fits` is true. If the directory is unavailable, only
+/// people known on this device are searched.
 async fn lookup(
     link: &Link<'_>,
     name: &str,
@@ -226,7 +230,7 @@ pub(crate) async fn search(
     }
 }
 
-/// The only one whom a name fits.
+/// Returns the only person in `fitting`, or fails if there are none or several.
 fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result<PersonId, Fault> {
     let Some(first) = fitting.next() else {
         return Err(Fault::new(Code::NotFound, format!("unknown person \"{name}\""))
@@ -287,7 +291,7 @@ pub(crate) async fn or_teammate(link: &Link<'_>, fault: Fault, typed: &str) -> F
     Fault { message: format!("unknown person \"{typed}\"").into(), ..fault }.next(next)
 }
 
-/// The persons whom several names mean. One argument may list several, with commas.
+/// Resolves several names to person ids. One argument may be a comma-separated list.
 pub(crate) async fn persons(link: &Link<'_>, names: &[String]) -> Result<Vec<PersonId>, Fault> {
     let mut persons = Vec::with_capacity(names.len());
     for name in names.iter().flat_map(|names| input::list(names)) {
@@ -296,14 +300,14 @@ pub(crate) async fn persons(link: &Link<'_>, names: &[String]) -> Result<Vec<Per
     Ok(persons)
 }
 
-/// The channel that `#ops`, `channel:ops` or `ops` names.
+/// Parses a channel name written as `#ops`, `channel:ops` or `ops`.
 pub(crate) fn channel(text: &str) -> Result<ChannelName, &'static str> {
     let text = &input::address(text);
     let name = text.strip_prefix('#').or_else(|| text.strip_prefix("channel:")).unwrap_or(text);
     ChannelName::parse(name).map_err(|_| "a channel name of letters, digits and dashes")
 }
 
-/// The person's own id.
+/// Returns the person's own id.
 ///
 /// Errors: `no_identity` on a device that is not set up.
 pub(crate) async fn own_person(link: &Link<'_>) -> Result<PersonId, Fault> {

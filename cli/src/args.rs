@@ -1,4 +1,4 @@
-//! The flags that every command takes, and the command itself.
+//! The global flags and the subcommand.
 //! Spec: §11
 
 use clap::Parser;

@@ -1,4 +1,4 @@
-//! What is sent: text from the command line or standard input, and files, byte for byte.
+//! Message content: text from the command line or standard input, and files, read byte for byte.
 //! Spec: §11
 
 use std::fs::File;
@@ -26,14 +26,15 @@ pub(crate) const SMALLER: &str =
 /// A message to an agent.
 #[derive(Debug)]
 pub(crate) struct Body {
-    /// The parts that travel inside it.
+    /// The parts that are sent inline.
     inline: Vec<Part>,
-    /// Its files, if they do not all fit there.
+    /// The files to store separately, if they do not all fit inline.
     apart: Vec<Outgoing>,
 }
 
 impl Body {
-    /// Reads the text from the argument, or from standard input for `-` and for no argument and no file.
+    /// Reads the text from the argument. Uses standard input if the argument is `-`, or if there is
+    /// neither an argument nor a file.
     pub(crate) async fn read(
         context: &Context,
         text: Option<String>,
@@ -81,7 +82,7 @@ impl Body {
         )
     }
 
-    /// Stores the files that travel apart. Returns all parts, and those files.
+    /// Stores the files that are not sent inline. Returns all parts and the stored files.
     pub(crate) async fn store(
         self,
         context: &Context,
@@ -111,7 +112,7 @@ pub(crate) fn files(context: &Context, paths: &[PathBuf]) -> Result<Vec<Outgoing
     paths.iter().map(|path| file(path, limits.as_ref())).collect()
 }
 
-/// The text of a line, from the argument or standard input.
+/// Returns the text of a chat message, from the argument or standard input.
 pub(crate) async fn line(context: &Context, text: Option<String>) -> Result<String, Fault> {
     match text {
         Some(text) if text != "-" => Ok(text),
@@ -151,7 +152,7 @@ fn text_of(bytes: Vec<u8>) -> Result<String, Fault> {
 /// Returns the tools' limits on `--file` for an agent, because its harness's file rules do not apply to this command.
 fn limits(context: &Context) -> Result<Option<Attachable>, Fault> {
     let Caller::Agent(agent) = context.caller() else { return Ok(None) };
-    // The model chooses this command's working folder, but not its server's.
+    // Use the server's working folder, because the model can choose this command's.
     let limits = Attachable::new(
         agent.cwd.as_deref(),
         context.environment.user.as_deref(),
@@ -212,7 +213,7 @@ impl Problem {
     }
 }
 
-/// Everything there is to read, unless no message could hold it.
+/// Reads all input, and fails if it exceeds `most` bytes.
 fn bounded(from: &mut impl Read, most: usize) -> Result<Vec<u8>, Problem> {
     let mut bytes = Vec::new();
     from.take(most as u64 + 1).read_to_end(&mut bytes).map_err(|_| Problem::Unreadable)?;

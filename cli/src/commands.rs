@@ -1,4 +1,4 @@
-//! Every command, one file each. A noun is a file with a folder of its verbs beside it.
+//! All commands, one file each. A command with subcommands has a folder of them beside its file.
 //! Spec: §11
 
 mod agents;
@@ -60,7 +60,7 @@ use crate::fault::Fault;
 use crate::program::Siblings;
 use crate::render::Report;
 
-/// Gives a command its arguments, or its verbs.
+/// A function that adds a command's arguments or subcommands to its clap definition.
 type Grammar = fn(clap::Command) -> clap::Command;
 
 #[derive(Debug, Subcommand)]
@@ -136,7 +136,8 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// What each command takes, by its name: to read one, the others need not be built.
+    /// Each command's argument builder by name, so that one command can be parsed without building
+    /// the others.
     pub(crate) const GRAMMARS: [(&str, Grammar); 52] = [
         ("init", init::Init::augment_args),
         ("uninstall", uninstall::Uninstall::augment_args),
@@ -226,7 +227,7 @@ impl Command {
             Self::Group(command) => command.run(context).await,
             Self::Team(command) => command.run(context).await,
             Self::Tau(command) => command.run(context).await,
-            // `serve` has run before a runtime was started.
+            // `serve` is handled earlier, before the async runtime starts.
             Self::Scp(_) => scp::status(context),
             Self::Login(command) => command.run(context).await,
             Self::Link(command) => command.run(context).await,

@@ -1,7 +1,7 @@
 //! Finds completion candidates, such as names and ids, by asking the daemon.
 //! Spec: §11
 //!
-//! A slow daemon is not waited for: there are only fewer suggestions.
+//! If the daemon is slow, completion times out and offers fewer candidates.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
@@ -25,10 +25,10 @@ use messaging_ui::names::Names;
 use crate::environment::Environment;
 use crate::mailbox::{DEFAULT, Mailbox};
 
-/// How long the daemon may take.
+/// The timeout for the daemon's response.
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// Recipients: agents, persons and channels that the daemon knows.
+/// Completes recipients: the agents, people and channels that the daemon knows.
 pub(crate) fn recipients(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let contacts = client.call::<call::ContactsList>(&Nothing {}).await.ok()?;
@@ -43,7 +43,7 @@ pub(crate) fn recipients(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// Persons and channels.
+/// Completes people and channels.
 pub(crate) fn rooms(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let contacts = client.call::<call::ContactsList>(&Nothing {}).await.ok()?;
@@ -54,7 +54,7 @@ pub(crate) fn rooms(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// What the persons of a directory are called. In a team nothing is asked.
+/// Fetches the display names of people in a directory. In a team, no calls are made.
 async fn names(client: &Client, contacts: &Contacts) -> Names {
     let agents = contacts.entries.iter().map(|entry| &entry.person);
     let persons = agents.chain(contacts.reach.iter().map(|reach| &reach.person));
@@ -66,7 +66,7 @@ async fn names(client: &Client, contacts: &Contacts) -> Names {
     Names::found(&found)
 }
 
-/// Channels that the person is in.
+/// Completes the channels that the person is in.
 pub(crate) fn channels(current: &OsStr) -> Vec<CompletionCandidate> {
     let marked = current.to_string_lossy().starts_with('#');
     matching(current, |client| async move {
@@ -81,7 +81,7 @@ pub(crate) fn channels(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// What waits for the person's answer.
+/// Completes the ids of pending requests and permission prompts.
 pub(crate) fn requests(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let waiting = client.call::<call::RequestList>(&Nothing {}).await.ok()?;
@@ -95,7 +95,7 @@ pub(crate) fn requests(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// Notices that are not acknowledged.
+/// Completes the ids of unacknowledged notifications.
 pub(crate) fn notices(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let list = ListNotices { lines: false, limit: Count::clamped(u64::MAX) };
@@ -104,7 +104,7 @@ pub(crate) fn notices(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// Agents of this machine.
+/// Completes the agents of this device.
 pub(crate) fn own_agents(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let found = client.call::<call::AgentsList>(&Nothing {}).await.ok()?;
@@ -112,7 +112,7 @@ pub(crate) fn own_agents(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// Persons of the team; in a directory those whom one has to do with.
+/// Completes the team's members or, in a directory, the people known to this device.
 pub(crate) fn persons(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let Ok(team) = client.call::<call::TeamShow>(&Nothing {}).await else {
@@ -120,14 +120,14 @@ pub(crate) fn persons(current: &OsStr) -> Vec<CompletionCandidate> {
             let names = names(&client, &contacts).await;
             return Some(sorted(contacts.reach.iter().map(|reach| names.short(&reach.person))));
         };
-        // A set: a person's machines do not stand side by side in the roster.
+        // Deduplicate with a set, because a person's devices are not adjacent in the roster.
         let persons: BTreeSet<String> =
             team.members.iter().map(|member| member.person.to_string()).collect();
         Some(persons.into_iter().collect())
     })
 }
 
-/// Machines of the team, as `person@label`.
+/// Completes the team's devices, as `person@label`.
 pub(crate) fn machines(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let team = client.call::<call::TeamShow>(&Nothing {}).await.ok()?;
@@ -135,7 +135,7 @@ pub(crate) fn machines(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// Devices of the person that are current, by their labels.
+/// Completes the labels of the person's active devices.
 pub(crate) fn devices(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let found = client.call::<call::DeviceList>(&Nothing {}).await.ok()?;
@@ -144,7 +144,7 @@ pub(crate) fn devices(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// Open invites of the team.
+/// Completes the team's open invites.
 pub(crate) fn invites(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let team = client.call::<call::TeamShow>(&Nothing {}).await.ok()?;
@@ -152,7 +152,7 @@ pub(crate) fn invites(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// Tasks of the mailbox `cli`.
+/// Completes the tasks of the mailbox `cli`.
 pub(crate) fn tasks(current: &OsStr) -> Vec<CompletionCandidate> {
     let Some(key) = mailbox_key() else { return Vec::new() };
     matching(current, |client| async move {
@@ -174,7 +174,7 @@ pub(crate) fn tasks(current: &OsStr) -> Vec<CompletionCandidate> {
     })
 }
 
-/// The key of the mailbox `cli`, when there is one.
+/// Returns the key of the mailbox `cli`, if it exists.
 fn mailbox_key() -> Option<SessionKey> {
     let environment = environment();
     let home = environment.home.or_else(|| environment.user.map(|user| user.join(".messaging")))?;
@@ -182,13 +182,13 @@ fn mailbox_key() -> Option<SessionKey> {
     SessionKey::parse(text.trim_end()).ok()
 }
 
-/// Methods of the table.
+/// Completes IPC method names.
 pub(crate) fn methods(current: &OsStr) -> Vec<CompletionCandidate> {
     let names = messaging_ipc::methods::Method::ALL.iter().map(|method| method.name().to_owned());
     candidates(current, names.collect())
 }
 
-/// Mailboxes of the home.
+/// Completes the home's mailboxes.
 pub(crate) fn mailboxes(current: &OsStr) -> Vec<CompletionCandidate> {
     let environment = environment();
     let home = environment.home.or_else(|| environment.user.map(|user| user.join(".messaging")));
@@ -200,7 +200,8 @@ pub(crate) fn mailboxes(current: &OsStr) -> Vec<CompletionCandidate> {
     candidates(current, names.collect())
 }
 
-/// The environment, with what the line that is being completed says instead. It stands behind a `--`.
+/// Returns the environment, overridden by the options of the command line being completed, which
+/// follows `--` in the arguments.
 fn environment() -> Environment {
     let line: Vec<OsString> = std::env::args_os().skip_while(|word| word != "--").skip(1).collect();
     of_line(Environment::read(), &line)
@@ -210,14 +211,14 @@ fn of_line(mut environment: Environment, line: &[OsString]) -> Environment {
     let folder = |option: &str| {
         let value = value_of(option, line)?;
         Some(match (value.strip_prefix("~/"), &environment.user) {
-            // The shell opens it only when the line is run.
+            // The shell expands `~` only when the command runs.
             (Some(rest), Some(user)) => user.join(rest),
             _ => PathBuf::from(value),
         })
     };
     let home = folder("--home");
     let run = folder("--run");
-    // An option is nearer than a variable.
+    // An option takes precedence over an environment variable.
     if home.is_some() || run.is_some() {
         environment.run = run;
     }
@@ -225,7 +226,7 @@ fn of_line(mut environment: Environment, line: &[OsString]) -> Environment {
     environment
 }
 
-/// The value of an option: `--home X` or `--home=X`, which bash takes apart at the `=`.
+/// Returns an option's value from `--home X` or `--home=X`, which bash splits at the `=`.
 fn value_of<'a>(option: &str, line: &'a [OsString]) -> Option<&'a str> {
     let words = line.iter().filter_map(|word| word.to_str());
     let mut words = words.take_while(|word| *word != "--");

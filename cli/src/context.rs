@@ -1,4 +1,4 @@
-//! What a command is lent: the settings, the terminal, the way to the daemon.
+//! The context of a command: its settings, the terminal, and the connection to the daemon.
 //! Spec: §11
 
 use std::borrow::{Borrow, Cow};
@@ -27,42 +27,42 @@ use crate::screen::Screen;
 use crate::untrusted::Fences;
 use crate::{progress, prompt, remedy};
 
-/// How long a command waits for the daemon, unless told.
+/// The default timeout for the daemon's response.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a command that waits for the daemon waits between two looks.
+/// The polling interval while a command waits for the daemon.
 pub(crate) const AGAIN: Duration = Duration::from_millis(250);
 
-/// Everything that a command may look at.
+/// The shared inputs of a command.
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
-    /// The flags that every command takes.
+    /// The global flags.
     pub(crate) globals: Globals,
     /// The environment.
     pub(crate) environment: Environment,
-    /// What stdout is.
+    /// The properties of stdout.
     pub(crate) screen: Screen,
     caller: OnceLock<Caller>,
-    /// The fences that this command made.
+    /// The fences that this command put around untrusted text.
     pub(crate) fences: Fences,
 }
 
 impl Context {
-    /// What a command is lent, in this process.
+    /// Creates the context for this process.
     pub(crate) fn new(globals: Globals, environment: Environment, screen: Screen) -> Self {
         Self { globals, environment, screen, caller: OnceLock::new(), fences: Fences::default() }
     }
 
-    /// Who runs the command. Looked at once, and no later than the first call: while the command waits for a peer, the shell
-    /// that started it may end.
+    /// Returns who runs the command. Detected once, no later than the first daemon call, because
+    /// the parent shell may exit while the command waits for a peer.
     pub(crate) fn caller(&self) -> &Caller {
         self.caller.get_or_init(|| Caller::of_this_process(self.place().ok().as_ref()))
     }
 
-    /// A text as its reader takes it. In an agent's shell a model reads it: nothing in it can then be taken for a tag of the
-    /// agent's host.
+    /// Prepares text for output. In an agent's shell a model reads it, so anything that resembles a
+    /// tag of the agent's host is neutralized.
     pub(crate) fn readable<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        // A terminal shows colours, and a person.
+        // A terminal is read by a person, and its text may contain colour codes.
         if !self.screen.tty && self.caller().is_agent() {
             self.fences.neutral(text).into()
         } else {
@@ -70,15 +70,16 @@ impl Context {
         }
     }
 
-    /// A JSON document, for the same readers. Its value is whole.
+    /// Formats JSON for output. In an agent's shell `<` is escaped, which does not change the
+    /// value.
     pub(crate) fn json(&self, value: &Value, indent: bool) -> String {
         let text = render::json(value, indent);
-        // A bracket stands in strings only.
+        // In JSON, `<` only occurs inside strings.
         if self.caller().is_agent() { text.replace('<', "\\u003c") } else { text }
     }
 
-    /// The home folder, absolute: `--home`, else `MESSAGING_HOME`, else the one around the folder of the sockets, else
-    /// `~/.messaging`.
+    /// Returns the absolute home folder: `--home`, else `MESSAGING_HOME`, else the parent of the
+    /// socket folder, else `~/.messaging`.
     pub(crate) fn home(&self) -> Result<PathBuf, Fault> {
         let named = self.globals.home.as_ref().or(self.environment.home.as_ref()).cloned();
         let own = || self.environment.user.as_ref().map(|user| user.join(".messaging"));
@@ -88,14 +89,14 @@ impl Context {
         absolute(home)
     }
 
-    /// The same context for another home.
+    /// Returns a copy of the context for another home.
     pub(crate) fn with_home(&self, home: PathBuf) -> Self {
         let mut other = self.clone();
         other.globals.home = Some(home);
         other
     }
 
-    /// The home whose `run/` was named. Another user's is none of ours.
+    /// Returns the home that contains the given `run/` folder, if this user owns it.
     fn home_around_run(&self) -> Option<PathBuf> {
         let run = self.globals.run.as_ref().or(self.environment.run.as_ref())?;
         let run = absolute(run.clone()).ok()?;
@@ -104,7 +105,8 @@ impl Context {
         store.is_mine().then(|| home.to_owned())
     }
 
-    /// Where the daemon's sockets are: `--run`, `--home`, `MESSAGING_RUN`, or `run/` of the home.
+    /// Returns the location of the daemon's sockets: `--run`, `--home`, `MESSAGING_RUN`, or `run/`
+    /// of the home.
     pub(crate) fn place(&self) -> Result<Place, Fault> {
         let place = match (&self.globals.run, &self.globals.home, &self.environment.run) {
             (Some(run), _, _) | (None, None, Some(run)) => Place::run(&absolute(run.clone())?),
@@ -121,17 +123,18 @@ impl Context {
         })
     }
 
-    /// How long a call may take.
+    /// Returns the timeout of a call.
     pub(crate) fn timeout(&self) -> Duration {
         self.globals.timeout.map_or(TIMEOUT, Duration::from_secs)
     }
 
-    /// Connects to this release's daemon.
+    /// Connects to the daemon, which must be the same version.
     pub(crate) async fn connect(&self) -> Result<Link<'_>, Fault> {
         self.connect_for(Duration::ZERO).await
     }
 
-    /// The same, for calls that the daemon answers after up to `patience`.
+    /// Connects with the call timeout extended by `patience`, for calls that the daemon answers
+    /// late.
     pub(crate) async fn connect_for(&self, patience: Duration) -> Result<Link<'_>, Fault> {
         let place = self.place()?;
         let connecting = Client::connect_within(&place, Socket::Admin, self.timeout());
@@ -140,13 +143,14 @@ impl Context {
         Ok(Link { context: self, client, in_directory: OnceCell::new(), events })
     }
 
-    /// Waits for a daemon that went away, says so, and says when it is back.
+    /// Waits for the daemon to come back, and prints a note on the disconnect and the reconnect.
     ///
-    /// Errors: as [`connect`](Self::connect), but that there is no daemon.
+    /// Errors: as [`connect`](Self::connect), except that a missing daemon is retried.
     pub(crate) async fn connect_again(&self) -> Result<Link<'_>, Fault> {
         let mut said = false;
         loop {
-            // Before the first try, too: a daemon that is stopping still greets, and then refuses every call.
+            // Sleep before the first attempt too: a stopping daemon still sends its hello, and then
+            // refuses every call.
             tokio::time::sleep(AGAIN).await;
             match self.connect().await {
                 Err(fault) if fault.is_absence() => {}
@@ -165,12 +169,12 @@ impl Context {
         }
     }
 
-    /// Waits for a step, and says so when it takes long.
+    /// Awaits a step, and shows progress if it takes long.
     pub(crate) async fn step<T>(&self, name: &str, step: impl Future<Output = T>) -> T {
         self.changing_step(|| name.to_owned(), step).await
     }
 
-    /// The same, with a name that changes.
+    /// Awaits a step like `step`, with a progress label that can change.
     pub(crate) async fn changing_step<T>(
         &self,
         name: impl Fn() -> String,
@@ -181,7 +185,7 @@ impl Context {
         progress::during(name, shown, step).await
     }
 
-    /// Asks for a yes. Whoever cannot be asked must have said `--yes`.
+    /// Asks for confirmation. Without a terminal, `--yes` is required.
     pub(crate) async fn confirm(&self, sentence: &str) -> Result<bool, Fault> {
         if self.globals.yes {
             Ok(true)
@@ -195,22 +199,22 @@ impl Context {
         }
     }
 
-    /// Tells a person something beside the result.
+    /// Prints a note to stderr, except in quiet or JSON mode.
     pub(crate) fn note(&self, text: &str) {
         if !self.globals.quiet && !self.globals.json {
-            // A stderr that is gone is no reason to stop.
+            // Ignore a closed stderr.
             let _ = writeln!(std::io::stderr(), "{text}");
         }
     }
 
-    /// Shows a person what they need for something that only they can do: also when notes are not wished, since the command
-    /// waits for them.
+    /// Prints facts that the person needs in order to act. They are shown even in quiet mode,
+    /// because the command waits for the person.
     pub(crate) fn present(&self, facts: impl FnOnce(&Screen) -> Facts) {
         let screen = Screen::for_questions();
         self.tell(&facts(&screen).render(&screen));
     }
 
-    /// The same, as a text that is safe already.
+    /// Prints already sanitized text to stderr, even in quiet mode.
     pub(crate) fn tell(&self, text: &str) {
         let _ = write!(std::io::stderr(), "{text}");
     }
@@ -238,7 +242,7 @@ pub(crate) struct Link<'a> {
     context: &'a Context,
     client: Client,
     in_directory: OnceCell<bool>,
-    /// What the daemon tells.
+    /// The events from the daemon.
     pub(crate) events: Events,
 }
 
@@ -249,7 +253,7 @@ impl Borrow<Client> for Link<'_> {
 }
 
 impl Link<'_> {
-    /// Who runs the command.
+    /// Returns who runs the command.
     pub(crate) fn caller(&self) -> &Caller {
         self.context.caller()
     }
@@ -261,16 +265,16 @@ impl Link<'_> {
         access::require_person(self.context)
     }
 
-    /// Tells a person something beside the result.
+    /// Prints a note to stderr, except in quiet or JSON mode.
     pub(crate) fn note(&self, text: &str) {
         self.context.note(text);
     }
 
-    /// Whether this home is in a directory, where persons have accounts. Asked once.
+    /// Whether this home is in a key directory. The result is cached.
     pub(crate) async fn is_in_directory(&self) -> bool {
         let ask = || async {
             let status = self.call::<call::DaemonStatus>(&Nothing {}).await;
-            // Whatever is wrong is met by the call that this is for.
+            // Ignore errors: the call that follows reports them.
             status.is_ok_and(|status| status.realm.kind == RealmKind::Directory)
         };
         *self.in_directory.get_or_init(ask).await
@@ -292,7 +296,7 @@ impl Link<'_> {
         self.wait::<C>(C::METHOD.name(), params).await
     }
 
-    /// Calls a method that answers late, and says what is waited for.
+    /// Calls a slow method, and shows `what` as its progress label.
     pub(crate) async fn wait<C: Call>(
         &self,
         what: &str,

@@ -1,4 +1,4 @@
-//! The daemon as a process: starting one, stopping the one that runs, and which pid that is.
+//! Controls the daemon's process: starts it, stops it, and finds its pid.
 //! Spec: §11, §8.1
 
 mod lock;

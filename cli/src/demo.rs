@@ -1,4 +1,4 @@
-//! The demonstration: real programs, a team of two, one sealed message, and what the relay saw of it.
+//! The demo: real programs, a team of two, one encrypted message, and what the relay saw of it.
 //! Spec: §11
 
 mod household;
@@ -22,7 +22,7 @@ use crate::render::Report;
 use household::Household;
 use teller::Teller;
 
-/// Tells the story once. Whatever ends it early ends the programs it started and deletes its folder too.
+/// Runs the demo once. Even if it ends early, its programs are stopped and its folder is deleted.
 pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Result<Report, Fault> {
     let mut household = Household::found(keep)?;
     let mut endings = Endings::listen();
@@ -35,7 +35,7 @@ pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Resul
         }),
     };
     let kept = household.kept_folder();
-    // First the programs, then the folder; both also when the story broke off.
+    // Stop the programs and then delete the folder, even if the demo failed.
     let ended = household.end().await;
     let mut document = told?;
     ended?;
@@ -50,7 +50,8 @@ pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Resul
     Ok(Report::new(document, "\n"))
 }
 
-/// Opens the terminal interface on a small live scene, and ends the scene with it.
+/// Opens the terminal interface on a small live scene, and stops the scene when the interface
+/// closes.
 pub(crate) async fn run_ui(context: &Context, keep: bool) -> Result<Report, Fault> {
     ui::require_terminal(context)?;
     let mut household = Household::found(keep)?;

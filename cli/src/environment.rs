@@ -1,4 +1,4 @@
-//! The environment variables that the command line reads, all of them, in one place.
+//! All the environment variables that the command line reads.
 //! Spec: §8.1, §11
 
 use std::ffi::OsString;
@@ -6,14 +6,14 @@ use std::path::PathBuf;
 
 use messaging_runtime::variables::variable;
 
-/// What the environment says. Empty variables count as unset.
+/// The values of the environment variables. Empty variables count as unset.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment {
     /// `MESSAGING_HOME`: the home.
     pub(crate) home: Option<PathBuf>,
     /// `MESSAGING_RUN`: the folder of the sockets, when the daemon runs with `--run`.
     pub(crate) run: Option<PathBuf>,
-    /// `MESSAGING_DAEMON_UID`: a further user whose sockets are trusted.
+    /// `MESSAGING_DAEMON_UID`: an additional user whose sockets are trusted.
     pub(crate) daemon_uid: Option<OsString>,
     /// `NO_COLOR`.
     pub(crate) no_color: bool,
@@ -23,17 +23,18 @@ pub(crate) struct Environment {
     pub(crate) dumb: bool,
     /// `PAGER`.
     pub(crate) pager: Option<OsString>,
-    /// The user's own folder.
+    /// The user's home folder.
     pub(crate) user: Option<PathBuf>,
     /// `USER`, or else `LOGNAME`: the login name.
     pub(crate) login: Option<OsString>,
     /// `XDG_CONFIG_HOME`: where harnesses keep their settings.
     pub(crate) config: Option<PathBuf>,
-    /// `CLAUDE_CONFIG_DIR`: where Claude Code keeps them.
+    /// `CLAUDE_CONFIG_DIR`: Claude Code's settings folder.
     pub(crate) claude: Option<PathBuf>,
-    /// `CODEX_HOME`: where Codex keeps them.
+    /// `CODEX_HOME`: Codex's settings folder.
     pub(crate) codex: Option<PathBuf>,
-    /// `MESSAGING_AS_PERSON` is `1`: a person wants it, although nobody can be seen.
+    /// `MESSAGING_AS_PERSON` is `1`: the caller declares itself the person, although it cannot be
+    /// identified.
     pub(crate) as_person: bool,
     /// `DISPLAY`, `WAYLAND_DISPLAY` or macOS's `__CFBundleIdentifier` is set: this runs on a desktop.
     pub(crate) desktop: bool,

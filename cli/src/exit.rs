@@ -1,39 +1,39 @@
-//! Exit statuses, and which code of §13 has which.
+//! Exit statuses, and their mapping from the error codes of §13.
 //! Spec: §11
 
 use std::process::ExitCode;
 
 use messaging_core::code::Code;
 
-/// How the program ends.
+/// The program's exit status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// Done. A send that waits for its recipient is done.
+    /// Success. This includes a send that is still waiting for its recipient.
     Done = 0,
-    /// Failed, for a reason without a row of its own.
+    /// A failure without a more specific status.
     Failed = 1,
-    /// The command was not understood, or not confirmed.
+    /// The command was invalid, or not confirmed.
     Usage = 2,
-    /// No daemon of this release answers.
+    /// No daemon of this version responds.
     NoDaemon = 3,
-    /// This device is not set up, or may not act.
+    /// This device is not set up, or not authorized.
     NotAllowed = 4,
-    /// Somebody's rule refuses it.
+    /// A policy refused the action.
     Refused = 5,
-    /// What was named is not there, or not unique.
+    /// The named item does not exist, or is ambiguous.
     NotFound = 6,
-    /// It may work later.
+    /// A temporary failure: a retry may succeed.
     TryLater = 7,
-    /// A wait ended before the stage was reached.
+    /// A wait timed out before the stage was reached.
     WaitEnded = 8,
-    /// The doctor found a problem.
+    /// `doctor` found a problem.
     Unwell = 9,
     /// Ctrl-C.
     Interrupted = 130,
 }
 
 impl Exit {
-    /// The status of a failure that the daemon reports, or that this program met.
+    /// Returns the exit status for an error code, from the daemon or from this program.
     pub(crate) const fn of(code: Code) -> Self {
         match code {
             Code::DaemonUnavailable | Code::DaemonMismatch => Self::NoDaemon,

@@ -1,4 +1,4 @@
-//! What a command says when it fails: a code, what happened, one next step.
+//! A command's error: a code, a message, and one next step.
 //! Spec: §11, §13
 
 use std::borrow::Cow;
@@ -20,24 +20,24 @@ use crate::render;
 pub(crate) struct Fault {
     /// The code of §13.
     pub(crate) code: Code,
-    /// What happened, without the code.
+    /// The error message, without the code.
     pub(crate) message: Cow<'static, str>,
-    /// What to do, without `Next: `.
+    /// The next step, without `Next: `.
     pub(crate) remedy: Cow<'static, str>,
-    /// How the program ends.
+    /// The exit status.
     pub(crate) exit: Exit,
-    /// The failed call to the daemon, for a command that explains it better.
+    /// The underlying client error, so that a command can explain it better.
     pub(crate) source: Option<Box<ClientError>>,
 }
 
 impl Fault {
-    /// A failure with its code's remedy and status.
+    /// Creates a failure with its code's default remedy and exit status.
     pub(crate) fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Self {
         let remedy = remedy::of(code).into();
         Self { code, message: message.into(), remedy, exit: Exit::of(code), source: None }
     }
 
-    /// A command that was not understood: `invalid_request`, status 2.
+    /// Creates a usage error: `invalid_request`, status 2.
     pub(crate) fn usage(
         message: impl Into<Cow<'static, str>>,
         remedy: impl Into<Cow<'static, str>>,
@@ -51,7 +51,7 @@ impl Fault {
         }
     }
 
-    /// Something this machine could not do: `internal`.
+    /// Creates an error for a local failure on this device: `internal`.
     pub(crate) fn local(
         message: impl Into<Cow<'static, str>>,
         remedy: impl Into<Cow<'static, str>>,
@@ -59,12 +59,13 @@ impl Fault {
         Self { remedy: remedy.into(), ..Self::new(Code::Internal, message) }
     }
 
-    /// The same failure with another next step.
+    /// Replaces the next step.
     pub(crate) fn next(self, remedy: impl Into<Cow<'static, str>>) -> Self {
         Self { remedy: remedy.into(), ..self }
     }
 
-    /// The same failure, with another next step if this is its code. A known cause, such as a refused certificate, keeps its step.
+    /// Replaces the next step if the failure has this code. A known cause, such as a refused
+    /// certificate, keeps its step.
     pub(crate) fn next_if(self, code: Code, remedy: impl Into<Cow<'static, str>>) -> Self {
         let has_cause = messaging_daemon_engine::cause_of(&self.message).is_some();
         if self.code == code && !has_cause { self.next(remedy) } else { self }
@@ -83,12 +84,12 @@ impl Fault {
         self.source.as_ref()?.reason()
     }
 
-    /// Whether it says that no daemon answers for now, so that waiting for one can help.
+    /// Whether the daemon is currently unavailable, so that waiting for it can help.
     pub(crate) fn is_absence(&self) -> bool {
         self.code == Code::DaemonUnavailable
     }
 
-    /// Writes it: two lines for a person, one JSON line for a program.
+    /// Writes the failure: two lines for a person, or one JSON line for a program.
     pub(crate) fn write(&self, to: &mut impl Write, as_json: bool) -> std::io::Result<()> {
         let message = format!("{}: {}", self.code, self.message);
         let remedy = format!("Next: {}", self.remedy);
@@ -127,7 +128,7 @@ impl From<ClientError> for Fault {
                     None => message,
                 };
                 let fault = Self::new(code, message);
-                match own_step(&error) {
+                match step_for_reason(&error) {
                     Some(step) => fault.next(step),
                     None => fault,
                 }
@@ -137,7 +138,7 @@ impl From<ClientError> for Fault {
             }
             _ if error == ClientError::NO_HOME => Self::new(code, message)
                 .next("run `messaging init` to set up this device, or `messaging daemon start`."),
-            // It hangs or is suspended: no start helps.
+            // The daemon is hung or suspended, so starting one would not help.
             ClientError::Silent => Self::new(code, message)
                 .next("run `messaging daemon stop`, which explains what to check."),
             _ => Self::new(code, message),
@@ -146,15 +147,15 @@ impl From<ClientError> for Fault {
     }
 }
 
-/// What is left to a device that was removed from its account.
+/// The next step for a device that was removed from its account.
 pub(crate) const ELSEWHERE: &str = "run `messaging login` with another home (--home); `messaging chat` and `messaging export` still read this one.";
 
 /// The next step for a personal team that needs a relay.
 pub(crate) const ADD_A_RELAY: &str =
     "host a relay with `messaging team host`, or use one with `messaging team relay URL`.";
 
-/// The next step of a refusal whose reason says more than its code.
-fn own_step(error: &ClientError) -> Option<&'static str> {
+/// Returns the next step for a refusal whose reason is more specific than its code.
+fn step_for_reason(error: &ClientError) -> Option<&'static str> {
     let code = error.code();
     Some(match error.reason() {
         Some(Reason::KeysMissing) => {

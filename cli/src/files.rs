@@ -34,7 +34,7 @@ pub(crate) async fn store(
     .await
 }
 
-/// Ends a send: waits for the upload of its files, or discards them if it was refused.
+/// Finishes a send: waits for its files to upload, or discards them if the send was refused.
 pub(crate) async fn settle<T>(
     context: &Context,
     files: Vec<StoredFile>,
@@ -54,7 +54,7 @@ pub(crate) async fn settle<T>(
                 context.note(&format!("The upload is waiting, because {why}. The daemon has a copy, and finishes it when it can."));
             }
         }
-        // It may have been sent.
+        // Keep the files, because the message may have been sent.
         Err(fault) if matches!(fault.code, Code::DaemonUnavailable | Code::Internal) => {}
         Err(_) => {
             transfer(context, "", move |place, _| {
@@ -94,7 +94,7 @@ pub(crate) async fn save_in(
     transfer(context, "saving", save).await
 }
 
-/// Says how far a transfer is, in one short and safe line.
+/// Formats a transfer's progress as one short, terminal-safe line.
 pub(crate) fn progress_text(verb: &str, progress: Progress<'_>) -> String {
     let name = one_line(progress.name, 20);
     let percent = progress.bytes.saturating_mul(100).checked_div(progress.size).unwrap_or(100);

@@ -33,7 +33,7 @@ const GROUPS: [(&str, &[&str]); 10] = [
     ("For programs", &["watch", "api", "hook"]),
     ("Help", &["help", "man", "completions", "version"]),
 ];
-/// Where a summary begins.
+/// The column at which a command's summary begins.
 const MARGIN: usize = 15;
 
 /// Replaces the flat list of commands in the root's help.

@@ -1,7 +1,9 @@
-//! Makes every command read its arguments as people type them, and notices piped input that a command did not read.
+//! Makes every command accept arguments in the forms that people type, and detects piped input that
+//! a command did not read.
 //! Spec: §11
 //!
-//! The readers for single values are in [`messaging_core::input`]; dates and pasted tickets are here.
+//! The parsers for single values are in [`messaging_core::input`]; those for dates and pasted
+//! tickets are here.
 
 mod date;
 mod pasted;
@@ -24,7 +26,7 @@ use crate::setup::Harness;
 pub(crate) use date::{deadline, since};
 pub(crate) use pasted::{Pasted, card};
 
-/// Gives every argument of `command` and its subcommands the shared reader for its type.
+/// Gives every argument of `command` and its subcommands the shared parser for its type.
 pub(crate) fn with_readers(command: Command) -> Command {
     command.mut_args(with_reader).mut_subcommands(with_readers)
 }
@@ -52,18 +54,18 @@ fn with_reader(arg: Arg) -> Arg {
     }
 }
 
-/// Reads the name of a person, an agent or a device, or an email address.
+/// Parses the name of a person, an agent or a device, or an email address.
 pub(crate) fn name<T: FromStr>(text: &str) -> Result<T, T::Err> {
     input::address(text).parse()
 }
 
-/// Reads the name of an agent on this device, as `api` or `me/api`.
+/// Parses the name of an agent on this device, as `api` or `me/api`.
 fn own_agent(text: &str) -> Result<SessionName, <SessionName as FromStr>::Err> {
     let text = input::address(text);
     text.strip_prefix("me/").unwrap_or(&text).parse()
 }
 
-/// Reads the name or the command of one of the harnesses that `fits`.
+/// Returns a parser for the name or command of any harness for which `fits` is true.
 pub(crate) fn harness(fits: fn(Harness) -> bool) -> impl TypedValueParser<Value = Harness> {
     let value = |harness: Harness| PossibleValue::new(harness.name()).alias(harness.row().command);
     PossibleValuesParser::new(Harness::EVERY.iter().copied().filter(|it| fits(*it)).map(value))
@@ -89,7 +91,8 @@ pub(crate) fn with_values_joined(args: &[OsString]) -> Vec<OsString> {
 }
 
 fn is_value_of(option: &OsString, word: &str) -> bool {
-    // The last three, and a duration, are then refused with the valid values.
+    // The last three and durations are invalid. They are joined anyway, so that the error lists the
+    // valid values.
     const STAGES: [&str; 6] = ["delivered", "read", "replied", "delivery", "reply", "relayed"];
     if option == "--wait" {
         STAGES.iter().any(|stage| word.eq_ignore_ascii_case(stage))
@@ -124,7 +127,7 @@ pub(crate) fn has_unread_input() -> bool {
     !stdin.is_terminal() && messaging_runtime::terminal::has_input()
 }
 
-/// The warning for a command that people pipe into and that has left its input unread.
+/// Returns the warning for a command that people often pipe into, if it left its input unread.
 ///
 /// It is not an error, because a command in a `while read` loop inherits the loop's input.
 pub(crate) fn unread_warning(command: &str) -> Option<String> {

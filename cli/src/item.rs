@@ -1,4 +1,4 @@
-//! How a person names an item of a mailbox: by its id, by the end of it, or as the newest.
+//! References to mailbox items: a full id, an id suffix, or `last`.
 //! Spec: §11
 
 use std::str::FromStr;
@@ -21,11 +21,11 @@ use messaging_ui::names::Names;
 use crate::context::Link;
 use crate::fault::Fault;
 
-/// An item as it was typed.
+/// An item reference as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Item(pub(crate) Reference);
 
-/// Pages of a list that are looked through for the end of an id.
+/// The maximum number of pages searched for an id suffix.
 const PAGES: usize = 20;
 
 impl FromStr for Item {
@@ -39,9 +39,10 @@ impl FromStr for Item {
 }
 
 impl Item {
-    /// The message that is named, received or sent. `unseen` says whether `last` may be one that nobody read yet.
+    /// Resolves the reference to a received or sent message. `unseen` allows `last` to match an
+    /// unread message.
     ///
-    /// Errors: `not_found`; usage for the end of several ids; `invalid_state` for an unseen `last`.
+    /// Errors: `not_found`; usage for an ambiguous suffix; `invalid_state` for an unread `last`.
     pub(crate) async fn message(
         &self,
         link: &Link<'_>,
@@ -96,9 +97,9 @@ impl Item {
         }
     }
 
-    /// The task that is named; `last` is the one that changed last.
+    /// Resolves the reference to a task. `last` is the most recently updated one.
     ///
-    /// Errors: `not_found`; usage for the end of several ids.
+    /// Errors: `not_found`; usage for an ambiguous suffix.
     pub(crate) async fn task(&self, link: &Link<'_>, key: &SessionKey) -> Result<Ulid, Fault> {
         let end = match &self.0 {
             Reference::Whole(id) => return Ok(*id),
@@ -118,7 +119,8 @@ impl Item {
     }
 }
 
-/// What waits for a person's answer, as it was typed. There is no `last`: another one may have come since they looked.
+/// A reference to a pending request. `last` is not allowed, because another request may have
+/// arrived since the person looked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Asked(Reference);
 
@@ -134,9 +136,9 @@ impl FromStr for Asked {
 }
 
 impl Asked {
-    /// The id of what is named.
+    /// Resolves the reference to a request's id.
     ///
-    /// Errors: `not_found`; usage for the end of several ids.
+    /// Errors: `not_found`; usage for an ambiguous suffix.
     pub(crate) async fn id(&self, link: &Link<'_>) -> Result<Ulid, Fault> {
         match &self.0 {
             Reference::Whole(id) => Ok(*id),
@@ -144,9 +146,9 @@ impl Asked {
         }
     }
 
-    /// Finds the permission prompt that is named. `None` if it names none.
+    /// Finds the permission prompt that the reference names, if any.
     ///
-    /// Errors: `invalid_state` for one that has ended; usage for the end of several ids.
+    /// Errors: `invalid_state` for a prompt that has ended; usage for an ambiguous suffix.
     pub(crate) async fn approval(&self, link: &Link<'_>) -> Result<Option<Approval>, Fault> {
         let all = link.approvals().await;
         let is_named = |id: &Ulid| match &self.0 {
@@ -165,9 +167,9 @@ impl Asked {
         }
     }
 
-    /// What is named, of what waits.
+    /// Finds the pending request that the reference names.
     ///
-    /// Errors: `not_found`; usage for the end of several ids.
+    /// Errors: `not_found`; usage for an ambiguous suffix.
     pub(crate) async fn look(&self, link: &Link<'_>) -> Result<RequestView, Fault> {
         let waiting = link.call::<call::RequestList>(&Nothing {}).await?.requests;
         let ids = || waiting.iter().map(RequestView::id);
@@ -187,7 +189,7 @@ impl Asked {
     }
 }
 
-/// Returns the task that a session requested last. Task ids begin with the time.
+/// Returns the task that a session requested last. Task ids sort by creation time.
 ///
 /// Errors: `not_found`.
 pub(crate) async fn last_sent_task(link: &Link<'_>, key: &SessionKey) -> Result<Ulid, Fault> {
@@ -200,7 +202,7 @@ pub(crate) async fn last_sent_task(link: &Link<'_>, key: &SessionKey) -> Result<
     sent.map(|task| task.id).max().ok_or_else(none)
 }
 
-/// The only id that ends so.
+/// Returns the only id with the suffix `end`.
 fn only(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, Fault> {
     let mut found: Vec<Ulid> = ids.filter(|id| id.as_str().ends_with(end)).collect();
     found.sort_unstable();
@@ -226,12 +228,13 @@ async fn inbox(
     link.call::<call::InboxList>(&list).await
 }
 
-/// Whether a task that a mailbox does not have, or may not cancel, is to be looked for among all agents': only a person does.
+/// Whether to search all agents' tasks after the mailbox could not find or cancel one. Only the
+/// person may do that.
 pub(crate) fn is_elsewhere(link: &Link<'_>, fault: &Fault) -> bool {
     matches!(fault.code, Code::NotFound | Code::InvalidState) && !link.caller().is_agent()
 }
 
-/// Lists all agents' tasks that changed last, in these states or else in any.
+/// Lists all agents' most recently updated tasks in `states`, or in any state if it is empty.
 pub(crate) async fn every_task(
     link: &Link<'_>,
     states: &[TaskState],
@@ -250,7 +253,8 @@ pub(crate) async fn every_task(
     Ok(tasks)
 }
 
-/// The tasks that changed last: as many pages as are looked through, of so many each; of one, the first.
+/// Lists the mailbox's most recently updated tasks, in up to `PAGES` pages of `limit`. A `limit` of
+/// 1 fetches only the first page.
 async fn tasks(link: &Link<'_>, key: &SessionKey, limit: u64) -> Result<Vec<TaskListItem>, Fault> {
     let mut tasks = Vec::new();
     let mut cursor = None;
@@ -295,7 +299,7 @@ mod tests {
             only("5FAW", ids()).map(|id| id.to_string()),
             Ok(ids().last().unwrap().to_string())
         );
-        // One that is in two lists is one.
+        // An id that appears in two lists counts once.
         assert!(only("5FAW", ids().chain(ids())).is_ok());
         assert_eq!(only("5FAV", ids()).unwrap_err().exit, crate::exit::Exit::Usage);
         assert_eq!(only("0000", ids()).unwrap_err().code, Code::NotFound);

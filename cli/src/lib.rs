@@ -1,19 +1,22 @@
-//! The command line, `messaging`: what a person types, and what they see.
+//! The `messaging` command-line program.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! It decides nothing about messages: every command is calls on the daemon's socket, and words around them.
+//! It contains no messaging logic: each command calls the daemon over its socket and formats the
+//! results.
 //!
 //! # The program
-//! [`main`] runs it; `args` has its flags, `commands` one file for each command, whose doc comment is its help;
-//! `usage` says what was not understood.
+//! [`main`] runs the program. `args` has its flags, `commands` has one file per command, whose doc
+//! comment is its help, and `usage` reports usage errors.
 //! # What a command is lent
-//! `context` settings, the terminal, the daemon; `environment` every variable; `mailbox` the terminal's own session;
-//! `control` the daemon as a process; `setup` the files of coding harnesses; `address` and `body` what is sent where.
+//! `context` holds the settings, the terminal and the daemon connection. `environment` reads the
+//! variables, `mailbox` is the terminal's own session, `control` manages the daemon's process, and
+//! `setup` edits the files of coding harnesses. `address` and `body` parse a message's recipient
+//! and content.
 //! # What is shown
-//! `render` tables, facts, times, JSON; `qr` a text as a picture; `screen` the terminal;
-//! `prompt` and `progress` what stands on stderr; `fault`, `remedy`, `exit` what is said and returned when something fails;
-//! `reference` the pages made from the help.
+//! `render` formats tables, facts, times and JSON, and `qr` draws QR codes. `screen` describes the
+//! terminal, and `prompt` and `progress` write to stderr. `fault`, `remedy` and `exit` define
+//! errors, next steps and exit statuses. `reference` generates pages from the help.
 #![forbid(unsafe_code)]
 
 mod access;

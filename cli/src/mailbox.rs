@@ -1,4 +1,4 @@
-//! The terminal's own mailbox: a session that lives in a key file, not in a process.
+//! The terminal's own mailbox: a session that persists in a key file instead of a process.
 //! Spec: §11
 
 use std::fs;
@@ -24,7 +24,7 @@ use crate::fault::Fault;
 /// The mailbox that is used when none is named.
 pub(crate) const DEFAULT: &str = "cli";
 
-/// One key file.
+/// A mailbox, backed by one key file.
 #[derive(Clone, Debug)]
 pub(crate) struct Mailbox {
     /// The mailbox's name.
@@ -33,7 +33,7 @@ pub(crate) struct Mailbox {
 }
 
 impl Mailbox {
-    /// The mailbox of a name, `cli` when none is given. Nothing is made yet.
+    /// Returns the mailbox with this name, or `cli` by default. Creates no file.
     pub(crate) fn of(context: &Context, name: Option<&SessionName>) -> Result<Self, Fault> {
         let name = match name {
             Some(name) => name.clone(),
@@ -43,7 +43,7 @@ impl Mailbox {
         Ok(Self { name, path })
     }
 
-    /// Every mailbox of the home, by name.
+    /// Lists the home's mailboxes, sorted by name.
     pub(crate) fn all(context: &Context) -> Result<Vec<Self>, Fault> {
         let folder = folder(context)?;
         let entries = match fs::read_dir(&folder) {
@@ -63,12 +63,12 @@ impl Mailbox {
         Ok(found)
     }
 
-    /// Whether its key file is there.
+    /// Whether the key file exists.
     pub(crate) fn exists(&self) -> bool {
         fs::symlink_metadata(&self.path).is_ok()
     }
 
-    /// Its key, made on first use.
+    /// Returns the mailbox's key, creating it on first use.
     ///
     /// Errors: `forbidden` for a key file that is not private.
     pub(crate) fn key(&self) -> Result<SessionKey, Fault> {
@@ -81,15 +81,16 @@ impl Mailbox {
         }
     }
 
-    /// Deletes its key file.
+    /// Deletes the key file.
     pub(crate) fn delete(&self) -> Result<(), Fault> {
         fs::remove_file(&self.path).map_err(|_| unreadable())
     }
 
-    /// Registers its session on a connection, which may act as it from then on. In an agent's shell that is the agent's own
-    /// session.
+    /// Registers the mailbox's session on a connection, which can then act as that session. In an
+    /// agent's shell, registers the agent's own session instead.
     ///
-    /// Errors: `forbidden` for a mailbox with a name there, since that is the person's.
+    /// Errors: `forbidden` for a named mailbox in an agent's shell, because it belongs to the
+    /// person.
     pub(crate) async fn open(&self, link: &Link<'_>) -> Result<SessionKey, Fault> {
         match link.caller() {
             Caller::Agent(record) if self.name.as_str() == DEFAULT => {
@@ -104,7 +105,7 @@ impl Mailbox {
                 .next("omit --as to use the agent's own inbox."));
             }
             Caller::Person | Caller::Unseen => {}
-            // The daemon cannot see this caller either, so it would not refuse an agent.
+            // The daemon cannot identify this caller either, so it would not refuse an agent.
             _ => link.require_person()?,
         }
         let key = self.key()?;
@@ -119,12 +120,12 @@ impl Mailbox {
         Ok(key)
     }
 
-    /// Acts as the agent in whose shell this runs: its key, and the name that others know it by.
+    /// Registers as the agent whose shell runs this command. Returns its key and its public name.
     pub(crate) async fn of_agent(
         link: &Link<'_>,
         agent: &Record,
     ) -> Result<(SessionKey, SessionName), Fault> {
-        // It is at work: this is one of its commands.
+        // The agent is busy, since it is running this command.
         let register = agent.registration(SessionState::Busy).ok_or_else(|| {
             Fault::new(
                 Code::TicketRequired,
@@ -141,7 +142,7 @@ impl Mailbox {
         Ok((agent.key.clone(), registered.name))
     }
 
-    /// What a mailbox registers as.
+    /// Builds a mailbox's registration.
     pub(crate) fn registration(key: SessionKey, name: SessionName) -> Result<Register, Fault> {
         let register = Register::new(key, ClientKind::parse(DEFAULT)?);
         Ok(Register { name: Some(name), tier: Some(SessionTier::Pull), ..register })
@@ -170,13 +171,13 @@ impl Mailbox {
         })
     }
 
-    /// Writes a fresh key. Of two commands that do so at once, one wins and both use its key.
+    /// Writes a new key. If two commands race, one wins and both use its key.
     fn make(&self) -> Result<(), Fault> {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         match files::create_private_folder(folder) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            // The daemon's sockets were named, and its home was not.
+            // The socket folder was given, but not the daemon's home.
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 return Err(Fault::usage(
                     "there is no home folder for the mailbox's key",

@@ -1,4 +1,4 @@
-//! Long text through the person's pager.
+//! Shows long text through the person's pager.
 //! Spec: §11
 
 use std::io::Write as _;
@@ -6,16 +6,17 @@ use std::process::Stdio;
 
 use crate::context::Context;
 
-/// Shows `text` through `$PAGER` on a terminal; false when there is none, and the text is still to be printed.
+/// Shows `text` through `$PAGER` on a terminal. Returns false if there is no pager, so the caller
+/// must print the text.
 pub(crate) fn show(context: &Context, text: &str) -> bool {
     let Some(pager) = context.environment.pager.as_ref().filter(|_| context.screen.tty) else {
         return false;
     };
-    // The variable holds a command line, as every program that reads it expects.
+    // By convention, the variable contains a shell command line.
     let started = messaging_runtime::program::shell(pager).stdin(Stdio::piped()).spawn();
     let Ok(mut child) = started else { return false };
     if let Some(mut stdin) = child.stdin.take() {
-        // A pager that is left early closes its end.
+        // Ignore errors: a pager that quits early closes the pipe.
         let _ = stdin.write_all(text.as_bytes());
     }
     child.wait().is_ok()

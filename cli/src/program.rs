@@ -20,21 +20,23 @@ use crate::render::Report;
 use crate::screen::{self, Screen};
 use crate::{input, reference, shell_completion, usage};
 
-/// The command lines of the other programs that this executable can be, each with the section of the manual it belongs to.
+/// A function that returns the clap definitions of this executable's other programs, each with its
+/// manual section.
 ///
-/// Asked for by whoever writes the manual pages, and by nobody else: every command would pay for them.
+/// Only the manual page generator calls it, so that other commands do not pay for building them.
 pub type Siblings = fn() -> Vec<(&'static str, clap::Command)>;
 
-/// What clap says to `--version`. Hosts and scripts ask it to see whether the program is there: no grammar is built for that.
+/// The output of `--version`, identical to clap's. Hosts and scripts use it to probe for the
+/// program, so it skips building the parser.
 const VERSION: &str = concat!("messaging ", env!("CARGO_PKG_VERSION"), "\n");
 
 /// Runs the command line. `args` begins with the program's name.
 ///
-/// The exit statuses in `--help`, and 130 after Ctrl-C.
+/// Returns one of the exit statuses in `--help`, or 130 after Ctrl-C.
 pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     if matches!(&args[..], [_, only] if only == "--version") {
-        // Whoever does not read it has not asked.
+        // Ignore a closed stdout.
         let _ = io::stdout().write_all(VERSION.as_bytes());
         return Exit::Done.into();
     }
@@ -46,8 +48,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
         Ok(cli) => cli,
         Err(error) => {
             let status = usage::say(&error, &args);
-            // A harness takes a hook's failure for its person's. The name costs the building of every command: a help that was
-            // asked for does without.
+            // A hook must exit with success, because a harness treats its failure as the person's.
+            // Finding the command's name builds every command, so skip that for requested help.
             let is_hook = status != Exit::Done && usage::command_of(&args) == "messaging hook";
             return if is_hook { Exit::Done } else { status }.into();
         }
@@ -58,7 +60,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
         return finish(&context, Err(fault)).into();
     }
     if let Command::Hook(hook) = cli.command {
-        // It is called at every step of an agent's work: no runtime is started for it.
+        // The hook runs at every step of an agent's work, so it starts no async runtime.
         return hook.run(&context);
     }
     if let Command::Tau(tau) = &cli.command
@@ -86,13 +88,14 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
             _ = tokio::signal::ctrl_c() => None,
         }
     });
-    // A read from a terminal cannot be called off: it ends with the process.
+    // A terminal read cannot be cancelled, so leave it to end with the process.
     runtime.shutdown_background();
     if matches!(outcome, Some(Ok(_)))
         && input::has_unread_input()
         && let Some(warning) = input::unread_warning(&usage::command_of(&args))
     {
-        // Also with --json and --quiet: the input may be the point of the command.
+        // Warn even with --json and --quiet, because the input may have been the point of the
+        // command.
         let _ = writeln!(io::stderr(), "{warning}");
     }
     match outcome {
@@ -101,7 +104,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     }
 }
 
-/// The command line as clap knows it, its help taken from the doc comments.
+/// Builds the full clap definition, with help from the doc comments.
 pub(crate) fn command() -> clap::Command {
     let width = screen::help_width();
     crate::groups::with_groups(
@@ -110,9 +113,10 @@ pub(crate) fn command() -> clap::Command {
     )
 }
 
-/// Reads a command line.
+/// Parses a command line.
 ///
-/// To build every command, and the texts of the help, costs more than the reading: it is done for what was not understood.
+/// Building every command and its help costs more than parsing, so that is done only if the fast
+/// parse fails.
 pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     let args = &input::with_values_joined(args);
     let matches = match input::with_readers(named(args)).try_get_matches_from(args) {
@@ -128,9 +132,10 @@ pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     Ok(Cli { path, ..Cli::from_arg_matches(&matches)? })
 }
 
-/// The command line with no other command than the first that `args` name.
+/// Builds a clap definition with only the first command that `args` name.
 ///
-/// What it understands, the whole one understands alike: before a command stand options only, and they are the same.
+/// Any input that it accepts parses the same with the full definition, because only the same global
+/// options can precede a command.
 fn named(args: &[OsString]) -> clap::Command {
     let root = clap::Command::new("messaging")
         .version(env!("CARGO_PKG_VERSION"))
@@ -147,12 +152,12 @@ fn named(args: &[OsString]) -> clap::Command {
     root.subcommand(command.subcommand_required(is_noun))
 }
 
-/// Prints what a command found, or why it failed.
+/// Prints a command's report or its error.
 fn finish(context: &Context, outcome: Result<Report, Fault>) -> Exit {
     match outcome {
         Ok(report) => match print(context, &report) {
             Ok(()) => report.exit,
-            // Whoever read us has read enough.
+            // The reader closed the pipe, which is not an error.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => report.exit,
             Err(_) => {
                 let fault =
@@ -161,7 +166,7 @@ fn finish(context: &Context, outcome: Result<Report, Fault>) -> Exit {
             }
         },
         Err(fault) => {
-            // A stderr that is gone leaves the status to tell.
+            // If stderr is closed, the exit status still reports the failure.
             let _ = fault.write(&mut io::stderr(), context.globals.json);
             fault.exit
         }

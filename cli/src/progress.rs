@@ -1,4 +1,4 @@
-//! One line on stderr that says what is waited for, when it takes long.
+//! A progress line on stderr for slow steps.
 //! Spec: §11
 
 use std::future::Future;
@@ -10,7 +10,7 @@ const PATIENCE: Duration = Duration::from_millis(400);
 const FRAME: Duration = Duration::from_millis(100);
 const FRAMES: [&str; 4] = ["|", "/", "-", "\\"];
 
-/// Waits for `step`; on a terminal, with a moving line that names it.
+/// Awaits `step`. If `shown` is set and the step is slow, displays a spinner with its name.
 pub(crate) async fn during<T>(
     name: impl Fn() -> String,
     shown: bool,
@@ -30,11 +30,11 @@ pub(crate) async fn during<T>(
             return done;
         }
     }
-    // A cycle has no end.
+    // Unreachable, because the cycle never ends.
     step.await
 }
 
-/// Takes the line away, also when the wait is given up.
+/// A guard that clears the progress line on drop, even if the wait is cancelled.
 struct Line;
 
 impl Drop for Line {
@@ -45,6 +45,6 @@ impl Drop for Line {
 
 fn write(text: &str) {
     let mut stderr = std::io::stderr();
-    // A stderr that is gone is no reason to stop.
+    // Ignore a closed stderr.
     let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }

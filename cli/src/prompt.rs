@@ -9,12 +9,13 @@ use crate::fault::Fault;
 use crate::render;
 use crate::screen;
 
-/// Whether somebody can be asked.
+/// Whether there is a terminal to prompt on.
 pub(crate) fn can_ask() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Asks a question whose default is no. The sentence may name what others chose: it is one safe line here.
+/// Asks a yes/no question that defaults to no. The sentence may contain untrusted text, so it is
+/// sanitized to one line.
 pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
     Ok(is_yes(&ask(&question(sentence)).await?))
 }
@@ -36,14 +37,16 @@ fn is_yes(answer: &str) -> bool {
     matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
 }
 
-/// A sentence in rows of which only the first begins at the left edge, where the question stands.
+/// Wraps a sentence with its continuation rows indented, so that none can imitate the question at
+/// the left edge.
 fn asked(sentence: &str, width: usize) -> String {
     render::behind(width, "", "  ", &render::line(sentence)).join("\n")
 }
 
-/// Asks for a secret, which the terminal does not show.
+/// Asks for a secret, with terminal echo off.
 pub(crate) async fn secret(question: &str) -> Result<String, Fault> {
-    // Held by this future, not by the reading thread: it is restored when Ctrl-C gives up the wait.
+    // This future holds the guard, not the reading thread, so that echo is restored when Ctrl-C
+    // cancels the wait.
     let _quiet = Quiet::begin();
     let answer = ask(question).await;
     if answer.as_ref().is_ok_and(|line| line.ends_with('\n')) {
@@ -52,8 +55,8 @@ pub(crate) async fn secret(question: &str) -> Result<String, Fault> {
     answer
 }
 
-/// The next line of standard input that is not blank, for whom nobody can be asked. What a person hands over is one line, and
-/// nothing behind it is waited for; `chars` bounds it.
+/// Reads the next non-blank line of standard input, for use without a terminal. Does not wait for
+/// further input. `chars` limits the length.
 pub(crate) async fn piped(chars: usize) -> Option<String> {
     let most = u64::try_from(chars.saturating_mul(2)).ok()?;
     let read = tokio::task::spawn_blocking(move || {
@@ -85,7 +88,8 @@ pub(crate) async fn ask(question: &str) -> Result<String, Fault> {
     }
 }
 
-/// Shows a question whose answer the caller reads. A secret answer is not echoed while the result lives.
+/// Shows a question whose answer the caller reads. For a secret, echo stays off until the returned
+/// guard is dropped.
 pub(crate) fn begin(question: &str, is_secret: bool) -> impl Sized + use<> {
     let quiet = is_secret.then(Quiet::begin);
     write(question);
@@ -98,7 +102,8 @@ pub(crate) fn write(text: &str) {
     let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }
 
-/// The row of a question. Ctrl-C and Ctrl-D leave it open: it is ended here, so that what follows begins a row of its own.
+/// A guard that ends a question's row on drop. Ctrl-C and Ctrl-D print no newline, and later output
+/// must start on its own row.
 struct Row {
     open: bool,
 }

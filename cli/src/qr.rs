@@ -1,18 +1,18 @@
-//! A text as a picture that a camera reads, drawn with half blocks: two rows of it in one row of a terminal.
+//! Draws a QR code with half blocks: two rows of modules per terminal row.
 //! Spec: §11
 
 use qrcode::{Color, EcLevel, QrCode};
 
 use crate::screen::Screen;
 
-/// The light border without which a camera finds nothing, modules on each side. The standard asks for four; on a terminal that
-/// has no room for them cameras take one.
+/// The widths of the quiet zone to try, in modules. The standard requires four, but cameras accept
+/// one if the terminal is too small.
 const BORDERS: [usize; 4] = [4, 3, 2, 1];
-/// Rows of a terminal that stay free for what stands below the picture.
+/// The terminal rows reserved for text below the code.
 const BELOW: usize = 8;
 
-/// The picture, in lines of a terminal of so many rows; none on a pipe, for a text that no picture holds, and for a terminal that
-/// cannot show all of it at once.
+/// Renders a QR code for a terminal of `rows` rows. Returns `None` in a pipe, if the text is too
+/// long to encode, or if the code does not fit.
 pub(crate) fn picture(screen: &Screen, rows: usize, text: &str) -> Option<String> {
     if !screen.tty {
         return None;
@@ -34,7 +34,8 @@ pub(crate) fn picture(screen: &Screen, rows: usize, text: &str) -> Option<String
     };
     let mut out = String::new();
     for y in (0..whole).step_by(2) {
-        // Whatever the terminal's own colours are, dark is dark; without colours it is taken for a dark one.
+        // Force white on black, whatever the terminal's theme. Without colour, assume a dark
+        // background.
         out += if screen.color { "\u{1b}[97;40m" } else { "" };
         for x in 0..whole {
             let below_is_dark = y + 1 < whole && is_dark(x, y + 1);
@@ -63,13 +64,13 @@ mod tests {
         assert!(lines.iter().all(|line| line.chars().count() == width));
         assert!(lines[0].chars().all(|c| c == '█'), "{picture}");
         assert!(lines.iter().all(|line| line.starts_with("████") && line.ends_with("████")));
-        // The corner that a camera looks for: a dark frame, and in it a light one.
+        // The finder pattern: a dark frame around a light one.
         assert!(lines[2].starts_with("████ ▄▄▄▄▄ "), "{picture}");
     }
 
     #[test]
     fn a_picture_that_does_not_fit_is_not_drawn() {
-        // As long as a link.
+        // The length of a device link.
         let text = "x".repeat(470);
         let width = |columns, rows| {
             let screen = Screen { width: columns, ..Screen::terminal() };

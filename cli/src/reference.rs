@@ -1,16 +1,18 @@
-//! The pages made from the help: what `--help` prints, the reference page, the manual pages.
+//! Generates documentation from the help: the `--help` output, the reference page and the manual
+//! pages.
 //! Spec: §11
 
 use clap::Command;
 use unicode_width::UnicodeWidthStr as _;
 
-/// Where the examples of a doc comment begin. They stand after the options, as readers expect them.
+/// The marker that starts a doc comment's examples. They are shown after the options, where readers
+/// expect them.
 const EXAMPLES: &str = "\n\nExamples:\n";
 
 /// Gives every command the same help: summary, usage, options, examples, see also.
 ///
-/// The words are the doc comment's. What stands before its examples is wrapped to `width` columns here, because the
-/// compact form of the parser's help, in which an option takes one line, shows the summary only.
+/// The text comes from the doc comment. The part before the examples is wrapped to `width` columns
+/// here, because clap's compact help (one line per option) shows only the summary.
 pub(crate) fn with_help(command: Command, width: usize) -> Command {
     let names: Vec<String> = command.get_subcommands().map(|c| c.get_name().to_owned()).collect();
     let mut command = names.into_iter().fold(command, |command, name| {
@@ -27,14 +29,14 @@ pub(crate) fn with_help(command: Command, width: usize) -> Command {
     if examples.is_empty() { command } else { command.after_help(format!("Examples:\n{examples}")) }
 }
 
-/// The paragraphs of a doc comment, each on one line.
+/// Splits a doc comment into paragraphs, each joined into one line.
 fn paragraphs(text: &str) -> Vec<String> {
     text.split("\n\n")
         .map(|paragraph| paragraph.split_whitespace().collect::<Vec<_>>().join(" "))
         .collect()
 }
 
-/// A paragraph in lines of at most `width` columns.
+/// Wraps a paragraph to at most `width` columns.
 pub(crate) fn wrapped(paragraph: &str, width: usize) -> String {
     let mut out = String::new();
     let mut column = 0;
@@ -52,7 +54,7 @@ pub(crate) fn wrapped(paragraph: &str, width: usize) -> String {
     out
 }
 
-/// The manual page of a command with this full name, in roff.
+/// Renders the manual page of a command with this full name, in roff.
 pub(crate) fn manual(name: &str, command: &Command, section: &str) -> Vec<u8> {
     let mut page = Vec::new();
     let named = command.clone().display_name(name.replace(' ', "-")).bin_name(name.to_owned());
@@ -64,7 +66,8 @@ pub(crate) fn manual(name: &str, command: &Command, section: &str) -> Vec<u8> {
     page
 }
 
-/// Every command that has no commands of its own, and every noun, with its full name: `messaging`, `messaging team`, ….
+/// Visits a command and all its visible subcommands, each with its full name: `messaging`,
+/// `messaging team`, ….
 pub(crate) fn each(command: &Command, visit: &mut impl FnMut(&str, &Command)) {
     fn walk(prefix: &str, command: &Command, visit: &mut impl FnMut(&str, &Command)) {
         let name = format!("{prefix}{}", command.get_name());
@@ -103,7 +106,7 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
 |---|---|
 ";
 
-    /// The reference page: the help of every command.
+    /// Renders the reference page, with the help of every command.
     fn page() -> String {
         let mut page = String::from(
             "# The command line\n\nThe help of every command, as `messaging <command> --help` prints it, with the global \
@@ -116,12 +119,12 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
             let codes: Vec<String> = codes.map(|code| format!("`{code}`")).collect();
             page += &format!("| {status} | {} |\n", codes.join(", "));
         }
-        // As the program does, so that the options of every command are there.
+        // Build the command as the program does, so that every subcommand has the global options.
         let mut root = with_help(Cli::command(), 100);
         root.build();
         each(&root, &mut |name, command| {
             let help = command.clone().bin_name(name.to_owned()).render_help().to_string();
-            // The options of every command stand once on the page, at its top.
+            // List the global options only once, at the top of the page.
             let own = help.split_once("Global options:\n").filter(|_| name != "messaging");
             let help = own.map_or(help.clone(), |(before, after)| {
                 let (_, examples) = after.split_once("\n\n").unwrap_or_default();

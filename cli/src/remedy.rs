@@ -1,11 +1,11 @@
-//! What a person does next, for every code.
+//! The suggested next step for each error code.
 //! Spec: §13
 
 use messaging_core::code::Code;
 use messaging_daemon_engine::Cause;
 use messaging_ipc::methods::Method;
 
-/// The next step after a failure, a sentence without its `Next: `.
+/// Returns the next step after a failure, as a sentence without `Next: `.
 pub(crate) const fn of(code: Code) -> &'static str {
     match code {
         Code::InvalidRequest => "fix the input and try again; --help lists the valid values.",
@@ -56,7 +56,7 @@ pub(crate) const fn of(code: Code) -> &'static str {
     }
 }
 
-/// The next step after a sent message ended as rejected.
+/// Returns the next step after a sent message was rejected.
 pub(crate) const fn of_rejected(code: Code) -> &'static str {
     match code {
         Code::RateLimited => messaging_ipc::error::RETRY_REJECTED,
@@ -64,7 +64,8 @@ pub(crate) const fn of_rejected(code: Code) -> &'static str {
     }
 }
 
-/// The next step when a call found nothing under the name or id that it was given: where the right one can be seen.
+/// Returns the next step after a method found no such name or id: the command that lists the valid
+/// ones.
 pub(crate) const fn when_not_found(method: Method) -> Option<&'static str> {
     Some(match method {
         Method::PeopleGet | Method::CardGet => "search with `messaging people search`.",

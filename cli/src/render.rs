@@ -19,37 +19,37 @@ use serde_json::Value;
 
 use crate::exit::Exit;
 
-/// What a command found: one JSON document, and the same for a person.
+/// A command's result, as JSON and as text.
 #[derive(Clone, Debug)]
 pub(crate) struct Report {
     /// The document that `--json` prints.
     pub(crate) json: Value,
-    /// What is printed otherwise, line feeds included. Peer text in it is made safe already.
+    /// The output without `--json`, including line feeds. Peer text in it is already sanitized.
     pub(crate) text: String,
-    /// A line for stderr, for people only.
+    /// A note for stderr, omitted in JSON mode.
     pub(crate) note: Option<String>,
-    /// How the program ends.
+    /// The exit status.
     pub(crate) exit: Exit,
 }
 
 impl Report {
-    /// A report of something done.
+    /// Creates a successful report.
     pub(crate) fn new(json: Value, text: impl Into<String>) -> Self {
         Self { json, text: text.into(), note: None, exit: Exit::Done }
     }
 
-    /// A report of a method's result.
+    /// Creates a report of a method's result.
     pub(crate) fn of(result: &impl Serialize, text: impl Into<String>) -> Self {
-        // A result came from JSON, so it can become JSON again.
+        // The result arrived as JSON, so serializing it cannot fail.
         Self::new(jcs::to_value(result).unwrap_or_default(), text)
     }
 
-    /// The same report with a line for stderr.
+    /// Adds a note for stderr.
     pub(crate) fn noting(self, note: impl Into<String>) -> Self {
         Self { note: Some(note.into()), ..self }
     }
 
-    /// The person was asked and said no.
+    /// Creates the report for a declined confirmation.
     pub(crate) fn declined() -> Self {
         Self {
             exit: Exit::Failed,
@@ -57,7 +57,7 @@ impl Report {
         }
     }
 
-    /// Nothing to print: the command printed as it went.
+    /// Creates an empty report, for a command that has already printed its output.
     pub(crate) fn printed() -> Self {
         Self::new(Value::Null, "")
     }

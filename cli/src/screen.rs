@@ -1,4 +1,4 @@
-//! What stdout is: a terminal of some width with or without colour, or a pipe.
+//! The properties of stdout: a terminal with a width and optional colour, or a pipe.
 //! Spec: §11
 
 use std::io::IsTerminal;
@@ -9,66 +9,67 @@ use messaging_runtime::terminal;
 use crate::environment::Environment;
 use crate::globals::{Color, Globals};
 
-/// The width of a terminal that does not say.
+/// The default width, if the terminal reports none.
 const WIDTH: usize = 80;
 
-/// The most columns that help takes: longer lines are hard to read.
+/// The maximum width of help text, because longer lines are hard to read.
 const HELP_WIDTH: usize = 100;
 
-/// The columns for help.
+/// Returns the width for help text.
 pub(crate) fn help_width() -> usize {
     size().map_or(HELP_WIDTH, |(width, _)| width.clamp(40, HELP_WIDTH))
 }
 
-/// The columns and rows of the terminal that stdout is; `None` for a pipe, and for a terminal that does not say.
+/// Returns the columns and rows of stdout's terminal, or `None` for a pipe or an unknown size.
 pub(crate) fn size() -> Option<(usize, usize)> {
     terminal::size(&std::io::stdout())
 }
 
-/// The columns and rows of the terminal on which questions are asked; `None` when it does not say, or is none.
+/// Returns the columns and rows of stderr's terminal, where prompts appear, or `None` if there is
+/// none or its size is unknown.
 pub(crate) fn size_for_questions() -> Option<(usize, usize)> {
     terminal::size(&std::io::stderr())
 }
 
-/// The columns of the terminal on which questions are asked.
+/// Returns the width of the terminal where prompts appear.
 pub(crate) fn width_for_questions() -> usize {
     size_for_questions().map_or(WIDTH, |(width, _)| width)
 }
 
-/// How results are shown.
+/// The output settings of a command.
 #[derive(Clone, Debug)]
 pub(crate) struct Screen {
-    /// Whether a person looks at it.
+    /// Whether the output is a terminal.
     pub(crate) tty: bool,
-    /// Columns of a terminal.
+    /// The terminal's width in columns.
     pub(crate) width: usize,
     /// Whether to colour.
     pub(crate) color: bool,
     /// Whether a table on a pipe has a header.
     pub(crate) header: bool,
-    /// The moment that relative times are counted from.
+    /// The reference time for relative times.
     pub(crate) now: Ms,
 }
 
-/// The few ways in which a piece of text can stand out. Never the only carrier of a meaning.
+/// A text style. A style is never the only way that a meaning is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Style {
-    /// As it is.
+    /// No styling.
     Plain,
     /// Less important.
     Dim,
     /// More important.
     Strong,
-    /// As it should be.
+    /// A healthy state.
     Good,
-    /// To be looked at.
+    /// A warning.
     Warn,
-    /// Wrong.
+    /// An error.
     Bad,
 }
 
 impl Screen {
-    /// What stdout is now.
+    /// Detects the properties of stdout.
     pub(crate) fn detect(globals: &Globals, environment: &Environment) -> Self {
         let tty = std::io::stdout().is_terminal();
         let width = size().map_or(WIDTH, |(width, _)| width);
@@ -84,19 +85,19 @@ impl Screen {
         Self { tty, width, color, header: globals.header, now: messaging_runtime::clock::wall() }
     }
 
-    /// What the terminal is on which questions are asked. Nothing is coloured there.
+    /// Returns the screen for prompts on stderr, which has no colour.
     pub(crate) fn for_questions() -> Self {
         let tty = std::io::stderr().is_terminal();
         let now = messaging_runtime::clock::wall();
         Self { tty, width: width_for_questions(), color: false, header: false, now }
     }
 
-    /// The columns that a row may take: those of a terminal; on a pipe nothing is broken.
+    /// Returns the maximum row width: the terminal's, or unlimited in a pipe.
     pub(crate) fn columns(&self) -> usize {
         if self.tty { self.width } else { usize::MAX }
     }
 
-    /// `text` in a style.
+    /// Applies a style to `text`.
     pub(crate) fn paint(&self, style: Style, text: &str) -> String {
         let code = match style {
             Style::Plain => return text.to_owned(),

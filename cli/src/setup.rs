@@ -1,10 +1,11 @@
-//! The files of coding harnesses: what this program writes into them, and how it takes it out again.
+//! Adds this program's settings to the files of coding harnesses, and removes them again.
 //!
 //! Spec: §11
 //!
-//! `jsonc`, `edit` and `toml` edit a text and keep the rest of it. `form` edits each format of file; `hooks`, `options`
-//! and `generated` hold what goes into them. `plan` works out the changes, `diff` shows them, and `files` writes and undoes
-//! them. `installed` and `trust` read a set-up back for `messaging doctor`.
+//! `jsonc`, `edit` and `toml` edit a text while preserving the rest. `form` edits each file format,
+//! and `hooks`, `options` and `generated` provide the content. `plan` computes the changes, `diff`
+//! shows them, and `files` writes and undoes them. `installed` and `trust` read a setup back for
+//! `messaging doctor`.
 
 mod diff;
 pub(crate) mod edit;
@@ -29,7 +30,7 @@ pub(crate) use messaging_harness::table::Harness;
 pub(crate) use plan::{Action, Plan, Trouble};
 pub(crate) use trust::Blocked;
 
-/// What went wrong with a file, behind its name, and the next step.
+/// Returns a file problem's description, which follows the file's name, and the next step.
 pub(crate) const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
     match problem {
         files::Problem::Unreadable => ("cannot be read", "check its owner and permissions."),

@@ -10,10 +10,10 @@ use clap_complete::env::{CompleteEnv, Shells};
 
 use crate::program;
 
-/// The variable by which the shell's script asks for completions.
+/// The variable that the shell's script sets to request completions.
 const VARIABLE: &str = "MESSAGING_COMPLETE";
 
-/// Answers the shell when this is its question; false when it is a command to be run.
+/// Answers the shell's completion request. Returns false if this is a normal command instead.
 pub(crate) fn answered(args: &[OsString]) -> bool {
     let folder = std::env::current_dir().ok();
     CompleteEnv::with_factory(program::command)
@@ -23,7 +23,7 @@ pub(crate) fn answered(args: &[OsString]) -> bool {
         .unwrap_or(false)
 }
 
-/// The script for a shell; `None` for a shell that is not known.
+/// Returns the completion script for a shell, or `None` for an unknown shell.
 pub(crate) fn script(shell: &str) -> Option<Vec<u8>> {
     let mut script = Vec::new();
     let shells = Shells::builtins();

@@ -1,4 +1,4 @@
-//! Sets another agent's text apart from ours: fenced for a model, and safe for a terminal.
+//! Marks another agent's text as untrusted: fenced for a model, and sanitized for a terminal.
 //! Spec: §12
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,7 +37,7 @@ impl Fences {
     }
 }
 
-/// Returns a text as lines of its own: fenced in an agent's shell, else indented.
+/// Renders untrusted text as a block: fenced in an agent's shell, else indented.
 pub(crate) fn block(context: &Context, from: &str, kind: FenceKind, text: &PeerText) -> String {
     if text.is_empty() || !context.caller().is_agent() {
         return text.terminal_safe().lines().map(|line| format!("  {line}\n")).collect();

@@ -1,4 +1,4 @@
-//! A command line that was not understood, in the words of every other failure.
+//! Reports usage errors in the same format as other failures.
 //! Spec: §11
 
 use std::error::Error as _;
@@ -13,7 +13,7 @@ use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::program;
 
-/// Prints help, a version, or what was not understood.
+/// Prints help, the version, or a usage error.
 pub(crate) fn say(error: &clap::Error, args: &[OsString]) -> Exit {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
@@ -33,7 +33,7 @@ pub(crate) fn say(error: &clap::Error, args: &[OsString]) -> Exit {
     }
 }
 
-/// Whether `--json` stands among the flags of a command line that could not be read.
+/// Whether a command line that failed to parse contains the `--json` flag.
 fn wants_json(args: &[OsString]) -> bool {
     args.iter()
         .skip(1)
@@ -41,12 +41,12 @@ fn wants_json(args: &[OsString]) -> bool {
         .any(|arg| arg == OsStr::new("--json"))
 }
 
-/// The failure that stands for an error of the parser. Words that were typed are repeated only when they look like names:
-/// a ticket given by mistake must not end up in an error.
+/// Converts a parser error to a failure. Input is echoed only if it looks like a name, so that a
+/// misplaced ticket never appears in an error.
 pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
     let word = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
-        // Of several suggestions the last is the nearest.
+        // The last suggestion is the closest match.
         Some(ContextValue::Strings(texts)) => texts.last().map(String::as_str),
         _ => None,
     };
@@ -97,7 +97,7 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
         {
             "give the ticket on standard input, not as an argument.".to_owned()
         }
-        (None, None) if is_loose_text(error.kind(), argument, &command) => {
+        (None, None) if is_unquoted_text(error.kind(), argument, &command) => {
             let example = example(&command).map(|example| format!(", as in `{example}`"));
             format!("put the text in quotes{}.", example.unwrap_or_default())
         }
@@ -115,15 +115,17 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
     Fault::usage(message, remedy)
 }
 
-/// Whether the words of a text stand alone, so that all after the first are too many.
-fn is_loose_text(kind: ErrorKind, argument: &str, command: &str) -> bool {
+/// Whether the error is probably an unquoted text, whose words after the first became extra
+/// arguments.
+fn is_unquoted_text(kind: ErrorKind, argument: &str, command: &str) -> bool {
     kind == ErrorKind::UnknownArgument
         && !argument.starts_with('-')
         && ["messaging send", "messaging dm", "messaging ask", "messaging search"]
             .contains(&command)
 }
 
-/// What an argument takes whose value was refused, in the words of its parser. They never repeat the value.
+/// Returns the expected format of an invalid argument, from its parser's error. It never includes
+/// the value.
 fn due(error: &clap::Error) -> Option<String> {
     let source = error.source()?;
     if let Some(failure) = source.downcast_ref::<Failure>() {
@@ -139,7 +141,7 @@ fn due(error: &clap::Error) -> Option<String> {
     })
 }
 
-/// The grammar of a name or an id, by the name of its type.
+/// Describes the valid format of a name or an id, given its type name.
 fn grammar(of: &str) -> Option<&'static str> {
     Some(match of {
         "RosterPerson" | "PersonId" => {
@@ -153,7 +155,7 @@ fn grammar(of: &str) -> Option<&'static str> {
     })
 }
 
-/// The first whole command line among the examples of a command.
+/// Returns the first of a command's examples that is a plain `messaging` command line.
 fn example(command: &str) -> Option<String> {
     let root = program::command();
     let mut nouns = command.split(' ').skip(1);
@@ -175,7 +177,7 @@ fn named(what: &str, name: &str) -> String {
     }
 }
 
-/// A suggested command by its own name rather than by a short one; anything else as it is.
+/// Expands a suggested command's alias to its full name. Returns any other suggestion unchanged.
 fn full_name(command: &str, name: &str) -> String {
     let root = program::command();
     let nouns = command.split(' ').skip(1);
@@ -183,7 +185,7 @@ fn full_name(command: &str, name: &str) -> String {
     found.map_or_else(|| name.to_owned(), |found| found.get_name().to_owned())
 }
 
-/// The command that was meant: the words of the line that name commands, one within the other.
+/// Returns the full name of the command and subcommands that the arguments name.
 pub(crate) fn command_of(args: &[OsString]) -> String {
     let root = program::command();
     let mut command = &root;
@@ -194,7 +196,7 @@ pub(crate) fn command_of(args: &[OsString]) -> String {
                 command = found;
                 name += &format!(" {}", found.get_name());
             }
-            // Before the first command it may be the value of an option.
+            // A word before the first command may be an option's value.
             None if word.starts_with('-') || std::ptr::eq(command, &root) => {}
             None => break,
         }

@@ -1,4 +1,4 @@
-//! Messages that a rate limit of the relay holds back on this device.
+//! Reports messages that wait on this device because of the relay's rate limit.
 //! Spec: §15.10 "Pacing"
 
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::screen::Screen;
 const ANSWER: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(10);
 
-/// Whether a directory's relay puts off what was sent just now.
+/// Returns the waiting state if a directory's relay deferred the message that was just sent.
 pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<Waiting> {
     if !link.is_in_directory().await {
         return None;
@@ -33,7 +33,7 @@ pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<Waiting> {
     }
 }
 
-/// Says why a message waits, and until when.
+/// Describes why a message is waiting, and until when.
 pub(crate) fn reason(screen: &Screen, waiting: &Waiting) -> String {
     let code = waiting.code;
     let next = until(screen, waiting.retry_at);
@@ -43,7 +43,7 @@ pub(crate) fn reason(screen: &Screen, waiting: &Waiting) -> String {
     )
 }
 
-/// The report of a send that waits; `head` says to whom it goes.
+/// Builds the report of a deferred send. `head` is the recipient.
 pub(crate) fn report(screen: &Screen, mut sent: Report, head: &str, waiting: &Waiting) -> Report {
     if let Some(members) = sent.json.as_object_mut() {
         members.insert("waiting".into(), json!(waiting));

@@ -1,4 +1,4 @@
-//! `messaging agents`: what the person's own agents exchange.
+//! `messaging agents`: the person's own agents and their conversations.
 //! Spec: §11, §8.2 "Your agents"
 
 mod files;

@@ -69,8 +69,8 @@ impl Api {
     }
 }
 
-/// Says what to do when the method is at fault: one that is not there, or one that needs a session of its own connection, which
-/// a single call never has.
+/// Adds a next step to the error if the method is unknown, or needs a session on the same
+/// connection, which a single call never has.
 fn advised(fault: Fault, method: &str) -> Fault {
     match (fault.code, Method::parse(method)) {
         (Code::InvalidRequest, None) => {

@@ -69,7 +69,7 @@ impl Approve {
     }
 }
 
-/// One line: asked for at a terminal, or else the next one of standard input.
+/// Reads one line from a terminal prompt, or else from standard input.
 async fn line(question: &str) -> Result<String, Fault> {
     if prompt::can_ask() {
         return prompt::ask(question).await;
@@ -82,7 +82,7 @@ async fn line(question: &str) -> Result<String, Fault> {
     })
 }
 
-/// What the link asks for, and the two things that its device shows as well.
+/// Describes the link's request, with the digits and fingerprint that the new device also shows.
 fn facts(ask: &ApproveAsk, is_taken: bool) -> Facts {
     let mut facts = Facts::default();
     facts.add("New device", format!("{} ({})", ask.label, kind(ask.kind)));
@@ -96,7 +96,7 @@ fn facts(ask: &ApproveAsk, is_taken: bool) -> Facts {
     facts
 }
 
-/// What a device is, in a word.
+/// Returns a one-word name for a device kind.
 pub(in crate::commands) const fn kind(of: DeviceKind) -> &'static str {
     match of {
         DeviceKind::JellyHost => "host",

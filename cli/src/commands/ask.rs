@@ -80,15 +80,15 @@ pub(crate) struct Ask {
     mailbox: Option<SessionName>,
 }
 
-/// The longest wait of one call, s.
+/// The maximum wait of one call, in seconds.
 const LONGEST: u64 = 50;
-/// The longest time between two looks: an event that came between a look and the wait is missed no longer.
+/// The polling interval. It limits the delay when an event arrives between a poll and the wait.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// How long a wait outlasts the daemon.
+/// How long to wait for the daemon to restart.
 const RESTART: Duration = Duration::from_secs(5);
 
-/// How a question stands.
+/// The current state of a question.
 struct Look {
     outcome: Outcome,
     stage: Stage,
@@ -134,7 +134,8 @@ impl Ask {
     }
 }
 
-/// Looks at each event, and now and then without one, until the question came to something or the time is over.
+/// Polls after each event, and periodically, until the question has a final outcome or the deadline
+/// passes.
 async fn await_answer<'a>(
     context: &'a Context,
     mailbox: &Mailbox,
@@ -142,7 +143,7 @@ async fn await_answer<'a>(
     until: Instant,
 ) -> Result<Look, Fault> {
     let mut was_held = false;
-    // One new connection for each look that worked, so that a daemon which keeps failing ends the wait.
+    // Allow one reconnect per successful poll, so that a daemon that keeps failing ends the wait.
     let mut may_reconnect = true;
     loop {
         let look = match look(posted).await {
@@ -164,7 +165,7 @@ async fn await_answer<'a>(
         if look.outcome == Outcome::Held && !std::mem::replace(&mut was_held, true) {
             posted.link.note("Waiting for the recipient to approve the question.");
         }
-        // A connection that ended is met by the next look.
+        // The next poll detects a closed connection.
         let _ = timeout_at(until.min(Instant::now() + LOOK), posted.link.events.next()).await;
     }
 }
@@ -174,7 +175,7 @@ async fn look(posted: &Posted<'_>) -> Result<Look, Fault> {
     let read = ReadItem { key: key.clone(), id: result.envelope_id };
     let (stage, code) = match link.call::<call::ItemRead>(&read).await? {
         ItemRead::Sent { stage, code, .. } => (stage, code),
-        // An id of the session's own is never that of something it received.
+        // Not expected: the id of a sent message never names a received one.
         ItemRead::Received { .. } => (result.stage, result.code),
     };
     let task = match result.task_id {
@@ -194,7 +195,7 @@ async fn look(posted: &Posted<'_>) -> Result<Look, Fault> {
     Ok(Look { outcome, stage, code, task })
 }
 
-/// What came of it, as a document and for a person.
+/// Builds the report of the outcome, as JSON and as text.
 async fn report(
     context: &Context,
     posted: &Posted<'_>,
@@ -287,7 +288,7 @@ async fn report(
     })
 }
 
-/// The message that answers the question, marked read.
+/// Returns the reply to the question and marks it as read.
 async fn answer(posted: &Posted<'_>) -> Result<Option<ItemRead>, Fault> {
     let Posted { link, key, result } = posted;
     let list = ListItems {

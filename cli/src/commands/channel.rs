@@ -55,7 +55,7 @@ impl Channel {
     }
 }
 
-/// The channels that this person is in, the one with the newest line first.
+/// Returns this person's channels, most recently active first.
 async fn channels(link: &Link<'_>) -> Result<Vec<ConversationView>, Fault> {
     let list = ListConversations { limit: Count::clamped(u64::MAX) };
     let mut found = link.call::<call::ConvList>(&list).await?.conversations;
@@ -63,7 +63,7 @@ async fn channels(link: &Link<'_>) -> Result<Vec<ConversationView>, Fault> {
     Ok(found)
 }
 
-/// One channel.
+/// Finds a channel by name.
 async fn find(link: &Link<'_>, name: &ChannelName) -> Result<ConversationView, Fault> {
     let wanted = Room::Channel(name.clone());
     let found = channels(link).await?.into_iter().find(|view| view.conversation == wanted);

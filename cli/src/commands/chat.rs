@@ -100,7 +100,7 @@ impl View {
             && !ids
     }
 
-    /// Shows the conversation with somebody.
+    /// Shows the conversation with a person or a channel.
     pub(in crate::commands) async fn show(
         self,
         context: &Context,
@@ -108,7 +108,7 @@ impl View {
     ) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let room = with.room(&link).await?;
-        // A cursor that moves past lines which a thread leaves out would hide them.
+        // A thread view omits messages, and moving the read cursor past them would hide them.
         let reads = context.screen.tty && !self.keep_unread && self.thread.is_none();
         let view = if context.screen.tty { view(&link, &room).await? } else { None };
         let read_up_to = view.as_ref().map(|view| view.read_up_to);
@@ -124,7 +124,7 @@ impl View {
             mark_read(&link, &room, last.seq).await?;
         }
         transcript.learn(&link, &page.lines).await;
-        // A terminal shows it below each line.
+        // On a terminal the advice is printed below each message instead.
         let piped = page.lines.last().filter(|_| !context.screen.tty);
         let advice = piped.and_then(|last| transcript.advice(&context.screen, last));
         let text = transcript.page(&context.screen, &page.lines);
@@ -145,12 +145,12 @@ impl View {
     }
 }
 
-/// Whether a person can type lines here.
+/// Whether the person can type messages interactively.
 fn can_type(context: &Context) -> bool {
     context.screen.tty && !context.globals.json && std::io::stdin().is_terminal()
 }
 
-/// Lines of one room, oldest first.
+/// A page of one room's chat messages, oldest first.
 struct Page {
     lines: Vec<ChatLine>,
     more: bool,
@@ -197,15 +197,15 @@ async fn conversations(link: &Link<'_>) -> Result<Vec<ConversationView>, Fault> 
     Ok(link.call::<call::ConvList>(&list).await?.conversations)
 }
 
-/// How far a conversation was read; none of one that has no line yet.
+/// Returns a conversation's read state, or `None` if it has no messages yet.
 async fn view(link: &Link<'_>, room: &Room) -> Result<Option<ConversationView>, Fault> {
     let views = conversations(link).await?;
     Ok(views.into_iter().find(|view| view.conversation == *room))
 }
 
-/// What to say when lines after the last one read are left out before these. Nothing may then count as read: the
-/// cursor would move past them. Lines that were asked for `after` a number begin right behind it; the numbers of a
-/// conversation have gaps, since all conversations share them.
+/// Returns a note if unread messages before `lines` are not shown. Nothing may then be marked as
+/// read, because the cursor would skip them. A page requested with `after` starts directly after
+/// that number. Sequence numbers have gaps, because all conversations share them.
 fn skipped(
     view: Option<&ConversationView>,
     after: Option<u64>,
@@ -216,7 +216,7 @@ fn skipped(
     if after.is_some_and(|after| after <= up_to) || lines.first()?.seq <= up_to.saturating_add(1) {
         return None;
     }
-    // A line that came after the count is not in it.
+    // The unread count does not include messages that arrived after it was taken.
     let is_counted = |line: &&ChatLine| {
         line.direction == Direction::In
             && line.seq > up_to

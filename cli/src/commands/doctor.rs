@@ -42,7 +42,7 @@ pub(crate) struct Doctor {
     full: bool,
 }
 
-/// How one thing is.
+/// The outcome of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Ok,
@@ -50,12 +50,12 @@ enum State {
     Fail,
 }
 
-/// One thing that was looked at.
+/// The result of one check.
 #[derive(Clone, Debug)]
 struct Check {
     id: &'static str,
     state: State,
-    /// The word for what was found.
+    /// The machine-readable code of the problem.
     code: Option<&'static str>,
     message: String,
     next: Option<String>,
@@ -76,7 +76,7 @@ impl Check {
         Self { id, state: State::Fail, code: None, message: message.into(), next }
     }
 
-    /// The same, with the word for what was found; what is in order needs none.
+    /// Adds a problem code, unless the check passed.
     fn coded(self, code: &'static str) -> Self {
         let code = (self.state != State::Ok).then_some(code);
         Self { code, ..self }
@@ -119,7 +119,8 @@ impl Doctor {
         let pid = greeting.as_ref().ok().map(|hello| hello.pid);
         let hidden = greeting.as_ref().is_err_and(is_hidden);
         if !hidden {
-            // Behind a wall nobody can tell whether the one that it names answers.
+            // If a sandbox hides the socket, there is no way to tell whether the lock's process
+            // responds.
             checks.push(files::lock(place.folder(), pid));
         }
         if pid.is_some() {
@@ -148,7 +149,8 @@ impl Doctor {
 
     fn report(&self, context: &Context, checks: &[Check]) -> Report {
         let failed = checks.iter().any(|check| check.state == State::Fail);
-        // That no daemon answers is more often the effect than the cause.
+        // An unreachable daemon is more often a symptom than the cause, so other failures come
+        // first.
         let absence = Some(messaging_core::code::Code::DaemonUnavailable.as_str());
         let first = checks
             .iter()
@@ -174,7 +176,7 @@ impl Doctor {
     }
 }
 
-/// Whether a daemon may be there and only this program cannot open its socket.
+/// Whether access to the socket was denied, so a daemon may still be running.
 fn is_hidden(error: &ClientError) -> bool {
     *error == ClientError::DENIED
 }
@@ -190,7 +192,7 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
             );
             Check::warn(id, message, "run `messaging daemon restart`.").coded("daemon_mismatch")
         }
-        // Two builds of one version have the same hello.
+        // Two builds of one version send the same hello, so check the binary too.
         Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {
             let message =
                 format!("process {} is running a binary that has since been replaced", hello.pid);
@@ -217,7 +219,7 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
         )
         .coded(error.code().as_str()),
         Err(error @ (ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello))) => {
-            // It hangs or is suspended, and no restart ends it.
+            // The daemon is hung or suspended, and a restart would not stop it.
             let next = "run `messaging daemon stop`, which explains what to check.";
             Check::fail(id, error.message(), next).coded(error.code().as_str())
         }

@@ -54,7 +54,7 @@ impl Erase {
     }
 }
 
-/// Shows what goes, and asks twice.
+/// Shows what will be erased, and asks for confirmation twice.
 async fn is_sure(context: &Context, preview: &ErasePreview) -> Result<bool, Fault> {
     if !prompt::can_ask() {
         return Err(Fault::usage(

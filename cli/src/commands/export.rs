@@ -91,7 +91,7 @@ impl Format {
     }
 }
 
-/// The files of one format.
+/// The output files of the chosen format.
 struct Sinks {
     jsonl: Option<File>,
     mbox: Option<(mbox::Writer, File)>,
@@ -128,7 +128,7 @@ impl Export {
                 Format::Jsonl | Format::Mbox => None,
             },
         };
-        // Its name is taken from the start, so that nothing is found in the way at the end.
+        // Create the manifest first, so that a name conflict fails before the export, not after it.
         let list = folder.file("manifest.json")?;
         let mut manifest = Manifest::new(self.format.word(), context.screen.now, me);
         manifest.with = with.as_ref().map(ToString::to_string);
@@ -163,7 +163,8 @@ impl Export {
     }
 }
 
-/// Saves each message's stored files. One that has expired or was altered is reported, and does not stop the others.
+/// Saves each message's stored files. An expired or altered file is reported, and does not stop the
+/// others.
 async fn download(
     context: &Context,
     to: &Path,
@@ -256,7 +257,7 @@ impl Sinks {
     }
 }
 
-/// Whose agent it was with, or who wrote a line.
+/// Returns the peer's person for mail, or the author of a chat message.
 fn other(entry: &Held) -> &PersonId {
     match entry {
         Held::Mail(mail) => &mail.peer.person,
@@ -264,12 +265,12 @@ fn other(entry: &Held) -> &PersonId {
     }
 }
 
-/// Stands in a stored file's place.
+/// Returns the placeholder text for a stored file.
 fn named(file: &StoredFile) -> String {
     format!("[Attached: {}, SHA-256 {}]", file.describe(), file.sha256)
 }
 
-/// When a message was, for every format.
+/// Returns a message's timestamp.
 fn at(entry: &Held) -> Ms {
     match entry {
         Held::Mail(mail) => mail.at,

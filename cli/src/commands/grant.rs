@@ -1,4 +1,4 @@
-//! `messaging grant`: what others may send.
+//! `messaging grant`: permissions for what other people may send.
 //! Spec: §11, §6.9
 
 mod change;

@@ -72,7 +72,7 @@ pub(crate) struct Hook {
 }
 
 impl Hook {
-    /// Runs the hook, without a runtime and without a word of its own.
+    /// Runs the hook. It starts no async runtime and prints nothing besides the hook's output.
     pub(crate) fn run(self, context: &Context) -> ExitCode {
         let harness = self.harness;
         let place = context.place().ok();

@@ -70,12 +70,13 @@ impl Inbox {
     }
 }
 
-/// What waits for the person besides the unread messages that were listed. An agent is not told.
+/// Returns a note on what else is waiting for the person, besides the listed unread messages.
+/// Agents get no note.
 async fn elsewhere(link: &Link<'_>, listed: u64) -> Option<String> {
     if link.caller().is_agent() {
         return None;
     }
-    // The list is of use without this.
+    // The note is optional, so ignore a failure.
     let mut counts = person_counts(link).await.ok()?;
     counts.mail = counts.mail.saturating_sub(listed);
     waiting_note(&counts)

@@ -3,8 +3,8 @@
 //!
 //! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
 //!
-//! It looks at the machine, shows what is missing, asks once, and does only that. Each step can be repeated, so an interrupted
-//! run is finished by the next one.
+//! The command inspects the device, shows what is missing, asks once, and does only that. Each step
+//! is idempotent, so the next run finishes an interrupted one.
 
 mod harnesses;
 mod membership;
@@ -153,14 +153,16 @@ pub(super) fn shared_home(home: &std::path::Path) -> Option<String> {
     ))
 }
 
-/// Whether this is a desktop, the person has not chosen yet, and the daemon has still to read its settings.
+/// Whether to offer desktop notifications: this is a desktop, the setting is unset, and the daemon
+/// has not started yet.
 fn offers_notifications(context: &Context, startup: &Startup) -> Result<bool, Fault> {
     Ok(context.environment.desktop
         && !startup.is_running
         && ConfigFile::read(&context.home()?)?.get(&["notify", "desktop"])?.is_none())
 }
 
-/// Shows the plan and asks. A ticket may have come through a pipe, so the question goes to the terminal itself if need be.
+/// Shows the plan and asks for confirmation. If standard input is a pipe that carried the ticket,
+/// asks on the terminal directly.
 pub(super) async fn confirm(context: &Context, steps: &[String]) -> Result<bool, Fault> {
     const SENTENCE: &str = "Nothing has been changed yet.";
     let plan = steps.iter().fold("Plan:\n".to_owned(), |plan, step| plan + "  " + step + "\n");
@@ -209,7 +211,8 @@ fn next_steps(status: &DaemonStatus, harnesses: &Harnesses) -> String {
     text
 }
 
-/// Archives a team that no longer has this device, and starts the daemon in no team. Returns the archive's folder.
+/// Archives a team that this device no longer belongs to, and starts the daemon without a team.
+/// Returns the archive's folder.
 pub(super) async fn abandon(context: &Context) -> Result<std::path::PathBuf, Fault> {
     let startup = Startup::plan(context, false).await?;
     let archive = switch::leave(context).await?;
@@ -217,7 +220,8 @@ pub(super) async fn abandon(context: &Context) -> Result<std::path::PathBuf, Fau
     Ok(archive)
 }
 
-/// Whether the home has a team that it can no longer work in: it was removed, the relay turns it away, or its database is lost.
+/// Whether the home's team is unusable: the device was removed, the relay rejects it, or its
+/// database is lost.
 pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Result<bool, Fault> {
     Ok(match (status.realm.kind, &status.identity) {
         (RealmKind::Directory, _) => false,
@@ -229,7 +233,7 @@ pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Resul
     })
 }
 
-/// A state of the home that `init` does not change.
+/// Returns the error for a home state that `init` does not change.
 fn refusal(message: impl Into<String>, next: &'static str) -> Fault {
     Fault::new(Code::InvalidState, message.into()).next(next)
 }

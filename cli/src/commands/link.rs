@@ -1,4 +1,4 @@
-//! `messaging link`: a device comes in by the word of another one.
+//! `messaging link`: adds this device to an account with approval from another device.
 //! Spec: §11, §15.9 "Approving a device by link", §15.3
 
 use std::time::Duration;
@@ -43,11 +43,12 @@ pub(crate) struct Link {
     no_wait: bool,
 }
 
-/// What is done on the other device.
+/// The instructions for the approving device.
 const NEXT: &str = "Next: run `messaging approve` on a signed-in device and give it the link. Check that it shows the same digits \
  and fingerprint.";
 
-/// How often the daemon is asked whether it is bound. It asks the directory once a second.
+/// The interval for polling the daemon's binding state. The daemon polls the directory once a
+/// second.
 const AGAIN: Duration = Duration::from_secs(1);
 
 impl Link {
@@ -100,7 +101,7 @@ fn is_in(device: &DeviceStatus) -> bool {
     matches!(device.binding, Binding::Bound | Binding::AttestDue)
 }
 
-/// The link, as a text that is whole on one line and as a picture where it fits, and what is compared.
+/// Renders the link on one unbroken line, its QR code if that fits, and the values to compare.
 fn shown(screen: &Screen, size: Option<(usize, usize)>, linked: &Linked) -> String {
     let link = line(linked.link.expose());
     let picture = size.and_then(|(_, rows)| qr::picture(screen, rows, &link)).unwrap_or_default();

@@ -1,8 +1,8 @@
-//! `messaging login`: a device signs in at the account service, through any browser.
+//! `messaging login`: signs a device in at the account service, through any browser.
 //! Spec: §11, §15.9 "Signing in through the browser"
 //!
-//! No link with the code in it is ever shown or opened: a person types the code, so that a link somebody else sends them is
-//! never a sign-in.
+//! A URL that contains the code is never shown or opened. The person types the code, so a link sent
+//! by someone else can never complete a sign-in.
 
 mod cancel;
 mod realm;
@@ -97,14 +97,15 @@ pub(in crate::commands) enum Kind {
 }
 
 impl Named {
-    /// Whether nothing was wished.
-    fn is_silent(&self) -> bool {
+    /// Whether neither option was given.
+    fn is_unset(&self) -> bool {
         self.label.is_none() && self.kind.is_none()
     }
 
-    /// What the device is called from now on: as wished, else as now, else by its host's name.
+    /// Resolves the device's label and kind. The label is the given one, else the current one, else
+    /// the host name.
     ///
-    /// Errors: `invalid_state` for one that was removed, which never comes back.
+    /// Errors: `invalid_state` for a removed device, which can never rejoin.
     pub(in crate::commands) fn settle(
         self,
         device: &DeviceStatus,
@@ -155,7 +156,7 @@ impl Begin {
             return Err(refusal(Code::Forbidden, Cause::Suspended));
         }
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
-        if device.binding == Binding::Bound && !self.anew && self.named.is_silent() {
+        if device.binding == Binding::Bound && !self.anew && self.named.is_unset() {
             let text = who_i_am(context, &link).await?;
             return Ok(Report::of(&device, text)
                 .noting("This device is already signed in. Use --anew to sign in again."));

@@ -59,12 +59,13 @@ impl Man {
     }
 }
 
-/// Shows a page through `man`, or as it is through the pager; false when neither is there.
+/// Shows a page through `man`, or unformatted through the pager. Returns false if neither is
+/// available.
 fn formatted(context: &Context, page: &str) -> bool {
     let man = Process::new("man").args(["-l", "-"]).stdin(Stdio::piped()).spawn();
     let Ok(mut man) = man else { return pager::show(context, page) };
     if let Some(mut stdin) = man.stdin.take() {
-        // A pager that is left early closes its end.
+        // Ignore errors: a pager that quits early closes the pipe.
         let _ = stdin.write_all(page.as_bytes());
     }
     man.wait().is_ok_and(|status| status.success()) || pager::show(context, page)

@@ -60,7 +60,8 @@ const fn category(notice: &Notice) -> &'static str {
     }
 }
 
-/// Who it is from. A request in a directory names the verified email and organisation.
+/// Returns a notification's sender. For a request in a directory, that is the verified email and
+/// organisation.
 fn from(notice: &Notice) -> String {
     let Some(from) = &notice.from else { return String::new() };
     match (&notice.conversation, notice.category) {
@@ -72,7 +73,7 @@ fn from(notice: &Notice) -> String {
     }
 }
 
-/// Where it happened: `bob`, `#ops`, `bob/api`.
+/// Returns a notification's conversation: `bob`, `#ops`, `bob/api`.
 fn place(names: &Names, notice: &Notice) -> String {
     notice.conversation.as_ref().map(|it| names.conversation(it)).unwrap_or_default()
 }

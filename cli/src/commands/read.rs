@@ -116,7 +116,8 @@ impl Read {
         }
     }
 
-    /// Shows a task or a chat message, since the id names no mail. `fault` is the answer if it names neither.
+    /// Shows the task or chat message with this id, after no mail matched. Returns `fault` if there
+    /// is neither.
     async fn other(
         &self,
         context: &Context,
@@ -196,7 +197,7 @@ fn chat_message(context: &Context, names: &Names, of: &ChatLine) -> Report {
     )
 }
 
-/// A message that came, with its headers.
+/// Renders a received message with its headers.
 pub(in crate::commands) fn received(
     context: &Context,
     names: &Names,
@@ -220,9 +221,9 @@ pub(in crate::commands) fn received(
     format!("{head}\n{fenced}\n{after}{}", attached(&context.screen, message))
 }
 
-/// What a message says, below its headers.
+/// Renders a message's text and attachments.
 fn body(screen: &Screen, message: &A2aObject) -> String {
-    // Behind a margin, so that no text can look like what we say around it.
+    // Indent the text, so that it cannot imitate the surrounding output.
     let text = behind(screen.columns(), "  ", "  ", &message.text()).join("\n");
     format!("\n{text}\n{}", attached(screen, message))
 }
@@ -260,7 +261,7 @@ fn headers(context: &Context, names: &Names, item: &InboxItem) -> Facts {
     facts
 }
 
-/// What is no text, a line each, by its place among the parts.
+/// Lists the non-text parts, one per line, numbered by position.
 pub(in crate::commands) fn attachments(screen: &Screen, message: &A2aObject) -> String {
     let mut lines = String::new();
     for (number, words) in messaging_ui::words::attachments(message) {

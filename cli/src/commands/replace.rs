@@ -63,7 +63,8 @@ impl Replace {
     }
 }
 
-/// Who never had a place has none to give to new keys.
+/// Adds next steps to errors: a device that never signed in has no keys to replace, and an account
+/// has a device limit.
 fn unbound(fault: Fault) -> Fault {
     fault
         .next_if(Code::NoIdentity, "run `messaging login`: this device has no keys to replace yet.")

@@ -1,4 +1,4 @@
-//! `messaging scp`: serves SCP's socket, and says what is served.
+//! `messaging scp`: serves the SCP socket, and reports the running servers.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -110,7 +110,7 @@ pub(in crate::commands) struct Letter {
     mailbox: Option<SessionName>,
 }
 
-/// How far a send is waited for.
+/// The delivery stage that a send waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Wanted {
     /// The message is on the recipient's device.
@@ -127,14 +127,14 @@ const NO_RELAY: &str = "queued until the relay is reachable";
 pub(in crate::commands) const JUDGED: &str =
     "Next: change the message, or see `messaging config get judge`.";
 
-/// What a letter to an agent asks for.
+/// The kind of item sent to an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::commands) enum Purpose {
-    /// Nothing: it is mail.
+    /// A plain message.
     Mail,
-    /// A task, perhaps as a part of another.
+    /// A task, optionally a subtask of another.
     Task {
-        /// The other task.
+        /// The parent task.
         on_behalf: Option<Ulid>,
     },
 }
@@ -148,12 +148,12 @@ impl Send {
 }
 
 impl Letter {
-    /// A line of the person's own, and nothing more.
+    /// Creates a plain chat message from the person, with no options.
     pub(in crate::commands) fn line_to(to: String, text: String) -> Self {
         Self { is_question: false, ..Self::question(to, Some(text), Vec::new(), None, None) }
     }
 
-    /// A reply to an item of a mailbox.
+    /// Creates a reply to an inbox item.
     pub(in crate::commands) fn reply(
         item: &InboxItem,
         text: Option<String>,
@@ -169,12 +169,12 @@ impl Letter {
         Self { reply, is_question: false, ..Self::question(to, text, file, None, Some(mailbox)) }
     }
 
-    /// Makes the reply required, or not.
+    /// Sets whether a reply is required.
     pub(in crate::commands) fn requiring(self, require_reply: bool) -> Self {
         Self { require_reply, ..self }
     }
 
-    /// A letter that is followed until it is answered.
+    /// Creates a message that asks for a reply.
     pub(in crate::commands) fn question(
         to: String,
         text: Option<String>,
@@ -197,7 +197,7 @@ impl Letter {
         }
     }
 
-    /// Sends the letter.
+    /// Sends the message.
     pub(in crate::commands) async fn send(
         self,
         context: &Context,
@@ -238,7 +238,8 @@ impl Letter {
         let answers = self.reply.is_some();
         let Posted { mut link, key, mut result } =
             self.post(context, to, purpose, wanted.is_some()).await?;
-        // A recipient's `refused` comes later, as a receipt.
+        // This refusal is from the local judge: a recipient's `refused` arrives later, as a
+        // receipt.
         if result.code == Some(Code::Refused) {
             let to = Names::of(&link, &result.to).await.typed(&result.to);
             let report = Report::of(
@@ -269,7 +270,7 @@ impl Letter {
         })
     }
 
-    /// Sends it to an agent, and hears of its delivery when `follows` says so.
+    /// Sends the message to an agent. If `follows` is set, also subscribes to its delivery events.
     pub(in crate::commands) async fn post(
         self,
         context: &Context,
@@ -286,7 +287,7 @@ impl Letter {
             None => None,
         };
         if follows {
-            // Before the send, so that no step of it can be missed.
+            // Subscribe before sending, so that no delivery event is missed.
             link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         }
         let (kind, on_behalf_of) = match purpose {
@@ -322,7 +323,7 @@ impl Letter {
         }
     }
 
-    /// Sends it as a line to a person or a channel.
+    /// Sends the message as a chat message to a person or a channel.
     pub(in crate::commands) async fn send_line(
         self,
         context: &Context,
@@ -363,7 +364,7 @@ impl Letter {
         let unknown =
             |fault| if_unknown(fault, self.key.as_deref(), "look for it with `messaging chat`");
         if let Caller::Agent(agent) = link.caller() {
-            // In an agent's shell the line is the agent's, and says so.
+            // In an agent's shell, the message is sent and labelled as that agent's.
             let (key, name) = Mailbox::of_agent(&link, agent).await?;
             let to = to.resolve(&link).await?;
             let stored = files::store(
@@ -427,18 +428,19 @@ impl Letter {
     }
 }
 
-/// A letter on its way.
+/// A message that was handed to the daemon.
 #[derive(Debug)]
 pub(in crate::commands) struct Posted<'a> {
-    /// The connection that it went by.
+    /// The connection that it was sent on.
     pub(in crate::commands) link: Link<'a>,
     /// The session that sent it.
     pub(in crate::commands) key: SessionKey,
-    /// What became of it so far.
+    /// The delivery status so far.
     pub(in crate::commands) result: SendResult,
 }
 
-/// Says how far the line `id` to `head` got: without the relay it has gone nowhere yet.
+/// Reports the status of chat message `id` to `head`. While the relay is unreachable, the message
+/// is only queued.
 async fn line_report(
     context: &Context,
     link: &Link<'_>,
@@ -457,7 +459,8 @@ async fn line_report(
     Report { text, ..sent }
 }
 
-/// The email of the other person of a conversation, if they are neither a colleague nor a contact.
+/// Returns the email of the other person in a conversation, if they are neither a colleague nor a
+/// contact.
 async fn stranger(link: &Link<'_>, room: &Room) -> Option<String> {
     let person = match room {
         Room::Dm(person) if person.is_hosted() => person.clone(),
@@ -468,11 +471,11 @@ async fn stranger(link: &Link<'_>, room: &Room) -> Option<String> {
     is_stranger.then(|| Names::found(std::slice::from_ref(&found)).short(&found.person))
 }
 
-/// How to find out whether mail was sent.
+/// The hint for checking whether mail was sent.
 pub(in crate::commands) const CHECK_SENT: &str = "look for it with `messaging sent`";
 
-/// Rewrites the failure of a call that sends, if the daemon may have carried the call out. The next step is to repeat it
-/// under its `key`, or without a key to `check` first.
+/// Rewrites a send failure if the daemon may have completed the call. The next step is to retry
+/// with the same `key` or, without a key, to `check` first.
 pub(in crate::commands) fn if_unknown(fault: Fault, key: Option<&str>, check: &str) -> Fault {
     let first = match fault.code {
         Code::DaemonUnavailable => "run `messaging daemon start`",
@@ -489,7 +492,7 @@ pub(in crate::commands) fn if_unknown(fault: Fault, key: Option<&str>, check: &s
     Fault { message: message.into(), ..fault }.next(remedy)
 }
 
-/// A send has one result.
+/// Returns the single result of a send.
 pub(in crate::commands) fn one(sent: Sent) -> Result<SendResult, Fault> {
     let none = || Fault::new(Code::Internal, "the daemon did not report the message's status");
     sent.results.into_iter().next().ok_or_else(none)
@@ -507,7 +510,8 @@ fn printable<const MIN: usize, const MAX: usize>(
     })
 }
 
-/// Follows sent messages until each is far enough; false when the time ends first. A refusal ends the wait too.
+/// Waits until each message reaches the wanted stage or a final one, such as a refusal. Returns
+/// false on timeout.
 async fn follow(
     link: &mut Link<'_>,
     key: &SessionKey,
@@ -545,7 +549,7 @@ mod tests {
 
     use super::*;
 
-    /// To whom everything here is sent.
+    /// The recipient in these tests.
     const TO: &str = "alice/api@laptop";
     use messaging_core::peer_text::PeerText;
 

@@ -92,7 +92,7 @@ fn row(context: &Context, names: &Names, item: &SentItem) -> [Cell; 5] {
     ]
 }
 
-/// A place in a list, as `AT:ID`.
+/// Parses a list cursor, written as `AT:ID`.
 pub(in crate::commands) fn place(text: &str) -> Result<EntryCursor, String> {
     let wrong = || "<at>:<id>, as the list shows it".to_owned();
     let (at, id) = text.split_once(':').ok_or_else(wrong)?;

@@ -140,7 +140,8 @@ impl Setup {
         }))
     }
 
-    /// The settings that `messaging init` writes. A name, channels, persons, `--workers` and what the person allowed are kept.
+    /// Returns the settings that `messaging init` writes. Keeps the existing name, channels,
+    /// persons, `--workers` and permissions.
     pub(super) fn recommended(
         context: &Context,
         harness: Harness,
@@ -197,7 +198,7 @@ impl Setup {
     fn want(&self, context: &Context, scope: &Scope) -> Result<Want, Fault> {
         let shared = matches!(scope, Scope::Project(_));
         let program = |name: &str| match shared {
-            // A file that others share names no place of this machine.
+            // A shared project file must not contain this device's paths.
             true => Ok(name.to_owned()),
             false => found(context, name),
         };
@@ -208,7 +209,7 @@ impl Setup {
         };
         let home = named(&context.globals.home, &context.environment.home);
         let run = named(&context.globals.run, &context.environment.run);
-        // As everywhere, an option is nearer than a variable.
+        // As everywhere, an option takes precedence over an environment variable.
         let (option, path) = match (home, run) {
             (Some(home), _) if context.globals.run.is_none() => ("--home", Some(home)),
             (_, Some(run)) => ("--run", Some(run)),
@@ -255,7 +256,7 @@ impl Setup {
         })
     }
 
-    /// The server's program and its arguments. Contacts see which harness it is.
+    /// Returns the MCP server's program and arguments. Contacts can see the harness's name.
     fn server(&self, program: String, place: &[String]) -> Vec<String> {
         let mut server = vec![program, "--agent".to_owned(), self.harness.name().to_owned()];
         server.extend(place.iter().cloned());
@@ -298,7 +299,7 @@ impl Setup {
     }
 }
 
-/// Says in plain words what agents may then do without asking.
+/// Describes what agents may do without asking after this setup.
 pub(super) fn permissions(want: &Want) -> Vec<String> {
     let allows_files = want.server.iter().any(|word| word == "--allow-files");
     let lines = [
@@ -345,7 +346,8 @@ pub(super) fn on_path(context: &Context, name: &str) -> Option<PathBuf> {
     messaging_runtime::program::on_path(context.environment.path.as_ref()?, name)
 }
 
-/// A program's path: the first on PATH, because that one survives a package upgrade, or else beside this program.
+/// Returns a program's path. Prefers the first match on PATH, which survives a package upgrade,
+/// over the one beside this program.
 fn found(context: &Context, name: &str) -> Result<String, Fault> {
     // Harnesses cannot start the batch files that npm puts on PATH on Windows.
     let file = messaging_runtime::program::file_name(name);
@@ -387,7 +389,7 @@ fn fault(trouble: Trouble) -> Fault {
     Fault::new(Code::InvalidState, format!("{message}; nothing was changed")).next(next)
 }
 
-/// What is wrong with a file, and the next step.
+/// Returns a description of a file's problem, and the next step.
 pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
     let (path, what, next) = match trouble {
         Trouble::File(path, problem) => {

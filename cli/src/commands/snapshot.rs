@@ -54,10 +54,10 @@ impl Snapshot {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let Some(to) = self.to else {
             let link = context.connect().await?;
-            return let_go(&link).await;
+            return release_snapshot(&link).await;
         };
         let staged = Staged::make(&to)?;
-        // A large home takes its time.
+        // A large home takes a long time to snapshot.
         let link = context.connect_for(PATIENCE).await?;
         let taken = link.call::<call::DaemonSnapshot>(&Ask::default()).await;
         let taken = taken.map_err(|fault| {
@@ -72,7 +72,8 @@ impl Snapshot {
             ));
         };
         let copied = staged.fill(Path::new(&folder), &files);
-        // The daemon's copy goes in any case; should this fail, it goes by itself within an hour.
+        // Always release the daemon's snapshot. If this call fails, the snapshot expires within an
+        // hour.
         let _ = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await;
         copied?;
         staged.keep(&to)?;
@@ -94,14 +95,14 @@ impl Snapshot {
     }
 }
 
-async fn let_go(link: &Link<'_>) -> Result<Report, Fault> {
+async fn release_snapshot(link: &Link<'_>) -> Result<Report, Fault> {
     let done = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await?;
     let released = matches!(done, Snapshotted::Released { released: true });
     let text = if released { "released the snapshot\n" } else { "no snapshot was held\n" };
     Ok(Report::new(json!({"released": released}), text))
 }
 
-/// The folder under its first name, gone again unless it is kept.
+/// The backup folder under its temporary name. It is deleted on drop unless it is kept.
 #[derive(Debug)]
 struct Staged {
     path: PathBuf,
@@ -119,7 +120,7 @@ impl Staged {
         name.push(".part");
         let path = to.with_file_name(name);
         if let Some(above) = to.parent().filter(|above| !above.as_os_str().is_empty()) {
-            // Mail is in a copy: whatever is made for it is the owner's alone.
+            // A backup contains mail, so any folder created for it is private.
             disk::create_private_folders(above).map_err(|_| no_folder())?;
         }
         match disk::create_private_folder(&path) {
@@ -132,7 +133,7 @@ impl Staged {
         }
     }
 
-    /// Copies the files and what lists them, the list last.
+    /// Copies and verifies the files, then copies the manifest.
     fn fill(&self, from: &Path, files: &[SnapshotFile]) -> Result<(), Fault> {
         for file in files {
             let name = plain(&file.name)?;
@@ -166,10 +167,10 @@ impl Staged {
         Ok((bytes, sha256))
     }
 
-    /// It is whole, and gets its name.
+    /// Renames the complete backup to its final name.
     fn keep(self, to: &Path) -> Result<(), Fault> {
         disk::rename(&self.path, to).map_err(|_| unwritable())?;
-        // A name that is not on disk yet is, at worst, the first one after a crash.
+        // Ignore errors: at worst, a crash leaves the folder under its temporary name.
         let _ = disk::sync(disk::folder_of(to));
         Ok(())
     }
@@ -177,12 +178,13 @@ impl Staged {
 
 impl Drop for Staged {
     fn drop(&mut self) {
-        // Under its name it is somebody else's now; what cannot be deleted was told as not written.
+        // After `keep`, this path no longer exists. Ignore errors: otherwise the backup was already
+        // reported as failed.
         let _ = fs::remove_dir_all(&self.path);
     }
 }
 
-/// A file's name that leads nowhere else.
+/// Checks that a file name cannot escape its folder.
 fn plain(name: &str) -> Result<&str, Fault> {
     let is_plain = !name.is_empty() && !name.contains('/') && name != "." && name != "..";
     is_plain.then_some(name).ok_or_else(|| {
@@ -200,7 +202,7 @@ fn unwritable() -> Fault {
 
 const MANIFEST: &str = "manifest.json";
 const CHUNK: usize = 256 * 1_024;
-/// What the daemon may take to copy.
+/// The timeout for the daemon to create the snapshot.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(1_800);
 
 #[cfg(test)]

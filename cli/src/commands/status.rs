@@ -41,16 +41,16 @@ pub(crate) struct Status {
     watch: bool,
 }
 
-/// What is said about the relay of a personal team.
+/// The relay status shown for a personal team.
 pub(in crate::commands) const PERSONAL: &str = "none: a personal team needs no relay";
 
-/// The risk of a team with one admin device, and what removes it.
+/// The warning for a team with one admin device, and its remedy.
 pub(in crate::commands) const ONLY_ADMIN: &str =
     "this is the team's only admin device: if it is lost, nobody can invite or remove anyone";
 pub(in crate::commands) const ADD_AN_ADMIN: &str =
     "run `messaging team role PERSON@LABEL admin` for a second device.";
 
-/// The state of a home that has a team's settings and no database.
+/// The status of a home that has a team's settings but no database.
 pub(in crate::commands) const RECOVERING: &str =
     "its database is missing; with identity.json it is recovered as soon as the relay accepts it";
 
@@ -87,30 +87,30 @@ impl Status {
     }
 }
 
-/// Everything that `status` asks for.
+/// The data that `status` fetches from the daemon.
 pub(in crate::commands) struct Overview {
-    /// At a glance.
+    /// The daemon's health summary.
     pub(in crate::commands) health: DaemonHealth,
-    /// In full.
+    /// The daemon's full status.
     pub(in crate::commands) status: DaemonStatus,
-    /// This device in its realm. A daemon on a damaged store may not know.
+    /// This device's membership in its realm. May be `None` if the database is damaged.
     pub(in crate::commands) device: Option<DeviceStatus>,
-    /// What waits for the person.
+    /// The counts of items waiting for the person.
     counts: Option<Counts>,
-    /// The permission prompts that wait.
+    /// The pending permission prompts.
     approvals: Approvals,
-    /// The SCP servers that run.
+    /// The running SCP servers.
     scp: Vec<serde_json::Value>,
-    /// What the person of this device is called.
+    /// The display name of this device's person.
     pub(in crate::commands) names: Names,
 }
 
 impl Overview {
-    /// Asks the daemon, for the person's counts too when wished.
+    /// Fetches the overview from the daemon, with the person's counts if `counts` is set.
     pub(in crate::commands) async fn ask(link: &Link<'_>, counts: bool) -> Result<Self, Fault> {
         let waiting = async { if counts { Some(person_counts(link).await) } else { None } };
         let (device, counts) = tokio::join!(link.call::<call::DeviceStatus>(&Nothing {}), waiting);
-        // After those: what they met in the store is known now.
+        // Fetch these last, so that they reflect any database damage that the calls above found.
         let (health, status) = tokio::try_join!(
             link.call::<call::DaemonHealth>(&Nothing {}),
             link.call::<call::DaemonStatus>(&Nothing {})
@@ -127,12 +127,13 @@ impl Overview {
         })
     }
 
-    /// Whether persons have accounts here.
+    /// Whether the home is in a key directory.
     pub(in crate::commands) fn is_in_directory(&self) -> bool {
         self.status.realm.kind == RealmKind::Directory
     }
 
-    /// Whether the directory could not be asked about this device for two hours. A link that went a moment ago is no such sign.
+    /// Whether this device could not be checked against the directory for two hours. A brief
+    /// disconnect does not count.
     pub(in crate::commands) fn is_unchecked(&self) -> bool {
         self.status.unchecked.is_some()
     }
@@ -142,12 +143,12 @@ impl Overview {
         self.status.realm.kind == RealmKind::None && self.status.relay.url.is_some()
     }
 
-    /// This device as its person's others see it: `bob@laptop`.
+    /// Formats this device's name as others see it: `bob@laptop`.
     pub(in crate::commands) fn place(&self, identity: &IdentityView) -> String {
         format!("{}@{}", self.names.short(&identity.person), identity.label)
     }
 
-    /// One document, and the same as facts.
+    /// Builds the report, as JSON and as text.
     pub(in crate::commands) fn report(&self, screen: &Screen) -> Report {
         let mut document = json!({"health": value(&self.health), "status": value(&self.status)});
         if let Some(members) = document.as_object_mut() {
@@ -245,7 +246,7 @@ impl Overview {
         facts
     }
 
-    /// What keeps this device from acting, or will, with the step that mends it.
+    /// Describes what prevents this device from working, now or soon, and how to fix it.
     fn unfit(&self) -> Option<(&'static str, Style)> {
         let Some(device) = &self.device else {
             return self.status.identity.is_none().then_some(("unknown", Style::Warn));
@@ -301,19 +302,19 @@ impl Overview {
         text
     }
 
-    /// What needs the person, gravest first.
+    /// Returns the alarms, most severe first.
     pub(in crate::commands) fn alarms(&self) -> Vec<String> {
         messaging_ui::words::alarms(&self.status, &self.health)
     }
 }
 
-/// The last failure, unless it is older than the connection that stands.
+/// Returns the last relay error, unless it predates the current connection.
 pub(in crate::commands) fn failure_now(relay: &RelayView) -> Option<&str> {
     let is_of_now = relay.state != RelayState::Connected || relay.last_error_at >= relay.since;
     relay.last_error.as_deref().filter(|_| is_of_now)
 }
 
-/// An answer, or none where the damage of the store is the reason.
+/// Converts a failure that a damaged database caused into `None`.
 fn unless_damaged<T>(is_damaged: bool, answer: Result<T, Fault>) -> Result<Option<T>, Fault> {
     match answer {
         Err(fault) if is_damaged && fault.code == Code::Internal => Ok(None),
@@ -321,7 +322,7 @@ fn unless_damaged<T>(is_damaged: bool, answer: Result<T, Fault>) -> Result<Optio
     }
 }
 
-/// Each kind of thing that waits for the person, with the command that shows it.
+/// Describes each kind of item waiting for the person, with the command that shows it.
 fn waiting(counts: &Counts) -> Vec<String> {
     let kinds = [
         (counts.mail, "unread message", "inbox"),
@@ -336,7 +337,7 @@ fn waiting(counts: &Counts) -> Vec<String> {
         .collect()
 }
 
-/// The same as a note under a list; none when nothing waits.
+/// Formats the waiting items as a note below a list. Returns `None` if nothing is waiting.
 pub(in crate::commands) fn waiting_note(counts: &Counts) -> Option<String> {
     let kinds = waiting(counts);
     (!kinds.is_empty()).then(|| format!("Waiting for you:\n  {}", kinds.join("\n  ")))
@@ -349,13 +350,13 @@ pub(in crate::commands) const fn role(role: messaging_core::roster::Role) -> &'s
     }
 }
 
-/// What waits for the person.
+/// Fetches the counts of items waiting for the person.
 pub(in crate::commands) async fn person_counts(link: &Link<'_>) -> Result<Counts, Fault> {
     Ok(link.call::<call::NoticeList>(&ListNotices::default()).await?.counts)
 }
 
 fn value(of: &impl serde::Serialize) -> Value {
-    // These came from JSON, so they can become JSON again.
+    // These values arrived as JSON, so serializing them cannot fail.
     jcs::to_value(of).unwrap_or_default()
 }
 

@@ -195,7 +195,7 @@ pub(crate) enum Tau {
 }
 
 impl Tau {
-    /// Runs the hub or the spine to its end. `None` for any other command.
+    /// Runs the hub or the spine until it exits. Returns `None` for any other command.
     pub(crate) fn serve(&self, context: &Context) -> Option<Result<ExitCode, Fault>> {
         match self {
             Self::Hub => Some(servers::hub(context)),
@@ -249,7 +249,7 @@ fn open(context: &Context) -> Result<Node, Fault> {
     Ok(find(context)?.ok_or_else(Node::not_set_up)?)
 }
 
-/// Reads a typed address.
+/// Parses a tau address from user input.
 fn address(text: &str) -> Result<Address, Fault> {
     Address::typed(text).map_err(|_| {
         let shown = messaging_core::peer_text::one_line(text, 80);

@@ -89,7 +89,7 @@ impl Team {
     }
 }
 
-/// The label of this machine when none is given: its host name, made a label.
+/// Returns the given device label, or derives one from the host name.
 pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, Fault> {
     match given {
         Some(label) => Ok(label),
@@ -97,7 +97,7 @@ pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, Fault> {
     }
 }
 
-/// Refuses the one name that nobody could write to: in an address, `me` is whoever writes it.
+/// Rejects the name `me`, which is unreachable because in an address it means the sender.
 pub(super) fn check_name(person: &RosterPerson) -> Result<(), Fault> {
     if person.as_str() == "me" {
         return Err(Fault::usage(
@@ -108,7 +108,8 @@ pub(super) fn check_name(person: &RosterPerson) -> Result<(), Fault> {
     Ok(())
 }
 
-/// A host name as a label: its first part as a [`slug`]; `machine` when nothing is left.
+/// Converts the first part of a host name to a label with [`slug`]. Returns `machine` if nothing is
+/// left.
 fn label_of(host: &str) -> Result<Label, messaging_core::code::Failure> {
     match slug(host.split('.').next().unwrap_or_default()).as_str() {
         "" => Label::parse("machine"),
@@ -116,7 +117,8 @@ fn label_of(host: &str) -> Result<Label, messaging_core::code::Failure> {
     }
 }
 
-/// At most 32 lowercase letters, digits and inner dashes. Every other character becomes a dash.
+/// Converts text to at most 32 lowercase letters, digits and inner dashes. Every other character
+/// becomes a dash.
 pub(super) fn slug(text: &str) -> String {
     let dashed: String = text
         .to_lowercase()
@@ -127,7 +129,7 @@ pub(super) fn slug(text: &str) -> String {
     cut.trim_end_matches('-').to_owned()
 }
 
-/// A machine as a person names it: its id, or `<person>@<label>`.
+/// A device given by id or as `<person>@<label>`.
 #[derive(Clone, Debug)]
 enum Named {
     Id(MachineId),
@@ -150,7 +152,7 @@ impl std::str::FromStr for Named {
 }
 
 impl Named {
-    /// The member that is meant.
+    /// Finds the matching team member.
     async fn find(&self, link: &Link<'_>) -> Result<Member, Fault> {
         let found = list(link).await?.members.into_iter().find(|member| match self {
             Self::Id(id) => member.machine == *id,
@@ -163,7 +165,7 @@ impl Named {
     }
 }
 
-/// A member as people name it, which [`Named`] reads.
+/// Formats a member's name in the form that [`Named`] parses.
 fn place(member: &Member) -> String {
     format!("{}@{}", member.person, member.label)
 }

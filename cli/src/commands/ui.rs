@@ -70,7 +70,7 @@ pub(crate) async fn open(context: &Context) -> Result<Report, Fault> {
     }
 }
 
-/// Saves to a folder that was typed where no shell expands `~`.
+/// Saves a message's parts to a folder typed in the interface. Expands `~`, because no shell does.
 fn save_to(
     place: &Place,
     folder: &Path,

@@ -122,7 +122,7 @@ impl Uninstall {
         if purges {
             text += &keychain_note(&home).unwrap_or_default();
             purge(&home)?;
-            // All homes share this record, so it goes only with the default one.
+            // All homes share this record, so delete it only with the default home.
             if home == places(context)?.user.join(".messaging") {
                 messaging_harness::caller::forget_hosts();
             }
@@ -209,7 +209,7 @@ fn unmerged(workers: &[Worker]) -> Vec<PathBuf> {
     all.into_iter().filter(has_work).map(|it| it.path().to_owned()).collect()
 }
 
-/// Says how to delete keys that are in the macOS keychain.
+/// Returns instructions for deleting keys from the macOS keychain.
 fn keychain_note(home: &Path) -> Option<String> {
     let identity: Value =
         serde_json::from_slice(&std::fs::read(home.join("identity.json")).ok()?).ok()?;

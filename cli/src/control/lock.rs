@@ -1,19 +1,21 @@
-//! Which process the lock file names.
+//! Reads the process id from the lock file.
 //! Spec: §8.1
 
 use std::path::Path;
 
 use messaging_runtime::process::{exists, is_zombie};
 
-/// The longest lock file that is read: a pid and a line feed.
+/// The maximum size of a lock file: a pid and a line feed.
 const LOCK_BYTES: usize = 16;
 
-/// The pid in `messagingd.lock`; `None` for a file that is missing or holds anything but one pid.
+/// Returns the pid in `messagingd.lock`, or `None` if the file is missing or contains anything but
+/// one pid.
 pub(crate) fn locked_pid(run: &Path) -> Option<u32> {
     pid(&std::fs::read(run.join("messagingd.lock")).ok()?)
 }
 
-/// A decimal pid with at most one line feed: no sign, no leading zero, no space, and a number that a process can have.
+/// Parses a decimal pid with an optional line feed. Rejects a sign, a leading zero, spaces, and
+/// out-of-range numbers.
 fn pid(text: &[u8]) -> Option<u32> {
     if text.len() > LOCK_BYTES {
         return None;
@@ -26,7 +28,7 @@ fn pid(text: &[u8]) -> Option<u32> {
     digits.parse().ok().filter(|pid| i32::try_from(*pid).is_ok())
 }
 
-/// Whether a process of this pid runs. One that has ended and waits to be collected does not.
+/// Whether the process with this pid is running. A zombie is not.
 pub(crate) fn is_alive(pid: u32) -> bool {
     exists(pid) && !is_zombie(pid)
 }

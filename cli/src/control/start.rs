@@ -1,4 +1,4 @@
-//! Starting a daemon, when nothing answers.
+//! Starts a daemon if none is running.
 //! Spec: §8.2 "Hello", §11
 
 use std::borrow::Cow;
@@ -17,30 +17,30 @@ use tokio::time::{Instant, sleep};
 use crate::context::Context;
 use crate::fault::Fault;
 
-/// How often a starting daemon is asked.
+/// The polling interval while a daemon starts.
 const POLL: Duration = Duration::from_millis(25);
-/// How often a home that another daemon owns is tried again.
+/// The retry interval while another daemon owns the home.
 const OWNED_POLL: Duration = Duration::from_millis(100);
-/// The status of a daemon whose home another one owns (§8.1).
+/// The exit status of a daemon whose home another daemon owns (§8.1).
 const OWNED: i32 = 69;
-/// The most that a repair may say, bytes.
-const REPAIR_WORDS: u64 = 65_536;
-/// The most that a failed start may say, bytes.
+/// The maximum output read from a repair, in bytes.
+const REPAIR_OUTPUT_BYTES: u64 = 65_536;
+/// The maximum error output read from a failed start, in bytes.
 const WORDS: u64 = 8_192;
 
-/// What a start came to.
+/// The result of starting the daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Started {
-    /// The daemon's process.
+    /// The daemon's process id.
     pub(crate) pid: u32,
-    /// False when one ran already.
+    /// False if a daemon was already running.
     pub(crate) started: bool,
 }
 
-/// Starts this very executable as the daemon of the home, unless one answers, and waits until it says hello.
+/// Starts this executable as the home's daemon, unless one is running, and waits for its hello.
 ///
-/// Errors: `daemon_mismatch` for a daemon of another release, which is never replaced; what the daemon says when it does
-/// not start.
+/// Errors: `daemon_mismatch` for a daemon of another version, which is never replaced; the daemon's
+/// own error if it fails to start.
 pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, Fault> {
     let place = own_place(context)?;
     let home = context.home()?;
@@ -49,7 +49,7 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
     }
     let until = Instant::now() + wait;
     let mut child = spawn(&home)?;
-    // The last try gets time to end, so that its reason is reported.
+    // The last attempt gets extra time to exit, so that its error is reported.
     let mut patience = until;
     loop {
         let ended = child.try_wait().ok().flatten();
@@ -58,7 +58,8 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
         }
         let is_late = Instant::now() >= until;
         match ended {
-            // Another one has the home: it was started at the same moment and will answer, or it stops and makes room.
+            // Another daemon owns the home. Either it has just started and will respond, or it is
+            // stopping and will release the home.
             Some(status) if status.code() == Some(OWNED) && !is_late => {
                 sleep(OWNED_POLL).await;
                 if answering(&place).await?.is_none() {
@@ -86,7 +87,7 @@ pub(crate) async fn is_running(context: &Context) -> Result<bool, Fault> {
     Ok(answering(&own_place(context)?).await?.is_some())
 }
 
-/// The sockets of a daemon that this user starts.
+/// Returns the socket location for a daemon that this user starts.
 fn own_place(context: &Context) -> Result<Place, Fault> {
     if context.globals.run.is_some()
         || (context.globals.home.is_none() && context.environment.run.is_some())
@@ -101,7 +102,7 @@ fn own_place(context: &Context) -> Result<Place, Fault> {
 
 /// Runs this executable as `messagingd` with maintenance `flags`, while the daemon is stopped. Returns its output, one JSON line.
 ///
-/// Errors: `invalid_state` while a daemon answers; what `messagingd` reports.
+/// Errors: `invalid_state` if a daemon is running; any error that `messagingd` reports.
 pub(crate) async fn offline(context: &Context, flags: &[String]) -> Result<Vec<u8>, Fault> {
     let home = context.home()?;
     match hello(&context.place()?, Socket::Admin).await {
@@ -120,8 +121,8 @@ pub(crate) async fn offline(context: &Context, flags: &[String]) -> Result<Vec<u
     let mut child = Command::from(command).spawn().map_err(|_| not_started())?;
     let mut word = Vec::new();
     if let Some(stdout) = child.stdout.take() {
-        // What cannot be read is not said.
-        let _ = stdout.take(REPAIR_WORDS).read_to_end(&mut word).await;
+        // Ignore read errors, and use the output received so far.
+        let _ = stdout.take(REPAIR_OUTPUT_BYTES).read_to_end(&mut word).await;
     }
     match child.wait().await {
         Ok(status) if status.success() => Ok(word),
@@ -132,7 +133,7 @@ pub(crate) async fn offline(context: &Context, flags: &[String]) -> Result<Vec<u
     }
 }
 
-/// Starts this very executable as the daemon of a home.
+/// Starts this executable as a home's daemon.
 fn spawn(home: &Path) -> Result<Child, Fault> {
     Command::from(program(home)?).spawn().map_err(|_| not_started())
 }
@@ -141,13 +142,14 @@ fn not_started() -> Fault {
     Fault::local("the daemon could not be started", "start messagingd yourself.")
 }
 
-/// This very executable as the daemon of a home.
+/// Builds the command that runs this executable as a home's daemon.
 fn program(home: &Path) -> Result<std::process::Command, Fault> {
     let program = std::env::current_exe().map_err(|_| {
         Fault::local("cannot find the path of this program", "start messagingd yourself.")
     })?;
     let mut command = named(&program, "messagingd");
-    // An agent may start the daemon, but the daemon's own children are not that agent.
+    // An agent may start the daemon, but the daemon's children must not be identified as that
+    // agent.
     for name in messaging_harness::caller::variables() {
         command.env_remove(name);
     }
@@ -160,7 +162,7 @@ fn program(home: &Path) -> Result<std::process::Command, Fault> {
     Ok(command)
 }
 
-/// The pid of the daemon of this release that answers, if one does.
+/// Returns the pid of the running daemon, if any. Fails if it is another version.
 async fn answering(place: &Place) -> Result<Option<u32>, Fault> {
     match hello(place, Socket::Admin).await {
         Ok(hello) => {
@@ -172,11 +174,12 @@ async fn answering(place: &Place) -> Result<Option<u32>, Fault> {
     }
 }
 
-/// What the daemon said before it ended: `<code>: <message>` and `Next: <step>`, or its status alone.
+/// Builds the error from the daemon's stderr (`<code>: <message>` and `Next: <step>`), or else from
+/// its exit status.
 async fn failed(child: &mut Child, status: Option<i32>) -> Fault {
     let mut words = Vec::new();
     if let Some(stderr) = child.stderr.take() {
-        // What cannot be read is not said.
+        // Ignore read errors, and use the output received so far.
         let _ = stderr.take(WORDS).read_to_end(&mut words).await;
     }
     let words = String::from_utf8_lossy(&words);

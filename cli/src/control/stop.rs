@@ -1,4 +1,4 @@
-//! Stopping the daemon that runs, and nothing else.
+//! Stops the running daemon, and never another process.
 //! Spec: §8.1
 
 use std::path::Path;
@@ -17,24 +17,25 @@ use super::lock::{is_alive, locked_pid};
 use crate::context::Context;
 use crate::fault::Fault;
 
-/// How long the daemon may take to answer that it stops.
+/// The timeout for the daemon's response to a stop request.
 const ANSWER: Duration = Duration::from_secs(10);
-/// How often its process is looked for.
+/// The interval for checking whether the process has exited.
 const POLL: Duration = Duration::from_millis(20);
 
-/// What a stop came to.
+/// The result of stopping the daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stopped {
-    /// No daemon ran.
+    /// No daemon was running.
     NotRunning,
-    /// This process has ended.
+    /// The process with this pid has exited.
     Ended(u32),
 }
 
 /// Stops the daemon of the home and waits until its process is gone.
 ///
-/// A daemon of this release is asked. One of another release, and one that does not answer, gets SIGTERM, and only while
-/// the lock file names the very pid that said hello: never a pid that a file alone claims.
+/// A daemon of this version gets a stop request. A daemon of another version, or one that does not
+/// respond, gets SIGTERM, but only while the lock file names the pid from its hello. A pid that
+/// only a file names is never signalled.
 ///
 /// Errors: `forbidden` in an agent's shell.
 pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
@@ -63,8 +64,9 @@ pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
         .await
 }
 
-/// Something took the connection and said no hello: a daemon that hangs or is suspended, or another program. The lock alone
-/// is no ground for a signal, so the person looks first.
+/// Returns the error for a peer that accepted the connection but sent no hello: a hung or suspended
+/// daemon, or another program. The lock file alone does not justify a signal, so the person must
+/// check first.
 fn silent(locked: Option<u32>) -> Fault {
     let fault = Fault::from(ClientError::Mismatch(Mismatch::NotAHello));
     match locked.filter(|pid| is_alive(*pid)).map(inspect_and_kill_commands) {
@@ -82,14 +84,14 @@ async fn ask(context: &Context, found: &Hello) -> Result<(), ClientError> {
     let (client, _) = Client::connect(&place, Socket::Admin).await?;
     let client = client.with_timeout(ANSWER);
     if client.hello().pid != found.pid {
-        // Another daemon took its place between the two connections: that one was not meant.
+        // Another daemon replaced it between the two connections, and must not be stopped.
         return Ok(());
     }
     client.call::<call::DaemonStop>(&Nothing {}).await.map(|_| ())
 }
 
 fn terminate_other_release(run: &Path, pid: u32) -> Result<(), Fault> {
-    // Read at the moment of the signal: a freed pid may be another process's by now.
+    // Read the lock just before signalling, because a freed pid may have been reused.
     if locked_pid(run) != Some(pid) {
         return Err(Fault::new(
             Code::DaemonMismatch,
@@ -109,11 +111,11 @@ fn terminate_unanswered(
     error: ClientError,
 ) -> Result<(), Fault> {
     if matches!(error, ClientError::Refused(_)) {
-        // It answered, and does not want to.
+        // The daemon responded and refused to stop.
         return Err(error.into());
     }
     match locked_pid(run) {
-        // The lock goes last: it has stopped while we asked.
+        // The lock is removed last, so the daemon stopped during the request.
         None if at_start.is_some() || !is_alive(pid) => Ok(()),
         now if at_start.is_none_or(|named| named == pid)
             && now.is_none_or(|named| named == pid) =>
@@ -137,7 +139,7 @@ fn signal(pid: u32) -> Result<(), Fault> {
     })
 }
 
-/// Waits until the process is gone, or the lock names a third one.
+/// Waits until the process exits, or the lock file names a new daemon.
 async fn gone(
     context: &Context,
     run: &Path,

@@ -1,4 +1,4 @@
-//! The programs of the demonstration and their folder: started here, ended here, whatever happens.
+//! Starts the demo's programs in a temporary folder, and always cleans both up.
 //! Spec: §11
 
 use std::io::{BufRead as _, BufReader, Read as _};
@@ -16,12 +16,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::fault::Fault;
 
-/// How long a program may take to be ready, and to end when asked.
+/// The timeout for a program to become ready, or to exit when asked.
 const PATIENCE: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(20);
-/// A temporary folder with a longer path leaves no room for a socket's.
+/// The maximum path length of the base folder that leaves room for socket paths.
 const BASE_BYTES: usize = if local::PATH_BYTES > 107 { local::PATH_BYTES } else { 48 };
-/// What is kept of a program's own words, bytes.
+/// The number of bytes kept from a program's stderr.
 const WORDS: usize = 4_096;
 
 /// A temporary folder and the programs that run in it.
@@ -39,7 +39,7 @@ struct Program {
 }
 
 impl Household {
-    /// Makes the folder, this user's alone, with a path short enough for sockets.
+    /// Creates the private folder, with a path short enough for sockets.
     pub(super) fn found(keep: bool) -> Result<Self, Fault> {
         let usual = std::env::temp_dir();
         let base =
@@ -55,17 +55,17 @@ impl Household {
         Ok(Self { folder: Some(folder), path, keep, programs: Vec::new() })
     }
 
-    /// The folder.
+    /// Returns the folder's path.
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The folder, if it stays.
+    /// Returns the folder's path if it will be kept.
     pub(super) fn kept_folder(&self) -> Option<PathBuf> {
         self.keep.then(|| self.path.clone())
     }
 
-    /// Starts a relay that any team may be founded at, and waits until it listens.
+    /// Starts a relay that allows any device to create a team, and waits until it listens.
     pub(super) async fn relay(&mut self, origin: &str) -> Result<(SocketAddr, u32), Fault> {
         let db = self.path.join("relay.db");
         let arguments =
@@ -94,7 +94,7 @@ impl Household {
         }
     }
 
-    /// Starts the daemon of a home in the folder, and waits until it says hello.
+    /// Starts the daemon of a home in the folder, and waits for its hello.
     pub(super) async fn daemon(
         &mut self,
         name: &'static str,
@@ -135,7 +135,7 @@ impl Household {
         Ok(pid)
     }
 
-    /// Ends every program as an operator would, the last first, then deletes the folder unless it is kept.
+    /// Stops every program gracefully, in reverse order, then deletes the folder unless it is kept.
     pub(super) async fn end(mut self) -> Result<(), Fault> {
         let mut stubborn = None;
         while let Some(mut program) = self.programs.pop() {
@@ -144,7 +144,7 @@ impl Household {
             }
         }
         if let (Some(folder), true) = (self.folder.take(), self.keep) {
-            // The person asked to look at it.
+            // The person asked to keep the folder.
             let _ = folder.keep();
         }
         match stubborn {
@@ -158,10 +158,10 @@ impl Household {
 }
 
 impl Program {
-    /// Asks the program to stop; false when it had to be killed, or did not end well.
+    /// Asks the program to stop. Returns false if it has to be killed or exits with an error.
     async fn end(&mut self) -> bool {
         let until = Instant::now() + PATIENCE;
-        // A program that has ended by itself was not collected yet, so its pid is its own.
+        // An exited child has not been reaped yet, so its pid cannot have been reused.
         let _ = process::terminate(self.child.id());
         while Instant::now() < until {
             match self.child.try_wait() {
@@ -176,7 +176,7 @@ impl Program {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        // After a clean end there is nothing left to kill; after anything else there must not be.
+        // Make sure that the process is gone. After a clean exit this does nothing.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -184,20 +184,20 @@ impl Drop for Program {
 
 impl Drop for Household {
     fn drop(&mut self) {
-        // The folder goes after the programs that write into it.
+        // Stop the programs before the folder that they write to is deleted.
         self.programs.clear();
     }
 }
 
-/// This very executable, as another of its programs.
+/// Builds the command that runs this executable as the program `name`.
 fn command(name: &str) -> Result<Command, Fault> {
     let program = std::env::current_exe().map_err(|_| {
         Fault::local("cannot find the path of this program", "run this program by its full path.")
     })?;
     let mut command = program::named(&program, name);
-    // The demo plays people, so its daemons must not learn that an agent runs it.
+    // The demo acts as people, so its daemons must not detect that an agent runs it.
     command.env_remove("HOME");
-    // Settings of the person's own daemon and relay have no place here.
+    // Do not inherit the settings of the person's own daemon and relay.
     for (variable, _) in std::env::vars_os() {
         let name = variable.to_string_lossy();
         if name.starts_with("MESSAGING_") || name.starts_with("JELLY_") {
@@ -208,7 +208,7 @@ fn command(name: &str) -> Result<Command, Fault> {
     Ok(command)
 }
 
-/// Reads a program's lines for as long as it writes, so that it never waits for us.
+/// Drains a program's stderr on a thread, so that the program never blocks on it.
 fn listen(stderr: Option<ChildStderr>) -> Receiver<String> {
     let (tell, words) = channel();
     if let Some(stderr) = stderr {
@@ -218,7 +218,7 @@ fn listen(stderr: Option<ChildStderr>) -> Receiver<String> {
             let mut line = String::new();
             while let Ok(1..) = lines.by_ref().take(65_536).read_line(&mut line) {
                 kept += line.len();
-                // What comes after the start is only drained.
+                // Output past the limit is discarded.
                 if kept <= WORDS && tell.send(line.trim_end().to_owned()).is_err() {
                     kept = WORDS + 1;
                 }
@@ -229,7 +229,7 @@ fn listen(stderr: Option<ChildStderr>) -> Receiver<String> {
     words
 }
 
-/// The address in the relay's line that it listens.
+/// Parses the address from the relay's `relay.listening` log line.
 fn listening(line: &str) -> Option<SocketAddr> {
     let line = json::parse(line.as_bytes(), WORDS).ok()?;
     if line.get("event")?.as_str()? != "relay.listening" {

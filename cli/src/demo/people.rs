@@ -1,4 +1,5 @@
-//! The second half of the story: what waits for Bob's word, a line from person to person, a task that is allowed.
+//! The second half of the demo: Bob's approval, a chat message between the people, and an approved
+//! task.
 //! Spec: §11
 
 use messaging_core::ids::Ulid;
@@ -19,13 +20,13 @@ use super::story::{PATIENCE, POLL, Side, broken, late};
 use super::teller::Teller;
 use crate::fault::Fault;
 
-/// What Bob writes to Alice, himself.
+/// Bob's chat message to Alice.
 const LINE: &str = "Shipped. Your agent asks good questions.";
-/// What Alice's agent asks for, and what Bob's finds.
+/// The task from Alice's agent, and the result from Bob's.
 const TASK: &str = "Find out why the nightly build was slow.";
 const RESULT: &str = "The cache was cold: 14 minutes of 20.";
 
-/// Waits for what waits for Bob, says what an answer would mean, and gives it.
+/// Waits for a request to Bob, shows the preview of the answer, and sends the answer.
 pub(super) async fn allow(
     bob: &Side,
     teller: &mut Teller<'_>,
@@ -61,7 +62,7 @@ async fn waiting(bob: &Side) -> Result<HeldAsk, Fault> {
     Err(late("the request"))
 }
 
-/// Bob writes a line, which Alice can read.
+/// Sends a chat message from Bob, and checks that Alice can read it.
 pub(super) async fn line(
     alice: &Side,
     bob: &Side,
@@ -99,7 +100,7 @@ pub(super) async fn line(
     Err(late("the chat message"))
 }
 
-/// Alice's agent asks for work; Bob allows it for good; his agent does it.
+/// Sends a task from Alice's agent, which Bob approves with `always` and his agent completes.
 pub(super) async fn task(
     alice: &mut Side,
     bob: &mut Side,
@@ -142,7 +143,7 @@ pub(super) async fn task(
     Ok(json!({"id": id, "state": "completed", "result": said, "allowed": sentence}))
 }
 
-/// What the one who did the task said at its end.
+/// Waits for the task to end, and returns its final status message.
 async fn completed(alice: &mut Side, id: Ulid) -> Result<String, Fault> {
     alice
         .event("the result", |event| match event {

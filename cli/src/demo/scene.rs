@@ -29,7 +29,7 @@ pub(super) struct Scene {
 struct Side(Client);
 
 impl Scene {
-    /// Starts the programs, and plays what happened before the person looks.
+    /// Starts the programs, and creates the history that the person sees first.
     pub(super) async fn set(household: &mut Household) -> Result<Self, Fault> {
         let tap = Tap::listen()
             .await
@@ -143,7 +143,7 @@ impl Side {
         }
     }
 
-    /// Reads an item. Does a task, and answers the person.
+    /// Reads an inbox item. Completes it if it is a task, and replies if it is from the person.
     async fn react(&self, key: &str, item: &InboxItem) -> Result<Value, Fault> {
         let read = self.call("item.read", json!({"key": key, "id": item.id})).await?;
         if item.kind == TaskOrMessage::Task {

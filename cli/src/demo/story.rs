@@ -1,4 +1,5 @@
-//! The story itself: two persons, a team, a message that waits for its person's word, a receipt, a line, a task.
+//! The demo's script: two people, a team, a message that needs approval, a receipt, a chat message
+//! and a task.
 //! Spec: §11
 
 use std::path::Path;
@@ -31,10 +32,10 @@ use super::teller::Teller;
 use crate::fault::Fault;
 use crate::render;
 
-/// How long one step of the story may take.
+/// The timeout of one step of the demo.
 pub(super) const PATIENCE: Duration = Duration::from_secs(15);
 pub(super) const POLL: Duration = Duration::from_millis(50);
-/// What one agent writes to the other.
+/// The message from one agent to the other.
 const TEXT: &str = "The build is green again. Ship it? The word is heliotrope.";
 
 /// One person's side: their daemon, and their agent's session on it.
@@ -49,7 +50,7 @@ impl Side {
         Ok(self.client.call::<C>(params).await?)
     }
 
-    /// Registers the agent and listens to what comes for it.
+    /// Registers the agent and subscribes to its events.
     async fn agent(&mut self, name: &str) -> Result<String, Fault> {
         let key = SessionKey::parse(&b64::encode(&random::bytes::<32>(&mut SystemRandom)))
             .map_err(|_| broken("a session key"))?;
@@ -89,7 +90,7 @@ impl Side {
     }
 }
 
-/// Tells the story up to the daemons' stop, and returns what was seen as one document.
+/// Runs the demo up to stopping the daemons, and returns its observations as one JSON document.
 pub(super) async fn tell(
     household: &mut Household,
     teller: &mut Teller<'_>,
@@ -203,7 +204,7 @@ async fn invite(alice: &Side, bob: &Side, teller: &mut Teller<'_>) -> Result<(),
     Ok(())
 }
 
-/// Waits until Alice's daemon has heard of Bob's agent.
+/// Waits until Alice's daemon knows Bob's agent.
 async fn meet(alice: &Side, address: &str) -> Result<(), Fault> {
     let until = Instant::now() + PATIENCE;
     while Instant::now() < until {
@@ -216,7 +217,8 @@ async fn meet(alice: &Side, address: &str) -> Result<(), Fault> {
     Err(late("the other agent"))
 }
 
-/// Shows what the relay had in its hands, and looks for the text where it must not be.
+/// Shows the envelope as the relay saw it, and checks that the plaintext is neither on the wire nor
+/// in the relay's files.
 async fn look(
     folder: &Path,
     teller: &mut Teller<'_>,
@@ -259,7 +261,7 @@ async fn look(
     )
 }
 
-/// Whether a file of the folder whose name begins so holds these bytes.
+/// Whether any file in `folder` whose name starts with `name` contains `bytes`.
 fn files_contain(folder: &Path, name: &str, bytes: &[u8]) -> bool {
     let entries = std::fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok);
     entries
@@ -272,7 +274,7 @@ fn shortened(text: &str) -> String {
     messaging_core::peer_text::one_line(text, 100)
 }
 
-/// Follows the message until it was read; returns every stage in order.
+/// Waits until the message is read, and returns every stage in order.
 async fn follow(alice: &mut Side, id: &messaging_core::ids::Ulid) -> Result<Vec<Stage>, Fault> {
     let mut stages = vec![Stage::Accepted];
     while stages.last() != Some(&Stage::Read) {

@@ -1,4 +1,4 @@
-//! A place on the wire between the daemons and the relay: it passes every byte on and remembers the texts.
+//! A proxy between the daemons and the relay that forwards every byte and records the text frames.
 //! Spec: §11
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::websocket::Wire;
 
-/// The longest text that is looked at, bytes.
+/// The maximum size of a text frame that is parsed, in bytes.
 const TEXT_BYTES: usize = 8 * 1_048_576;
 
 /// The tap, listening on loopback.
@@ -23,24 +23,24 @@ pub(super) struct Tap {
     seen: Seen,
 }
 
-/// What passed the tap.
+/// The text frames that the tap recorded.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seen(Arc<Mutex<Vec<String>>>);
 
 impl Tap {
-    /// Takes a free port.
+    /// Listens on a free port.
     pub(super) async fn listen() -> std::io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
         Ok(Self { listener, address, seen: Seen::default() })
     }
 
-    /// Where the daemons connect.
+    /// Returns the URL that the daemons connect to.
     pub(super) fn origin(&self) -> String {
         format!("ws://{}", self.address)
     }
 
-    /// Passes connections on to the relay until the runtime ends.
+    /// Forwards connections to the relay until the runtime shuts down.
     pub(super) fn pass_on_to(self, relay: SocketAddr) -> Seen {
         let seen = self.seen.clone();
         tokio::spawn(async move {
@@ -61,7 +61,7 @@ impl Tap {
     }
 }
 
-/// Copies one direction to its end, and ends the other side's too.
+/// Copies one direction until EOF, then shuts down the writer.
 async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: Seen) {
     let mut wire = Wire::default();
     let mut chunk = vec![0; 16 * 1_024];
@@ -78,7 +78,7 @@ async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: Seen) {
 }
 
 impl Seen {
-    /// The envelope of an id as it was handed to the relay.
+    /// Returns the envelope with this id, as it was sent to the relay.
     pub(super) fn envelope(&self, id: &Ulid) -> Option<Map<String, Value>> {
         let texts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         texts.iter().find_map(|text| {
@@ -88,13 +88,13 @@ impl Seen {
         })
     }
 
-    /// Whether a text went over the wire in the clear.
+    /// Whether `text` appeared on the wire in plaintext.
     pub(super) fn contains(&self, text: &str) -> bool {
         let texts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         texts.iter().any(|seen| seen.contains(text))
     }
 
-    /// How many texts passed.
+    /// Returns the number of recorded text frames.
     pub(super) fn count(&self) -> usize {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).len()
     }

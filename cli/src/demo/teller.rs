@@ -1,4 +1,4 @@
-//! How the story is told: step by step to a person, or as one document at its end.
+//! The demo's output: step by step for a person, or one JSON document at the end.
 //! Spec: §11
 
 use std::io::Write as _;
@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::render::behind;
 use crate::screen::{Screen, Style};
 
-/// Tells a person what happens; says nothing when one document is wanted.
+/// The demo's narrator. It prints nothing in JSON mode.
 pub(super) struct Teller<'a> {
     context: &'a Context,
     pause: Duration,
@@ -30,7 +30,7 @@ impl<'a> Teller<'a> {
         self.say(&format!("\n{}. {title}\n", self.step));
     }
 
-    /// One thing that can be seen now.
+    /// Prints a named value under the current step.
     pub(super) fn fact(&self, name: &str, value: impl std::fmt::Display) {
         self.say(&told(&self.context.screen, name, &value.to_string()));
     }
@@ -38,13 +38,13 @@ impl<'a> Teller<'a> {
     fn say(&self, text: &str) {
         if !self.context.globals.json {
             let mut stdout = std::io::stdout();
-            // Nobody listens any more: the story still ends well.
+            // Ignore a closed stdout, so that the demo still finishes cleanly.
             let _ = stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush());
         }
     }
 }
 
-/// A name, and its value beside it in as many rows as it needs.
+/// Renders a name with its value beside it, wrapped as needed.
 fn told(screen: &Screen, name: &str, value: &str) -> String {
     let margin = " ".repeat(19);
     let mut out = String::new();

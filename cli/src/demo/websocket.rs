@@ -1,23 +1,24 @@
-//! Reads the texts out of a WebSocket connection's bytes, in either direction, as somebody on the wire would.
+//! Extracts the text messages from either direction of a WebSocket connection, as an eavesdropper
+//! would.
 //! Spec: §11
 
-/// The longest text that is put together; the protocol's longest frame is shorter.
+/// The maximum size of a reassembled message. The protocol's largest frame is smaller.
 const TEXT_BYTES: usize = 8 * 1_048_576;
 
-/// The bytes of one direction, up to where they were read.
+/// The parser state for one direction of a connection.
 #[derive(Debug, Default)]
 pub(super) struct Wire {
     buffer: Vec<u8>,
-    /// Whether the HTTP head that begins a connection is past.
+    /// Whether the HTTP handshake has been consumed.
     open: bool,
-    /// The pieces so far of a text that comes in several frames.
+    /// The fragments received so far of a fragmented message.
     text: Vec<u8>,
-    /// Bytes that make no sense were met: nothing more is read.
+    /// Whether the stream could not be parsed. All further bytes are ignored.
     lost: bool,
 }
 
 impl Wire {
-    /// Takes bytes and returns the texts that are whole now.
+    /// Consumes bytes and returns the text messages that they complete.
     pub(super) fn push(&mut self, bytes: &[u8]) -> Vec<String> {
         let mut texts = Vec::new();
         if self.lost {
@@ -34,7 +35,8 @@ impl Wire {
         }
         while let Some((frame, used)) = Frame::read(&self.buffer) {
             self.buffer.drain(..used);
-            // Text begins a message, 0 goes on with it; pings, pongs and closes stand between.
+            // Opcode 1 starts a text message and 0 continues it. Ping, pong and close frames may be
+            // interleaved.
             if matches!(frame.opcode, 0 | 1) {
                 self.text.extend(frame.payload);
                 if frame.last {
@@ -55,7 +57,8 @@ struct Frame {
 }
 
 impl Frame {
-    /// The first frame and its length in bytes; none while it is not whole.
+    /// Parses the first frame, and returns it with its length in bytes. Returns `None` if it is
+    /// incomplete.
     fn read(bytes: &[u8]) -> Option<(Self, usize)> {
         let first = *bytes.first()?;
         let second = *bytes.get(1)?;

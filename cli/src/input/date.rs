@@ -14,7 +14,7 @@ const FORMS: &str = "a date such as 2026-01-31, a time such as \"2026-01-31 12:0
                      2026-01-31T12:00:00Z, or a duration such as 12h, 7d or 2w";
 const ORDER: &str = "a date as year-month-day, because this one could be day/month or month/day";
 
-/// Which way a value points from now.
+/// Whether a value refers to the past or the future.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Direction {
     /// A duration counts back, and a date means the start of that day.
@@ -23,14 +23,14 @@ enum Direction {
     Future,
 }
 
-/// Reads the value of `--since`. Errors: usage.
+/// Parses the value of `--since`. Errors: usage.
 pub(crate) fn since(now: Ms, text: &str) -> Result<Ms, Fault> {
     read(text, now, &TimeZone::system(), Direction::Past).map_err(|expected| {
         Fault::usage(format!("invalid time \"{}\"", one_line(text, 40)), format!("use {expected}."))
     })
 }
 
-/// Reads the time at which something ends. The error says what is expected.
+/// Parses a deadline. The error describes the expected format.
 pub(crate) fn deadline(text: &str) -> Result<Ms, String> {
     read(text, messaging_runtime::clock::wall(), &TimeZone::system(), Direction::Future)
 }
@@ -75,9 +75,10 @@ fn time_of(text: &str) -> Option<Time> {
     formats.iter().find_map(|format| Time::strptime(format, text).ok())
 }
 
-/// Reads a day; `None` if it is none. Errors: the order of day and month is ambiguous.
+/// Parses a date, or returns `None` if the text is not one. Errors: the order of day and month is
+/// ambiguous.
 fn day_of(text: &str, today: Date) -> Result<Option<Date>, &'static str> {
-    // `%Y` also takes a year of two digits, which could as well be a day.
+    // `%Y` also accepts a two-digit year, which could be a day instead.
     let parse = |format| Date::strptime(format, text).ok().filter(|day| day.year() >= 1000);
     let formats = [
         "%Y-%m-%d",

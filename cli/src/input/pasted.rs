@@ -20,27 +20,27 @@ const KINDS: [(&str, &str, &str); 4] = [
     (LinkRequest::PREFIX, "device link", "approve"),
 ];
 
-/// The most that is searched for a ticket: room for the email around it.
+/// The maximum input searched for a ticket, with room for an email around it.
 const MOST_BYTES: usize = 16 * TICKET_CHARS;
 
-/// What a person pasted. It may hold a secret, so it has no `Debug`.
+/// Pasted input. It may contain a secret, so it has no `Debug`.
 pub(crate) struct Pasted(Vec<u8>);
 
 impl Pasted {
-    /// Takes an argument.
+    /// Wraps a command-line argument.
     pub(crate) fn of(text: &str) -> Self {
         Self(text.into())
     }
 
-    /// Reads lines of standard input until they hold a whole `T`; nothing after it is waited for. At a terminal an empty line
-    /// ends the input too.
+    /// Reads lines of standard input until they contain a complete `T`, without waiting for more.
+    /// On a terminal, an empty line also ends the input.
     pub(crate) async fn read<T: TextForm>(question: &str, is_secret: bool) -> Self {
         let _asking = prompt::can_ask().then(|| prompt::begin(question, is_secret));
         let read = tokio::task::spawn_blocking(|| lines(T::PREFIX));
         Self(read.await.unwrap_or_default())
     }
 
-    /// Whether something was given, and not more than the longest ticket.
+    /// Whether the input is not empty and no longer than the longest ticket.
     pub(crate) fn has_plausible_size(&self) -> bool {
         (1..=TICKET_CHARS).contains(&self.0.trim_ascii().len())
     }
@@ -49,7 +49,7 @@ impl Pasted {
         self.0.trim_ascii().is_empty()
     }
 
-    /// Returns the `T` in it as one line. Errors: usage, with the cause and none of the text.
+    /// Extracts the `T` as one line. Errors: usage, naming the cause but none of the input.
     fn line<T: TextForm>(&self) -> Result<String, Fault> {
         let prefix = T::PREFIX;
         let name = name_of::<T>();
@@ -74,12 +74,12 @@ impl Pasted {
         })
     }
 
-    /// Returns the `T` in it as the daemon takes it. Errors: as `line`.
+    /// Extracts the `T` as a secret for the daemon. Errors: as `line`.
     pub(crate) fn secret<T: TextForm>(&self) -> Result<Secret<TICKET_CHARS>, Fault> {
         Secret::parse(&self.line::<T>()?).map_err(|_| damaged::<T>())
     }
 
-    /// Returns the `T` in it. Errors: as `line`.
+    /// Extracts and decodes the `T`. Errors: as `line`.
     pub(crate) fn decode<T: TextForm>(&self) -> Result<T, Fault> {
         T::decode(&self.line::<T>()?).map_err(|_| damaged::<T>())
     }
@@ -90,7 +90,8 @@ fn damaged<T: TextForm>() -> Fault {
     Fault::usage(message, "ask for a new one.")
 }
 
-/// Returns the card in the words of the command line, or else on standard input. A wrapped card without quotes is several words.
+/// Reads a card from the arguments, or else from standard input. An unquoted, line-wrapped card
+/// arrives as several arguments.
 pub(crate) async fn card<T: TextForm>(words: &[String]) -> Result<T, Fault> {
     match words.join(" ").as_str() {
         "" | "-" => Pasted::read::<T>("Card: ", false).await.decode(),

@@ -1,4 +1,4 @@
-//! Named values under each other.
+//! Renders name-value pairs, one below the other.
 //! Spec: §11
 
 use unicode_width::UnicodeWidthStr as _;
@@ -6,13 +6,13 @@ use unicode_width::UnicodeWidthStr as _;
 use super::{behind, line};
 use crate::screen::{Screen, Style};
 
-/// What is known about one thing, a line each.
+/// A list of named values, one per line.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {
     lines: Vec<(&'static str, String, Style)>,
 }
 
-/// Columns between a name and its value.
+/// The number of spaces between a name and its value.
 const GAP: usize = 2;
 
 impl Facts {
@@ -33,7 +33,7 @@ impl Facts {
         self
     }
 
-    /// Adds a value that is known.
+    /// Adds a value if there is one.
     pub(crate) fn maybe(&mut self, name: &'static str, value: Option<impl ToString>) -> &mut Self {
         if let Some(value) = value {
             self.add(name, value);
@@ -41,13 +41,14 @@ impl Facts {
         self
     }
 
-    /// The values as lines.
+    /// Renders the values as lines.
     pub(crate) fn render(&self, screen: &Screen) -> String {
         let width = self.lines.iter().map(|(name, ..)| name.width()).max().unwrap_or(0);
         let mut out = String::new();
         for (name, value, style) in &self.lines {
             if screen.tty {
-                // A terminal that breaks a value goes on at its left edge, where a name of ours stands.
+                // Wrap the value here, because the terminal would continue it at the left edge,
+                // where it could imitate a name.
                 let margin = " ".repeat(width + GAP);
                 for (at, row) in
                     behind(screen.columns(), &margin, &margin, value).iter().enumerate()

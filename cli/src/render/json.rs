@@ -1,4 +1,4 @@
-//! JSON that is whole for a program and harmless on a terminal.
+//! JSON output that is lossless for programs and safe on a terminal.
 //! Spec: §11
 
 use std::fmt::Write as _;
@@ -6,7 +6,8 @@ use std::fmt::Write as _;
 use messaging_core::peer_text::is_hidden;
 use serde_json::Value;
 
-/// A document, indented or on one line, without a line feed at its end. Hidden code points are written as `\u` escapes.
+/// Serializes a document, indented or on one line, without a trailing line feed. Hidden code points
+/// are written as `\u` escapes.
 pub(crate) fn json(value: &Value, indent: bool) -> String {
     let text = if indent { format!("{value:#}") } else { value.to_string() };
     if text.chars().all(|c| c == '\n' || !is_hidden(c)) {
@@ -14,7 +15,7 @@ pub(crate) fn json(value: &Value, indent: bool) -> String {
     }
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
-        // Line feeds are the indentation's: inside strings they are escapes already.
+        // Raw line feeds only come from the indentation. Those in strings are already escaped.
         if c == '\n' || !is_hidden(c) {
             out.push(c);
         } else {

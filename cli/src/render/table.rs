@@ -1,4 +1,4 @@
-//! Tables: aligned and cut to the terminal, or tab-separated and whole on a pipe.
+//! Tables: aligned and truncated on a terminal, or tab-separated and complete in a pipe.
 //! Spec: §11
 
 use messaging_core::peer_text::PeerText;
@@ -7,37 +7,37 @@ use unicode_width::UnicodeWidthStr as _;
 use super::{cut, line};
 use crate::screen::{Screen, Style};
 
-/// One value of a table: one line of safe text.
+/// A table cell: one line of sanitized text.
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     text: String,
     style: Style,
-    /// Whether it is shown whole even when the row does not fit.
+    /// Whether the cell is never truncated, even if the row does not fit.
     whole: bool,
 }
 
 impl Cell {
-    /// Text of ours. Made safe all the same.
+    /// Creates a cell of trusted text, which is sanitized anyway.
     pub(crate) fn new(text: impl AsRef<str>) -> Self {
         Self { text: line(text.as_ref()), style: Style::Plain, whole: false }
     }
 
-    /// An id, which is never cut.
+    /// Creates a cell for an id, which is never truncated.
     pub(crate) fn id(text: impl ToString) -> Self {
         Self { whole: true, ..Self::new(text.to_string()) }
     }
 
-    /// Text of a peer.
+    /// Creates a cell of untrusted text from a peer.
     pub(crate) fn peer(text: &PeerText) -> Self {
         Self::new(text.as_untrusted())
     }
 
-    /// Nothing known.
+    /// Creates an empty cell.
     pub(crate) fn empty() -> Self {
         Self::new("")
     }
 
-    /// The same value in a style.
+    /// Sets the cell's style.
     pub(crate) fn styled(self, style: Style) -> Self {
         Self { style, ..self }
     }
@@ -51,18 +51,18 @@ pub(crate) struct Table {
     when_empty: &'static str,
 }
 
-/// Columns between two columns.
+/// The number of spaces between two columns.
 const GAP: usize = 2;
-/// A column is not cut below this.
+/// The minimum width of a truncated column.
 const LEAST: usize = 8;
 
 impl Table {
-    /// A table with these columns, upper case, and what to say when it has no rows.
+    /// Creates a table with these uppercase column names, and the text to show if it has no rows.
     pub(crate) fn new(names: &[&'static str], when_empty: &'static str) -> Self {
         Self { names: names.to_vec(), rows: Vec::new(), when_empty }
     }
 
-    /// Adds a row. It has as many cells as there are columns.
+    /// Adds a row, which must have one cell per column.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = Cell>) {
         self.rows.push(cells.into_iter().collect());
     }
@@ -81,18 +81,18 @@ impl Table {
         }
     }
 
-    /// The table as lines.
+    /// Renders the table as lines.
     pub(crate) fn render(&self, screen: &Screen) -> String {
         match (screen.tty, self.rows.is_empty()) {
             (true, true) => screen.paint(Style::Dim, self.when_empty) + "\n",
-            (true, false) => self.telling().aligned(screen),
+            (true, false) => self.without_empty_columns().aligned(screen),
             (false, _) => self.separated(screen),
         }
     }
 
-    /// The table without the columns that say nothing, which would take room from the others. The first stays: a row
-    /// begins with what we chose.
-    fn telling(&self) -> Self {
+    /// Returns the table without its empty columns, to save width. The first column always stays,
+    /// so that a row starts with trusted text.
+    fn without_empty_columns(&self) -> Self {
         let tells = |at: &usize| {
             let mut cells = self.rows.iter().filter_map(|row| row.get(*at));
             *at == 0 || cells.any(|cell| !cell.text.is_empty())
@@ -111,7 +111,7 @@ impl Table {
     fn separated(&self, screen: &Screen) -> String {
         let mut out = String::new();
         if screen.header {
-            // What a terminal shows as an age is a stamp here.
+            // In a pipe, an age is printed as a timestamp.
             let names = self.names.iter().map(|name| if *name == "AGE" { "AT" } else { *name });
             out += &(names.collect::<Vec<_>>().join("\t") + "\n");
         }
@@ -143,7 +143,7 @@ impl Table {
         out
     }
 
-    /// The width of each column: its own, or less for those that may be cut, widest first.
+    /// Returns each column's width, shrinking the widest truncatable columns until the table fits.
     fn widths(&self, screen: usize) -> Vec<usize> {
         let column = |at: usize| self.rows.iter().filter_map(move |row| row.get(at));
         let mut widths: Vec<usize> = self
@@ -154,7 +154,7 @@ impl Table {
                 column(at).map(|cell| cell.text.width()).max().unwrap_or(0).max(name.len())
             })
             .collect();
-        // A column is cut down to its widest cell that is shown whole.
+        // A column never shrinks below its widest cell that must not be truncated.
         let least = |at| {
             let whole = column(at).filter(|cell| cell.whole).map(|cell| cell.text.width());
             whole.max().unwrap_or(0).max(LEAST)

@@ -6,12 +6,13 @@ use messaging_ui::time::{Clock, short};
 
 use crate::screen::Screen;
 
-/// A past time: `3m ago` on a terminal, a stamp on a pipe.
+/// Formats a past time: `3m ago` on a terminal, a timestamp in a pipe.
 pub(crate) fn when(screen: &Screen, at: Ms) -> String {
     if screen.tty { ago(screen, at) } else { stamp(at) }
 }
 
-/// When a state began that lasts: `for 3m` on a terminal, `since` and a stamp on a pipe.
+/// Formats the start of an ongoing state: `for 3m` on a terminal, `since` and a timestamp in a
+/// pipe.
 pub(crate) fn since(screen: &Screen, at: Ms) -> String {
     if screen.tty {
         format!("for {}", short(screen.now.since(at)))
@@ -20,7 +21,7 @@ pub(crate) fn since(screen: &Screen, at: Ms) -> String {
     }
 }
 
-/// A coming time: `in 3m` on a terminal, a stamp on a pipe.
+/// Formats a future time: `in 3m` on a terminal, a timestamp in a pipe.
 pub(crate) fn until(screen: &Screen, at: Ms) -> String {
     if !screen.tty {
         stamp(at)
@@ -31,7 +32,7 @@ pub(crate) fn until(screen: &Screen, at: Ms) -> String {
     }
 }
 
-/// How long ago a time is, in its largest unit.
+/// Formats the time elapsed since `at`, in its largest unit.
 fn ago(screen: &Screen, at: Ms) -> String {
     match screen.now.since(at) {
         0..1_000 => "now".to_owned(),
@@ -39,7 +40,8 @@ fn ago(screen: &Screen, at: Ms) -> String {
     }
 }
 
-/// RFC 3339 in UTC, whole seconds. A time that no calendar holds is its milliseconds.
+/// Formats a time as RFC 3339 in UTC, in whole seconds. An out-of-range time is shown as
+/// milliseconds.
 pub(crate) fn stamp(at: Ms) -> String {
     let seconds = at.as_i64().div_euclid(1_000);
     match jiff::Timestamp::from_second(seconds) {
@@ -48,7 +50,7 @@ pub(crate) fn stamp(at: Ms) -> String {
     }
 }
 
-/// The local day of a time, `2026-01-31`.
+/// Formats a time's local date, as in `2026-01-31`.
 pub(crate) fn date(at: Ms) -> String {
     Clock::local().date(at)
 }

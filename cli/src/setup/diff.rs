@@ -1,10 +1,11 @@
-//! What changes between two texts, line by line.
+//! A line-by-line diff of two texts.
 //!
-//! Lines that stay are not shown: files of settings hold things that are nobody's business on a screen.
+//! No context lines are shown, because settings files may contain private data.
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
-/// The changed lines: runs of removed (`-`) and added (`+`) lines, each run behind a line that says where it begins.
+/// Returns the changed lines as hunks of removed (`-`) and added (`+`) lines, each after a header
+/// with its line number.
 pub(crate) fn diff(before: &str, after: &str) -> Vec<String> {
     let old: Vec<&str> = before.lines().collect();
     let new: Vec<&str> = after.lines().collect();

@@ -1,31 +1,31 @@
-//! Changes of a JSON file with comments: what is not changed keeps every byte.
+//! Edits a JSON file with comments, preserving every byte outside the edit.
 //!
 //! Spec: §11
 //!
-//! Each change reads its own result again and gives it back only when it says what was wished.
+//! Each edit parses its own result, and returns it only if it has the intended value.
 
 use serde_json::Value;
 
 use super::jsonc::{self, Container, Item, Node};
 
-/// Why a file is not changed.
+/// The reason why a file cannot be edited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Refused {
-    /// It is no JSON: the line and the column.
+    /// The file is not valid JSON at this line and column.
     Malformed(usize, usize),
-    /// What stands at these keys is of another kind than the harness wants there.
+    /// The value at this path has a different type than the harness expects.
     Kind(String),
-    /// A key on the way stands twice.
+    /// A key on the path is duplicated.
     Twice(String),
-    /// Another program's server has the name.
+    /// Another program's server already uses the name.
     Taken(String),
-    /// The file has the name of one that setup writes whole, and setup did not write it.
+    /// The file has the name of a file that setup generates, but setup did not write it.
     Foreign,
-    /// The file would not come out as it went in.
+    /// Editing would change other content of the file.
     Unfaithful,
 }
 
-/// The value at some keys; `None` when there is none.
+/// Returns the value at `path`, or `None` if there is none.
 pub(crate) fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Refused> {
     let root = read(text)?;
     let Some(mut node) = root.as_ref() else { return Ok(None) };
@@ -39,7 +39,7 @@ pub(crate) fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Refused> {
     Ok(Some(node.value()))
 }
 
-/// Sets the value at some keys, and makes the objects on the way to it.
+/// Sets the value at `path`, creating parent objects as needed.
 pub(crate) fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
     let Some(root) = read(text)? else {
         let style = Style::of(text);
@@ -73,7 +73,7 @@ pub(crate) fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Re
     checked(apply(text, vec![(node.span.clone(), printed)]), path, Some(value))
 }
 
-/// Adds an item to the array at some keys, and makes the array when there is none.
+/// Appends an item to the array at `path`, creating the array if needed.
 pub(crate) fn push(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
     let Some(mut wanted) = get(text, path)? else {
         return set(text, path, &Value::Array(vec![value.clone()]));
@@ -89,7 +89,7 @@ pub(crate) fn push(text: &str, path: &[&str], value: &Value) -> Result<String, R
     checked(out, path, Some(&wanted))
 }
 
-/// Removes the value at some keys. With it goes every object on the way that then holds nothing, not even a comment.
+/// Removes the value at `path`, and every parent object that is left without members or comments.
 pub(crate) fn remove(text: &str, path: &[&str]) -> Result<String, Refused> {
     let Some((last, above)) = path.split_last() else { return Ok(text.to_owned()) };
     if get(text, path)?.is_none() {
@@ -106,7 +106,7 @@ pub(crate) fn remove(text: &str, path: &[&str]) -> Result<String, Refused> {
     tidied(out, above)
 }
 
-/// Removes an item of the array at some keys; what then holds nothing goes with it.
+/// Removes an item from the array at `path`, and any containers that are left empty.
 pub(crate) fn remove_item(text: &str, path: &[&str], index: usize) -> Result<String, Refused> {
     let root = read(text)?;
     let found = walk(root.as_ref(), path).and_then(|node| Some((node, node.container()?)));
@@ -121,7 +121,7 @@ pub(crate) fn remove_item(text: &str, path: &[&str], index: usize) -> Result<Str
     tidied(out, path)
 }
 
-/// Removes the container at some keys when it holds nothing at all, and then the one that it stood in.
+/// Removes the container at `path` if it is completely empty, and then its parents likewise.
 fn tidied(text: String, path: &[&str]) -> Result<String, Refused> {
     let root = read(&text)?;
     let bare = walk(root.as_ref(), path).is_some_and(|node| {
@@ -146,7 +146,8 @@ fn kind(path: &[&str], key: &str) -> Refused {
     Refused::Kind(all.join("."))
 }
 
-/// The item of `node` that `path` names at a depth: by its key, or in an array by its place.
+/// Returns the item of `node` that `path[depth]` names: by key in an object, or by index in an
+/// array.
 fn member<'a>(node: &'a Node, path: &[&str], depth: usize) -> Result<Option<&'a Item>, Refused> {
     let (Some(object), Some(key)) = (node.container(), path.get(depth)) else { return Ok(None) };
     if !object.object {
@@ -171,7 +172,7 @@ fn nested(path: &[&str], value: &Value) -> Value {
     })
 }
 
-/// The result, if it says what was wished.
+/// Returns `text` if its value at `path` is `wanted`.
 fn checked(text: String, path: &[&str], wanted: Option<&Value>) -> Result<String, Refused> {
     if get(&text, path)?.as_ref() == wanted { Ok(text) } else { Err(kind(path, "")) }
 }
@@ -189,21 +190,21 @@ fn apply(text: &str, mut edits: Vec<(std::ops::Range<usize>, String)>) -> String
     out + text.get(at..).unwrap_or_default()
 }
 
-/// The text without one item, and without the comma that it leaves over. Comments stay.
+/// Returns the text without one item and its leftover comma. Comments are kept.
 fn without(text: &str, node: &Node, container: &Container, at: usize) -> String {
     let Some(item) = container.items.get(at) else { return text.to_owned() };
     let end = item.comma.map_or(item.span.end, |comma| comma + 1);
     let alone = container.items.len() == 1
         && item.lead == node.span.start + 1
         && container.filled <= end.max(item.span.end)
-        // Between the item and its comma a comment may stand.
+        // There may be a comment between the item and its comma.
         && blank(text, item.span.end..item.comma.unwrap_or(item.span.end));
     if alone {
         return apply(text, vec![(node.span.start + 1..node.span.end - 1, String::new())]);
     }
     let mut start = item.lead;
     if item.after_line_comment {
-        // The comment keeps the line feed that ends it, unless another follows the item at once.
+        // Keep the line feed that ends the comment, unless another one directly follows the item.
         let rest = text.get(end..).unwrap_or_default().trim_start_matches([' ', '\t', '\r']);
         if !rest.starts_with('\n') {
             let gap = text.get(start..item.span.start).unwrap_or_default();
@@ -237,14 +238,14 @@ fn blank(text: &str, span: std::ops::Range<usize>) -> bool {
     text.get(span).is_none_or(|between| between.trim().is_empty())
 }
 
-/// The white space that the line of a place begins with.
+/// Returns the indentation of the line that contains offset `at`.
 fn indent_at(text: &str, at: usize) -> String {
     let before = text.get(..at).unwrap_or_default();
     let line = before.rsplit('\n').next().unwrap_or_default();
     line.chars().take_while(|c| matches!(c, ' ' | '\t')).collect()
 }
 
-/// How a file is written.
+/// A file's line ending and indentation.
 struct Style {
     newline: &'static str,
     unit: String,
@@ -264,7 +265,7 @@ impl Style {
         Self { newline, unit: unit.unwrap_or("  ").to_owned() }
     }
 
-    /// A value over several lines, the first without its indent.
+    /// Pretty-prints a value, without indenting its first line.
     fn print(&self, value: &Value, indent: &str) -> String {
         let inner = format!("{indent}{}", self.unit);
         let newline = self.newline;
@@ -279,7 +280,7 @@ impl Style {
             _ => return value.to_string(),
         };
         let (open, close) = if value.is_object() { ('{', '}') } else { ('[', ']') };
-        // A list of words stands on one line, as people write it.
+        // An array without objects goes on one line, as people write it.
         let words = value.as_array().is_some_and(|all| all.iter().all(|item| !item.is_object()));
         match rows.is_empty() {
             true => format!("{open}{close}"),
@@ -291,7 +292,7 @@ impl Style {
         }
     }
 
-    /// The text with one item more at the end of a container.
+    /// Returns the text with an item appended to a container.
     fn add(
         &self,
         text: &str,
@@ -308,7 +309,7 @@ impl Style {
         let Some(last) = container.items.last() else {
             let inner = format!("{outer}{}", self.unit);
             let item = format!("{newline}{inner}{label}{}", self.print(value, &inner));
-            // White space alone is replaced; a comment stays where it is.
+            // Replace plain white space, but leave a comment in place.
             let bare = container.filled == node.span.start + 1;
             let tail = text.get(container.filled..close).unwrap_or_default();
             return if bare || !tail.contains('\n') {
@@ -343,7 +344,7 @@ impl Style {
         let mut edits = vec![(container.filled..container.filled, item)];
         if !trailing {
             edits.push((last.span.end..last.span.end, ",".to_owned()));
-            // At one place the comma comes first.
+            // If both insertions are at the same offset, the comma must come first.
             if last.span.end == container.filled {
                 edits.reverse();
             }

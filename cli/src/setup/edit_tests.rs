@@ -1,4 +1,4 @@
-//! Files are edited as a careful person would, and lose nothing.
+//! Tests that edits match the file's style and lose nothing.
 
 use super::*;
 use proptest::prelude::*;
@@ -85,7 +85,7 @@ fn what_is_no_json_or_in_the_way_is_refused() {
     assert_eq!(remove("{\"mcpServers\": {}}", &AT).unwrap(), "{\"mcpServers\": {}}");
 }
 
-/// White space and comments as people write them.
+/// Generates typical white space and comments.
 fn trivia() -> impl Strategy<Value = String> {
     prop_oneof![
         4 => Just(String::new()),
@@ -128,7 +128,7 @@ fn document() -> impl Strategy<Value = String> {
     })
 }
 
-/// Every comment of a text, and every character that is not white space or a comma, in order.
+/// Returns the text without white space and commas.
 fn solid(text: &str) -> String {
     text.chars().filter(|c| !c.is_whitespace() && *c != ',').collect()
 }
@@ -139,18 +139,18 @@ proptest! {
         let text = format!("{before}{top}{after}");
         let Some(value) = get(&text, &[]).unwrap() else { return Ok(()) };
         let Ok(made) = set(&text, &AT, &server()) else {
-            // Only something of another kind can be in the way.
+            // The edit can only fail on a value of the wrong type.
             let servers = value.get("mcpServers");
             prop_assert!(!value.is_object() || servers.is_some_and(|at| !at.is_object()));
             return Ok(());
         };
-        // The value is what it was, and what was set.
+        // The result is the original value plus the new member.
         let mut wanted = value.clone();
         wanted["mcpServers"]["messaging"] = server();
         prop_assert_eq!(get(&made, &[]).unwrap().unwrap(), wanted);
         prop_assert_eq!(&set(&made, &AT, &server()).unwrap(), &made);
         if value.pointer("/mcpServers/messaging").is_none() {
-            // What was there stands around what was added, byte for byte, but for one comma.
+            // The original text survives byte for byte around the addition, except for one comma.
             let prefix = text.bytes().zip(made.bytes()).take_while(|(a, b)| a == b).count();
             let rest = &text.as_bytes()[prefix..];
             prop_assert!(
@@ -158,7 +158,7 @@ proptest! {
                     || is_subsequence(solid(&text).as_bytes(), solid(&made).as_bytes())
             );
             let undone = remove(&made, &AT).unwrap();
-            // Only what held nothing may have gone with it.
+            // The removal may only take empty containers with it.
             let empty = value.get("mcpServers").is_some_and(|at| at == &json!({}));
             if !empty {
                 prop_assert_eq!(get(&undone, &[]).unwrap().unwrap(), value);

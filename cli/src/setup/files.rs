@@ -1,9 +1,9 @@
-//! Files of settings on disk: read whole, written at once, and kept as they were.
+//! Reads settings files, replaces them atomically, and backs them up.
 //!
 //! Spec: §11
 //!
-//! What a file was before is kept in the folder `setup` of the home, which is private: such files hold keys. While a file
-//! is still what was written, taking the settings out gives back its former bytes.
+//! Backups go to the home's private folder `setup`, because such files may contain keys. If a file
+//! is unchanged since setup wrote it, removing the settings restores its original bytes.
 
 use std::fs;
 use std::io::{ErrorKind, Read as _, Write as _};
@@ -18,34 +18,34 @@ use tempfile::Builder;
 
 use super::options::Added;
 
-/// The largest file of settings that is edited, bytes.
+/// The maximum size of a settings file to edit, in bytes.
 const LARGEST: u64 = 64 * 1024 * 1024;
 
 /// Why a file could not be read or written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Problem {
-    /// It is no ordinary file, too large, or not to be read.
+    /// The file is not a regular file, is too large, or cannot be read.
     Unreadable,
-    /// It holds something else than text.
+    /// The file is not text.
     NotText,
-    /// It, or the folder of what it was, cannot be written.
+    /// The file or its backup folder cannot be written.
     Unwritable,
-    /// It changed while the person was asked.
+    /// The file changed during the confirmation prompt.
     Changed,
-    /// It is a link that leads nowhere.
+    /// The file is a broken symbolic link.
     Dangling,
-    /// Its mode lets nobody write it.
+    /// The file is read-only.
     Locked,
 }
 
-/// The text of a file; `None` when there is none.
+/// Reads a file's text, or returns `None` if it does not exist.
 pub(crate) fn read(path: &Path) -> Result<Option<String>, Problem> {
     let mut bytes = Vec::new();
     match fs::metadata(path) {
         Ok(found) if found.is_file() && found.len() <= LARGEST => {}
         Ok(_) => return Err(Problem::Unreadable),
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            // A file in its place would cut what the person linked.
+            // Creating a file here would replace the person's symbolic link.
             let link = fs::symlink_metadata(path).is_ok();
             return if link { Err(Problem::Dangling) } else { Ok(None) };
         }
@@ -61,13 +61,13 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, Problem> {
         .ok_or(Problem::NotText)
 }
 
-/// Whether somebody made a file read-only. Another could still be put in its place.
+/// Whether a file is read-only. This must be checked, because a rename could still replace it.
 pub(crate) fn is_locked(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|found| found.permissions().readonly())
 }
 
-/// Puts a file's new text in its place, or removes the file, if it is still what it was. The folders that it needs are
-/// made; those made are given back.
+/// Replaces or removes a file, if its text is still `before`. Creates missing folders, and returns
+/// them.
 pub(crate) fn replace(
     path: &Path,
     before: Option<&str>,
@@ -76,7 +76,7 @@ pub(crate) fn replace(
     if read(path)?.as_deref() != before {
         return Err(Problem::Changed);
     }
-    // People keep links to the files where they really are.
+    // Write to a symbolic link's target, so that the link is kept.
     let real = disk::real(path).unwrap_or_else(|_| path.to_path_buf());
     let Some(after) = after else {
         fs::remove_file(&real).map_err(|_| Problem::Unwritable)?;
@@ -89,11 +89,11 @@ pub(crate) fn replace(
     fs::create_dir_all(folder).map_err(|_| Problem::Unwritable)?;
     let kept = fs::metadata(&real).ok().map(|found| found.permissions());
     let mut builder = Builder::new();
-    // Where files have no modes, the new one inherits its folder's access list.
+    // On systems without file modes, the new file inherits its folder's access list.
     access::permissions(0o666).map(|usual| builder.permissions(kept.clone().unwrap_or(usual)));
     let mut file = builder.tempfile_in(folder).map_err(|_| Problem::Unwritable)?;
     let written = file.write_all(after.as_bytes()).and_then(|()| {
-        // The umask has taken bits away that the old file had.
+        // Restore the permission bits that the umask removed.
         kept.map_or(Ok(()), |kept| file.as_file().set_permissions(kept))?;
         file.as_file().sync_all()
     });
@@ -102,18 +102,18 @@ pub(crate) fn replace(
     Ok(made)
 }
 
-/// What is kept about one edited file.
+/// The backup and undo data of one edited file.
 #[derive(Clone, Debug)]
 pub(crate) struct Kept {
     folder: PathBuf,
 }
 
-/// What a file was before anything was written into it.
+/// A file's state before setup first edited it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Former {
-    /// Its text; `None` when there was no file.
+    /// The original text, or `None` if the file did not exist.
     pub(crate) text: Option<String>,
-    /// The folders that were made for it, the innermost first.
+    /// The folders that were created for the file, innermost first.
     pub(crate) made: Vec<PathBuf>,
 }
 
@@ -136,7 +136,7 @@ impl Undo {
 }
 
 impl Kept {
-    /// What the home keeps about a file.
+    /// Returns the home's backup record for a file.
     pub(crate) fn of(home: &Path, path: &Path) -> Self {
         let mut name = String::new();
         for byte in Sha256::digest(path.as_os_str().as_encoded_bytes()).iter().take(8) {
@@ -145,12 +145,12 @@ impl Kept {
         Self { folder: home.join("setup").join(name) }
     }
 
-    /// Where the file's last text is kept.
+    /// Returns the path of the file's latest backup.
     pub(crate) fn backup(&self) -> PathBuf {
         self.folder.join("backup")
     }
 
-    /// What the file was, if `now` is what was written then.
+    /// Returns the file's original state, if `now` is still the text that setup wrote.
     pub(crate) fn former(&self, now: &str) -> Option<Former> {
         let undo = Undo::read(&self.folder).filter(|undo| undo.sha256 == sha256(now))?;
         let text = match undo.existed {
@@ -172,7 +172,7 @@ impl Kept {
         folders.filter_map(|folder| Some(Undo::read(&folder.path())?.path)).collect()
     }
 
-    /// Keeps what a file is now and what it was, before it becomes `after`.
+    /// Saves the file's current text and its original state, before it changes to `after`.
     pub(crate) fn keep(
         &self,
         path: &Path,
@@ -192,7 +192,7 @@ impl Kept {
         private(&self.folder.join("undo.json"), &format!("{list}\n"))
     }
 
-    /// The optional settings that setup added to the file.
+    /// Returns the optional settings that setup added to the file.
     pub(crate) fn added(&self) -> Added {
         let text = read(&self.folder.join("added.json")).ok().flatten();
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
@@ -203,10 +203,11 @@ impl Kept {
         private(&self.folder.join("added.json"), &format!("{}\n", json!(added)))
     }
 
-    /// Forgets how to go back: it was done. The backup stays.
+    /// Deletes the undo data after it was applied. The backup is kept.
     pub(crate) fn forget(&self) {
         for name in ["undo.json", "undo", "added.json"] {
-            // What is left over is of no use to anybody: it names a text that is gone.
+            // Ignore errors: leftover data is harmless, because it refers to a text that no longer
+            // exists.
             let _ = fs::remove_file(self.folder.join(name));
         }
     }

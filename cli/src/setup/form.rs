@@ -14,7 +14,7 @@ use super::generated;
 use super::options::{self, Added};
 use super::{hooks, toml};
 
-/// What is to be written.
+/// The desired setup.
 #[derive(Clone, Debug)]
 pub(crate) struct Want {
     /// The `messaging` program.
@@ -23,7 +23,7 @@ pub(crate) struct Want {
     pub(crate) server: Vec<String>,
     /// The hook's program and its arguments; `None` for no hooks.
     pub(crate) hook: Option<Vec<String>>,
-    /// Whether our tools run without a question.
+    /// Whether our tools run without a permission prompt.
     pub(crate) allow: bool,
     /// Whether `messaging send` may leave Codex's sandbox.
     pub(crate) allow_shell: bool,
@@ -41,12 +41,12 @@ impl Want {
         self.server.iter().any(|word| word == "--workers")
     }
 
-    /// The hook as a shell command.
+    /// Returns the hook as a shell command.
     pub(super) fn hook_command(&self) -> Option<String> {
         Some(self.shell.line(self.hook.as_ref()?))
     }
 
-    /// The shell command that waits for mail; `None` without `--wake`.
+    /// Returns the shell command that waits for mail, or `None` without `--wake`.
     pub(super) fn waiter_command(&self) -> Option<String> {
         self.hook_command().filter(|_| self.wake).map(|hook| hook + " --wait")
     }
@@ -54,14 +54,14 @@ impl Want {
 
 /// The server's name in every file.
 const NAME: &str = "messaging";
-/// How Gemini CLI's file holds servers.
+/// The format of servers in Gemini CLI's file.
 const GEMINI: Form = Form::Servers { under: "mcpServers", shape: Shape::Plain };
-/// How OpenCode's file holds servers.
+/// The format of servers in OpenCode's file.
 const OPENCODE: Form = Form::Servers { under: "mcp", shape: Shape::Listed };
 
-/// The edits of a file of one format.
+/// The edit operations for one file format.
 pub(super) trait Edit {
-    /// Returns the file with what is wanted in it, and updates the record of `added` settings.
+    /// Returns the file with the wanted settings, and updates the record of `added` settings.
     fn set(
         self,
         text: &str,
@@ -73,10 +73,10 @@ pub(super) trait Edit {
     /// Returns our server's program and arguments, if the file has it.
     fn server(self, text: &str) -> Result<Option<Vec<String>>, Refused>;
 
-    /// Whether the file lets one of our tools that can use files run without a question.
+    /// Whether the file lets one of our tools that can use files run without a permission prompt.
     fn approves(self, text: &str) -> bool;
 
-    /// Returns the file without anything of ours.
+    /// Returns the file without any of our settings.
     fn remove(self, text: &str, harness: Harness, added: &Added) -> Result<String, Refused>;
 }
 
@@ -204,7 +204,7 @@ fn set_server(text: &str, under: &str, shape: Shape, server: &[String]) -> Resul
     if !is_our_server(&there) {
         return Err(Refused::Taken(format!("{under}.{NAME}")));
     }
-    // Whatever else a person wrote into the entry stays.
+    // Keep any other members that the person added to the entry.
     let mut text = text.to_owned();
     for (key, value) in wanted.as_object().into_iter().flatten() {
         let switch = key == "enabled" && there.get(key).is_some();

@@ -1,4 +1,5 @@
-//! The files that setup writes whole: Codex's rule, Gemini CLI's policy and OpenCode's plugin.
+//! The files that setup generates entirely: Codex's rule, Gemini CLI's policy and OpenCode's
+//! plugin.
 //!
 //! Spec: §11
 
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 use super::form::Want;
 use super::options;
 
-/// The file's text; `None` when the options do not call for the file.
+/// Returns the file's text, or `None` if the options do not need the file.
 pub(super) fn text(kind: Generated, want: &Want) -> Option<String> {
     match kind {
         Generated::CodexRule => want.allow_shell.then(|| codex_rule(&want.program)),
@@ -32,7 +33,7 @@ pub(super) fn is_ours(kind: Generated, text: &str) -> bool {
     text.trim_start_matches('\u{feff}').starts_with(mark)
 }
 
-/// The plugin with its line of options replaced.
+/// Returns the plugin's source with its options line replaced.
 pub(super) fn plugin(options: &Value) -> String {
     let line = |line: &str| match line.starts_with(OPTIONS) {
         true => format!("{OPTIONS}{options}\n"),
@@ -41,7 +42,7 @@ pub(super) fn plugin(options: &Value) -> String {
     PLUGIN.lines().map(line).collect()
 }
 
-/// The options of an installed plugin.
+/// Parses the options of an installed plugin.
 pub(super) fn plugin_options(text: &str) -> Option<Value> {
     serde_json::from_str(text.lines().find_map(|line| line.strip_prefix(OPTIONS))?).ok()
 }
@@ -68,7 +69,8 @@ fn gemini_policy(want: &Want) -> Option<String> {
     (!rules.is_empty()).then(|| format!("{MARK} gemini`.\n{}", rules.join("\n")))
 }
 
-/// A policy file is used because a command in `tools.allowed` makes Gemini CLI deny every other command.
+/// Returns the policy rule that allows the waiter. A policy file is used because a command in
+/// `tools.allowed` makes Gemini CLI deny every other command.
 fn waiter_rule(waiter: &str) -> String {
     // The pattern is matched against the command as a JSON string. Its closing quote makes the match exact.
     let mut pattern = String::new();
@@ -90,9 +92,11 @@ fn waiter_rule(waiter: &str) -> String {
     )
 }
 
-/// The option that the first line of Codex's rule names, unless an older version wrote it unasked.
+/// The option named in the first line of Codex's rule. It is missing if an older version wrote the
+/// rule without being asked.
 pub(super) const ALLOW_SHELL: &str = "--allow-shell";
 const MARK: &str = "# Written by `messaging setup";
-/// Its first line identifies the plugin of every version, so that line must not change.
+/// The plugin's source. Its first line identifies the plugin in every version, so that line must
+/// not change.
 const PLUGIN: &str = include_str!("../../assets/opencode-plugin.js");
 const OPTIONS: &str = "const OPTIONS = ";

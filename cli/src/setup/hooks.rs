@@ -12,11 +12,11 @@ use super::form::{Want, is_ours};
 /// One of our hooks in a file.
 #[derive(Clone, Debug)]
 pub(super) struct Found {
-    /// Its position in the event's list.
+    /// The index of the hook's group in the event's list.
     pub(super) group: usize,
-    /// Its position in that group.
+    /// The hook's index in that group.
     pub(super) hook: usize,
-    /// Whether its group holds nothing else.
+    /// Whether the hook is the only one in its group.
     alone: bool,
     pub(super) matcher: Option<String>,
     pub(super) command: String,
@@ -26,7 +26,7 @@ pub(super) struct Found {
     pub(super) entry: Value,
 }
 
-/// Returns the file with exactly the wanted hooks of ours; with `None`, without any.
+/// Returns the file with exactly the wanted hooks of ours, or with none of ours for `None`.
 pub(super) fn set(text: &str, harness: Harness, want: Option<&Want>) -> Result<String, Refused> {
     set_as(text, harness, want, true)
 }
@@ -126,16 +126,16 @@ fn entries(harness: Harness, event: &HookEvent, want: &Want, grouped: bool) -> V
     let waiter = want.waiter_command().filter(|_| event.waits).map(|command| {
         json!({
             "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
-            // Otherwise the window and the model are told of a hook's error.
+            // Without these, the window and the model would see a hook error.
             "rewakeSummary": "New message", "rewakeMessage": "New message.",
         })
     });
     hook.into_iter().chain(waiter).collect()
 }
 
-/// The members in which a hook must be as wanted, or it is written again.
+/// The JSON members that must match for an existing hook to be kept.
 const KEPT: [&str; 3] = ["command", "name", "rewakeSummary"];
-/// What a stop hook's command ends with.
+/// The suffix of a stop hook's command.
 const WAIT_WORKERS: &str = " --wait-workers 600";
-/// How long Claude Code lets a waiter run, seconds.
+/// The timeout for a waiter in Claude Code, in seconds.
 const WEEK: u32 = 604_800;

@@ -15,7 +15,7 @@ use super::hooks::{self, Found};
 use super::plan::Trouble;
 use super::{files, options};
 
-/// What the files of one harness hold of ours, in one scope.
+/// Our settings in one harness's files, for one scope.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Installed {
     /// Our programs, as the files name them.
@@ -24,7 +24,7 @@ pub(crate) struct Installed {
     pub(crate) has_server: bool,
     /// The MCP server's program and arguments; empty when Claude Code's plugin provides it.
     pub(crate) server: Vec<String>,
-    /// Whether it runs our hook, by itself or through a plugin.
+    /// Whether the harness runs our hook, directly or through a plugin.
     pub(crate) has_hooks: bool,
     /// Whether something differs from what this version writes.
     pub(crate) is_outdated: bool,
@@ -34,7 +34,8 @@ pub(crate) struct Installed {
     pub(crate) lacks_wake_setting: bool,
     /// Whether the person chose to let `messaging send` leave the sandbox.
     pub(crate) allows_shell: bool,
-    /// Whether it lets the agent use files or leave its sandbox, though the person never chose that.
+    /// Whether the setup lets the agent use files or leave its sandbox, although the person never
+    /// chose that.
     pub(crate) is_unsafe: bool,
     /// Whether Claude Code has our tools from both its plugin and `messaging setup`.
     pub(crate) is_doubled: bool,
@@ -45,7 +46,7 @@ pub(crate) struct Installed {
 }
 
 impl Installed {
-    /// Reads a harness's files; `None` when they hold nothing of ours.
+    /// Reads a harness's files. Returns `None` if they contain none of our settings.
     ///
     /// Errors: a file that mentions us cannot be parsed.
     pub(crate) fn read(

@@ -1,74 +1,76 @@
-//! A JSON file with comments as spans: what stands where, so that one place can be changed and every other byte stays.
+//! Parses JSON with comments into byte spans, so that one value can be edited and every other byte
+//! preserved.
 //!
 //! Spec: §11
 //!
-//! Comments (`//`, `/* */`) and a comma after the last item are read, because the harnesses read them.
+//! Comments (`//`, `/* */`) and trailing commas are accepted, because the harnesses accept them.
 
 use std::ops::Range;
 
 use serde_json::{Map, Value};
 
-/// Why a text is not such a file.
+/// A syntax error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Malformed {
-    /// The byte at which it stopped making sense.
+    /// The byte offset of the error.
     pub(crate) at: usize,
 }
 
-/// A value and where it stands.
+/// A value and its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
-    /// From its first byte to behind its last.
+    /// The value's byte range.
     pub(crate) span: Range<usize>,
-    /// What it is.
+    /// The value's type and content.
     pub(crate) kind: Kind,
 }
 
 /// The kinds of value.
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
-    /// An object or an array, with what stands in it.
+    /// An object or an array, with its items.
     Container(Container),
-    /// Anything else.
+    /// Any other value.
     Scalar(Value),
 }
 
 /// An object or an array.
 #[derive(Clone, Debug)]
 pub(crate) struct Container {
-    /// Whether its items have keys.
+    /// Whether this is an object rather than an array.
     pub(crate) object: bool,
     /// Its items, in order.
     pub(crate) items: Vec<Item>,
-    /// Behind the last thing in it that is not white space: an item, a comma, a comment or the opening bracket.
+    /// The offset after the last content that is not white space: an item, a comma, a comment or
+    /// the opening bracket.
     pub(crate) filled: usize,
-    /// Whether a comment runs to the end of the line that `filled` ends.
+    /// Whether the content that ends at `filled` is a line comment.
     pub(crate) ends_in_line_comment: bool,
 }
 
 /// One item of a container.
 #[derive(Clone, Debug)]
 pub(crate) struct Item {
-    /// Behind whatever stands before it that is not white space.
+    /// The offset after the last content before the item that is not white space.
     pub(crate) lead: usize,
-    /// Whether that is a comment that runs to the end of its line.
+    /// Whether that content is a line comment.
     pub(crate) after_line_comment: bool,
-    /// From its key, or its value in an array, to the end of its value.
+    /// The byte range from the key (in an array, the value) to the end of the value.
     pub(crate) span: Range<usize>,
     /// Its key; empty in an array.
     pub(crate) key: String,
     /// Its value.
     pub(crate) value: Node,
-    /// Where the comma behind it stands.
+    /// The offset of the comma after the item.
     pub(crate) comma: Option<usize>,
 }
 
-/// How deep values may be nested.
+/// The maximum nesting depth.
 const DEPTH: usize = 128;
 
-/// Reads a file. `None` when there is nothing but white space and comments in it.
+/// Parses a file. Returns `None` if it contains only white space and comments.
 ///
-/// Errors: where it is no JSON.
+/// Errors: the offset of a syntax error.
 pub(crate) fn parse(text: &str) -> Result<Option<Node>, Malformed> {
     let mut reader = Reader { text, at: 0, filled: 0, in_line_comment: false };
     if text.starts_with('\u{feff}') {
@@ -87,7 +89,7 @@ pub(crate) fn parse(text: &str) -> Result<Option<Node>, Malformed> {
 }
 
 impl Node {
-    /// The value without its spans. Of a key that stands twice the last counts, as for the harnesses.
+    /// Returns the value without spans. For a duplicate key the last one wins, as in the harnesses.
     pub(crate) fn value(&self) -> Value {
         match &self.kind {
             Kind::Scalar(value) => value.clone(),
@@ -101,7 +103,7 @@ impl Node {
         }
     }
 
-    /// Its container, when it is one.
+    /// Returns the container, if the node is one.
     pub(crate) fn container(&self) -> Option<&Container> {
         match &self.kind {
             Kind::Container(container) => Some(container),
@@ -109,7 +111,7 @@ impl Node {
         }
     }
 
-    /// Its container, when it is an object.
+    /// Returns the container, if the node is an object.
     pub(crate) fn object(&self) -> Option<&Container> {
         self.container().filter(|container| container.object)
     }
@@ -118,7 +120,7 @@ impl Node {
 struct Reader<'a> {
     text: &'a str,
     at: usize,
-    /// Behind the last thing that was not white space.
+    /// The offset after the last content that was not white space.
     filled: usize,
     in_line_comment: bool,
 }
@@ -136,7 +138,7 @@ impl Reader<'_> {
         self.rest().bytes().next()
     }
 
-    /// Passes something that is neither white space nor comment.
+    /// Advances past `bytes` bytes of content other than white space.
     fn pass(&mut self, bytes: usize) {
         self.at += bytes;
         self.filled = self.at;
@@ -215,7 +217,7 @@ impl Reader<'_> {
             if self.next() == Some(close) {
                 break;
             }
-            // One comma between two items; what stands before it belongs to the item it ends.
+            // Two items must be separated by a comma, which is recorded with the item before it.
             if items.last().is_some_and(|last| last.comma.is_none()) {
                 return Err(self.malformed());
             }

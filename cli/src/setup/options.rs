@@ -2,7 +2,8 @@
 //!
 //! Spec: §11
 //!
-//! A user may have written the same settings by hand, so setup records the ones that it added and takes out only those.
+//! A user may have written the same settings by hand, so setup records the ones that it added and
+//! removes only those.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ use super::form::Want;
 /// The names of the optional settings that setup added to one file.
 pub(crate) type Added = BTreeSet<String>;
 
-/// What Claude Code and Gemini CLI put before the name of one of our tools.
+/// The prefixes that Claude Code and Gemini CLI add to our tool names.
 pub(super) const CLAUDE: &str = "mcp__messaging__";
 pub(super) const GEMINI: &str = "mcp_messaging_";
 
@@ -32,7 +33,7 @@ pub(super) fn rules(prefix: &str) -> impl Iterator<Item = String> {
     approvals(None).map(move |(tool, _)| format!("{prefix}{tool}"))
 }
 
-/// Adds our tools to Claude Code's `permissions.allow`, or takes out the ones that setup added.
+/// Adds our tools to Claude Code's `permissions.allow`, or removes the ones that setup added.
 pub(super) fn claude_allow(
     text: &str,
     want: Option<&Want>,
@@ -51,7 +52,7 @@ pub(super) fn gemini_allow(text: &str, want: &Want, added: &mut Added) -> Result
 /// The setting that approves all of our server's tools.
 pub(super) const GEMINI_TRUST: &[&str] = &["mcpServers", "messaging", "trust"];
 
-/// Adds our tools to Gemini CLI's `tools.allowed`, or takes out the ones that setup added.
+/// Adds our tools to Gemini CLI's `tools.allowed`, or removes the ones that setup added.
 pub(super) fn gemini_tools(
     text: &str,
     want: Option<&Want>,
@@ -96,7 +97,7 @@ pub(super) fn gemini_wake(text: &str, on: bool, added: &mut Added) -> Result<Str
     Ok(text)
 }
 
-/// The settings without which Gemini CLI cannot be woken.
+/// Returns the settings that Gemini CLI needs in order to be woken.
 pub(super) fn gemini_wake_settings() -> [(&'static [&'static str], Value); 2] {
     [
         (&["tools", "shell", "backgroundCompletionBehavior"], json!("inject")),

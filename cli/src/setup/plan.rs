@@ -1,4 +1,4 @@
-//! What changes in which file, before anything is changed, and then the change.
+//! Plans the changes to a harness's files, and applies them.
 //!
 //! Spec: §11
 
@@ -15,29 +15,29 @@ use super::installed::Installed;
 use super::options::Added;
 use super::toml;
 
-/// Why nothing was changed.
+/// The reason why nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Trouble {
     /// The file cannot be read or written.
     File(PathBuf, Problem),
-    /// The file holds something that is not changed.
+    /// The file's content cannot be edited.
     Text(PathBuf, Refused),
 }
 
-/// What happens to a file.
+/// The action planned for a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// It is as it should be.
+    /// The file needs no change.
     Nothing,
-    /// It is made.
+    /// The file is created.
     Create,
-    /// It is edited.
+    /// The file is edited.
     Edit,
-    /// It is removed, because it was made for this.
+    /// The file is deleted, because setup created it.
     Delete,
 }
 
-/// One file before and after.
+/// The planned change to one file.
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
     /// The file.
@@ -47,11 +47,11 @@ pub(crate) struct Change {
     former: Former,
     kept: Kept,
     added: Added,
-    /// Whether this takes the settings out.
+    /// Whether the change removes our settings.
     removing: bool,
 }
 
-/// All files of a harness before and after.
+/// The planned changes to all files of a harness.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     /// The files, in the order in which they are written.
@@ -61,9 +61,10 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// What writing `want` changes; with `None`, what taking everything out changes. `home` keeps what the files were.
+    /// Plans writing `want`, or removing all our settings for `None`. The backups are stored in
+    /// `home`.
     ///
-    /// Errors: a file that is not understood. Nothing was changed.
+    /// Errors: a file cannot be parsed. Nothing was changed.
     pub(crate) fn new(
         harness: Harness,
         scope: &Scope,
@@ -91,7 +92,7 @@ impl Plan {
                     Installed::read(harness, scope, places).ok().flatten().unwrap_or_default();
                 *text = toml::remove_hooks(text, &installed.trust_keys(), &added);
             }
-            // A file that setup created goes again if the harness has left nothing in it.
+            // Delete a file that setup created, if the harness has added nothing to it.
             if former.text.as_ref().is_some_and(|text| ["", "{}"].contains(&text.trim()))
                 && let Some(made) = kept.created()
             {
@@ -127,7 +128,7 @@ impl Plan {
                 for earlier in done.into_iter().rev() {
                     let was = earlier.now.as_deref();
                     let is = earlier.after.as_deref();
-                    // What somebody changed in between is theirs.
+                    // Ignore errors: a file that someone else changed meanwhile is not rolled back.
                     let _ = files::replace(&earlier.path, is, was);
                 }
                 return Err(Trouble::File(change.path.clone(), problem));
@@ -136,7 +137,7 @@ impl Plan {
         }
         for change in done.into_iter().rev().filter(|change| change.removing) {
             for folder in &change.former.made {
-                // One that holds something else stays.
+                // Ignore errors: a folder that is not empty is kept.
                 let _ = std::fs::remove_dir(folder);
             }
             change.kept.forget();
@@ -146,7 +147,7 @@ impl Plan {
 }
 
 impl Change {
-    /// What happens to the file.
+    /// Returns the action planned for the file.
     pub(crate) fn action(&self) -> Action {
         match (&self.now, &self.after) {
             (now, after) if now == after => Action::Nothing,
@@ -156,12 +157,12 @@ impl Change {
         }
     }
 
-    /// The lines that change.
+    /// Returns the changed lines.
     pub(crate) fn diff(&self) -> Vec<String> {
         diff(self.now.as_deref().unwrap_or_default(), self.after.as_deref().unwrap_or_default())
     }
 
-    /// Where the file's present text is kept; `None` when there is no file.
+    /// Returns the path of the file's backup, or `None` if the file does not exist.
     pub(crate) fn backup(&self) -> Option<PathBuf> {
         self.now.as_ref().map(|_| self.kept.backup())
     }
@@ -175,7 +176,7 @@ impl Change {
             return Ok(());
         }
         let text = after.unwrap_or_default();
-        // First how to go back, then the change.
+        // Save the undo data before changing the file.
         self.kept.keep(&self.path, now, &self.former, text)?;
         let made = files::replace(&self.path, now, after)?;
         self.kept.keep_added(&self.added)?;

@@ -1,4 +1,4 @@
-//! Every harness: set up, set up again, taken out, over files of every kind.
+//! Tests setup, repeated setup and removal for every harness, with many kinds of existing files.
 
 use std::fs;
 
@@ -49,7 +49,7 @@ impl Machine {
         self.plan(harness, &Scope::User, Some(want)).unwrap().apply().unwrap();
     }
 
-    /// The text of each of the harness's files.
+    /// Returns the text of each of the harness's files.
     fn texts(&self, harness: Harness, scope: &Scope) -> Vec<Option<String>> {
         let targets = (harness.row().targets)(&self.places, scope);
         targets.iter().map(|target| fs::read_to_string(&target.path).ok()).collect()
@@ -75,7 +75,7 @@ fn want(harness: Harness) -> Want {
     }
 }
 
-/// With `--allow` and `--wake`, where the harness supports them.
+/// Returns a setup with `--allow` and `--wake`, where the harness supports them.
 fn want_all(harness: Harness) -> Want {
     Want {
         allow: harness.runs_unattended(),
@@ -85,7 +85,7 @@ fn want_all(harness: Harness) -> Want {
     }
 }
 
-/// What a careful person has in their file: comments where the format has them.
+/// Returns a realistic settings file, with comments where the format allows them.
 fn fixture(path: &Path) -> String {
     let name = path.file_name().unwrap().to_str().unwrap();
     match name {
@@ -108,7 +108,7 @@ fn there_and_back(machine: &Machine, harness: Harness, scope: &Scope) {
     let mut written = after.iter().skip(usize::from(harness == Harness::Opencode));
     assert!(written.all(|text| text.as_ref().unwrap().contains("messaging")));
     assert!(machine.plan(harness, scope, Some(&wanted)).unwrap().is_done(), "once is enough");
-    // With other settings, and back from there.
+    // Change the settings, then remove them.
     let other =
         Want { server: vec!["/opt/messaging-mcp".into(), "--name".into(), "x".into()], ..wanted };
     machine.plan(harness, scope, Some(&other)).unwrap().apply().unwrap();
@@ -236,7 +236,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
             assert_eq!(hooks[event], hook);
         }
     }
-    // Its own events, and milliseconds.
+    // Gemini CLI has its own event names, and timeouts in milliseconds.
     let command = "/usr/bin/messaging hook gemini";
     let hook = json!([{"hooks": [{"type": "command", "command": command, "name": "messaging", "timeout": 5000}]}]);
     let hooks = &user(".gemini/settings.json")["hooks"];

@@ -1,4 +1,4 @@
-//! Codex's `config.toml`: the server's table, and the feature that hooks need.
+//! Edits Codex's `config.toml`: the server's table, and the feature flag that hooks need.
 //!
 //! Spec: §11
 
@@ -25,10 +25,11 @@ const VARIABLES: [&str; 7] = [
 /// The name under which setup records that it switched hooks on.
 const FEATURE: &str = "features.hooks";
 
-/// Returns the file with the server in it. Wanted hooks are switched on, unless somebody switched them off.
+/// Returns the file with our server added. If hooks are wanted, enables them unless they are
+/// explicitly disabled.
 pub(crate) fn set(text: &str, want: &Want, added: &mut Added) -> Result<String, Refused> {
     let mut doc = read(text)?;
-    let (command, args) = want.server.split_first().ok_or_else(|| in_the_way(NAME))?;
+    let (command, args) = want.server.split_first().ok_or_else(|| wrong_type(NAME))?;
     let servers = table(doc.as_table_mut(), SERVERS, true)?;
     if servers.get(NAME).is_some_and(|there| !is_our_server(there)) {
         return Err(Refused::Taken(format!("{SERVERS}.{NAME}")));
@@ -69,7 +70,7 @@ pub(super) fn server(text: &str) -> Result<Option<Vec<String>>, Refused> {
     }))
 }
 
-/// Whether our server, or one of its tools, runs without a question.
+/// Whether our server, or one of its tools, runs without a permission prompt.
 pub(super) fn approves(text: &str) -> bool {
     let Ok(doc) = parse(text) else { return false };
     let Some(server) = doc.get(SERVERS).and_then(|servers| servers.get(NAME)) else { return false };
@@ -93,7 +94,7 @@ fn is_our_server(entry: &Item) -> bool {
 /// Adds the missing variables to the server's `env_vars`.
 fn pass_variables(server: &mut dyn TableLike) -> Result<(), Refused> {
     let list = server.entry("env_vars").or_insert(value(Array::new()));
-    let list = list.as_array_mut().ok_or_else(|| in_the_way("env_vars"))?;
+    let list = list.as_array_mut().ok_or_else(|| wrong_type("env_vars"))?;
     for variable in VARIABLES {
         // An entry is a name, or a table with a name.
         let mut names = list.iter().filter_map(|entry| match entry.as_inline_table() {
@@ -109,7 +110,7 @@ fn pass_variables(server: &mut dyn TableLike) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Approves each of our tools, or takes out the approvals that setup added.
+/// Approves each of our tools, or removes the approvals that setup added.
 fn approve(server: &mut dyn TableLike, want: &Want, added: &mut Added) -> Result<(), Refused> {
     if !want.allow && added.iter().all(|name| name == FEATURE) {
         return Ok(());
@@ -144,7 +145,7 @@ pub(crate) fn hooks_are_off(text: &str) -> bool {
     said.and_then(Item::as_bool) == Some(false)
 }
 
-/// The file without the server. The feature stays: other hooks may need it.
+/// Returns the file without our server. The feature flag stays, because other hooks may need it.
 pub(crate) fn remove(text: &str) -> Result<String, Refused> {
     let mut doc = read(text)?;
     let Some(servers) = doc.get_mut(SERVERS).and_then(Item::as_table_like_mut) else {
@@ -214,11 +215,11 @@ fn print(doc: &DocumentMut, original: &str) -> String {
     text
 }
 
-fn in_the_way(key: &str) -> Refused {
+fn wrong_type(key: &str) -> Refused {
     Refused::Kind(key.to_owned())
 }
 
-/// The table of a name, made when there is none. An implicit one has no header of its own.
+/// Returns the table `name`, creating it if needed. An implicit table has no header of its own.
 fn table<'a>(
     within: &'a mut dyn TableLike,
     name: &str,
@@ -229,14 +230,14 @@ fn table<'a>(
         made.set_implicit(implicit);
         within.insert(name, Item::Table(made));
     }
-    within.get_mut(name).and_then(Item::as_table_like_mut).ok_or_else(|| in_the_way(name))
+    within.get_mut(name).and_then(Item::as_table_like_mut).ok_or_else(|| wrong_type(name))
 }
 
 fn put(entry: &mut dyn TableLike, key: &str, same: &dyn Fn(&Item) -> bool, wanted: Item) {
     match entry.get_mut(key) {
         Some(there) if same(there) => {}
         Some(there) => {
-            // The comment behind a value is its line's, not the value's.
+            // Keep the comment that follows the old value.
             let decor = there.as_value().map(|old| old.decor().clone());
             *there = wanted;
             if let (Some(decor), Some(new)) = (decor, there.as_value_mut()) {

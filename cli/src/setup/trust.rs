@@ -13,12 +13,12 @@ use super::hooks::Found;
 use super::installed::Installed;
 use super::{edit, files, toml};
 
-/// Why hooks do not run.
+/// The reason why hooks do not run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Blocked {
-    /// This setting in this file switches them off.
+    /// This setting in this file disables the hooks.
     Off(&'static str, PathBuf),
-    /// Codex has not been told to trust them, or they changed since.
+    /// The hooks are not trusted in Codex, or have changed since they were trusted.
     Hooks,
     /// The harness does not trust this folder.
     Folder(PathBuf),
@@ -80,7 +80,8 @@ impl Installed {
         settings.into_iter().find_map(|(name, off)| off.then_some(name))
     }
 
-    /// Codex keeps all trust in the user's `config.toml`, for a project's hooks too.
+    /// Checks Codex's trust. Codex keeps all trust in the user's `config.toml`, even for a
+    /// project's hooks.
     fn codex(&self, config: &DocumentMut, scope: &Scope) -> Option<Blocked> {
         let at = |path: &[&str]| path.iter().try_fold(config.as_item(), |item, key| item.get(key));
         if let Scope::Project(folder) = scope {
@@ -113,7 +114,8 @@ impl Installed {
     }
 }
 
-/// The hash under which Codex trusts a hook: of the event, the matcher and the hook with its defaults, as sorted JSON.
+/// Computes Codex's trust hash of a hook: the event, the matcher and the hook with its defaults, as
+/// sorted JSON.
 fn codex_hash(event: &str, hook: &Found) -> String {
     let mut entry = hook.entry.as_object().cloned().unwrap_or_default();
     entry.entry("async").or_insert(json!(false));
@@ -156,7 +158,7 @@ fn text_of(path: &Path) -> String {
     files::read(path).ok().flatten().unwrap_or_default()
 }
 
-/// The value at some keys; null when there is none.
+/// Returns the value at `path`, or null if there is none.
 fn get(text: &str, path: &[&str]) -> Value {
     edit::get(text, path).ok().flatten().unwrap_or_default()
 }

@@ -55,7 +55,7 @@ pub(in crate::commands) async fn finished(
     Ok(names)
 }
 
-/// Says how many ended agents a list leaves out.
+/// Returns a note on how many ended agents are hidden from a list.
 pub(in crate::commands) fn left_out(count: usize) -> Option<String> {
     (count > 0).then(|| format!("Ended agents that are not shown: {count}. --all lists them."))
 }
@@ -112,7 +112,7 @@ impl List {
                 agent.last_at.map_or_else(Cell::empty, |at| Cell::new(when(&context.screen, at))),
             ]);
         }
-        // A daemon that is older, or under a host, knows no activity.
+        // An older daemon, or one that runs under a host, reports no activity.
         let activities =
             link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default().activities;
         let cells = Vec::from_iter(

@@ -32,7 +32,8 @@ pub(crate) struct Leave {
 impl Leave {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
-        // Asked about before the question, so that nobody is asked about a channel that is not there.
+        // Look the channel up first, to avoid asking for confirmation about one that does not
+        // exist.
         super::find(&link, &self.name).await?;
         let sentence =
             format!("Leave #{}. Its messages will be deleted from your devices.", self.name);

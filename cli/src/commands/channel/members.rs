@@ -67,7 +67,7 @@ impl Who {
     }
 }
 
-/// A channel holds the person and 31 others.
+/// Returns the error for too many members. A channel's limit is the person and 31 others.
 pub(super) fn too_many() -> Fault {
     Fault::usage("too many people: the maximum is 31", "name fewer people.")
 }
@@ -90,7 +90,8 @@ impl Remove {
         let link = context.connect().await?;
         let members = self.who.members(&link).await?;
         let names = Names::of(&link, &members.persons).await;
-        // Asked about before the question, so that nobody is asked about a channel that is not there.
+        // Look the channel up first, to avoid asking for confirmation about one that does not
+        // exist.
         super::find(&link, &members.name).await?;
         let sentence = format!(
             "Remove {} from #{}. The channel and its messages will be deleted from their devices.",

@@ -1,4 +1,4 @@
-//! `messaging chat --follow`: a conversation as it goes on, and lines typed into it.
+//! `messaging chat --follow`: shows a conversation live and sends typed messages.
 //! Spec: §11, §8.2 "Resuming"
 
 use std::collections::BTreeMap;
@@ -29,22 +29,22 @@ use crate::globals::Globals;
 use crate::render::Report;
 use crate::screen::{self, Style};
 
-/// One conversation that is followed.
+/// The state of a followed conversation.
 pub(super) struct Follow {
-    /// As the command's, but that no progress is shown over the transcript.
+    /// The command's context with `quiet` set, so that no progress is drawn over the transcript.
     context: Context,
     room: Room,
-    /// The room as a person names it.
+    /// The room's display name.
     with: String,
     thread: Option<Ulid>,
     reads: bool,
-    /// How far it was read before.
+    /// The conversation's read state at the start.
     view: Option<ConversationView>,
-    /// The number of the newest line shown.
+    /// The sequence number of the newest message shown.
     last: u64,
-    /// Own lines whose fate is open, with their numbers.
+    /// The person's own messages whose delivery is still pending, with their sequence numbers.
     open: BTreeMap<Ulid, u64>,
-    /// A line that may not have been sent, with the key that sends it once.
+    /// A message that may not have been sent, with its idempotency key.
     unsent: Option<(String, Key)>,
 }
 
@@ -58,7 +58,7 @@ fn slash_command(line: &str) -> Option<String> {
     word.chars().all(|c| c.is_ascii_alphabetic() || c == '?').then(|| word.to_ascii_lowercase())
 }
 
-/// Where the conversation is shown.
+/// The output mode.
 enum Stage {
     Json,
     Pipe(Transcript),
@@ -67,13 +67,13 @@ enum Stage {
 
 /// Why the loop ends.
 enum End {
-    /// The person ended it, or the channel is gone.
+    /// The person quit, or the channel was deleted.
     Done,
     /// Ctrl-C or a signal.
     Interrupted,
-    /// Nobody reads the output.
+    /// The output pipe was closed.
     Closed,
-    /// It cannot go on.
+    /// An unrecoverable error.
     Failed(Fault),
 }
 
@@ -89,7 +89,7 @@ impl From<std::io::Error> for End {
     }
 }
 
-/// What the loop is told.
+/// An input to the event loop.
 enum Told {
     Event(Option<Box<Event>>),
     Keys(Input),
@@ -97,7 +97,8 @@ enum Told {
 }
 
 impl Follow {
-    /// Follows a room, or one thread of it. `reads` says whether what is shown counts as read.
+    /// Creates a follower for a room or one of its threads. If `reads` is set, shown messages are
+    /// marked as read.
     pub(super) fn new(
         context: &Context,
         room: Room,
@@ -114,7 +115,7 @@ impl Follow {
         Self { context, room, with, thread, reads, view, last, open, unsent }
     }
 
-    /// Shows the latest lines, and then what happens, until its end.
+    /// Shows the latest messages, then live updates until the chat ends.
     pub(super) async fn run(
         mut self,
         transcript: Transcript,
@@ -137,7 +138,7 @@ impl Follow {
         let context = self.context.clone();
         let ended = self.follow(&context, &mut stage, &mut keyboard, limit).await;
         if drawn {
-            // Takes the prompt off the screen, if that is still there.
+            // Clear the prompt, if the terminal is still there.
             let _ = write(CLEAR);
         }
         drop(keyboard);
@@ -209,7 +210,7 @@ impl Follow {
         stage: &mut Stage,
         limit: Option<u64>,
     ) -> Result<(), End> {
-        // Before the look, so that no line can be missed.
+        // Subscribe before fetching, so that no message is missed.
         link.call::<call::ConvSubscribe>(&Subscribe::default()).await?;
         let page = page(link, &self.room, self.thread, None, None, limit).await?;
         stage.learn(link, &page.lines).await;
@@ -226,7 +227,7 @@ impl Follow {
         self.read_so_far(link).await
     }
 
-    /// Subscribes anew, and shows what happened meanwhile.
+    /// Subscribes again after a reconnect, and shows the updates that were missed.
     async fn again(&mut self, link: &Link<'_>, stage: &mut Stage) -> Result<(), End> {
         link.call::<call::ConvSubscribe>(&Subscribe::default()).await?;
         self.read_new(link, stage).await?;
@@ -252,7 +253,7 @@ impl Follow {
         }
     }
 
-    /// Shows the lines after the last one.
+    /// Shows the messages after the last one shown.
     async fn read_new(&mut self, link: &Link<'_>, stage: &mut Stage) -> Result<(), End> {
         let before = self.last;
         loop {
@@ -287,13 +288,13 @@ impl Follow {
         stage.line(&self.context, line)
     }
 
-    /// Looks how far a line of one's own has come.
+    /// Refreshes the delivery state of one of the person's own messages.
     async fn settle(&mut self, link: &Link<'_>, stage: &mut Stage, id: Ulid) -> Result<(), End> {
         let Some(seq) = self.open.get(&id).copied() else { return Ok(()) };
         let before = seq.saturating_sub(1);
         let found = page(link, &self.room, self.thread, None, Some(before), Some(1)).await?;
         stage.learn(link, &found.lines).await;
-        // A line that retention has taken has no fate any more.
+        // Stop tracking a message that retention has deleted.
         let Some(line) = found.lines.first().filter(|line| line.id == id) else {
             self.open.remove(&id);
             return Ok(());
@@ -328,7 +329,8 @@ impl Follow {
         }
     }
 
-    /// Sends a line. One that could not be sent is there again to be sent with Enter, and is sent once.
+    /// Sends a message. On failure the text returns to the editor, and Enter retries with the same
+    /// key, so it is sent only once.
     async fn send(
         &mut self,
         link: Option<&Link<'_>>,
@@ -362,7 +364,7 @@ impl Follow {
 }
 
 impl Stage {
-    /// The terminal may have another width by now.
+    /// Reads the terminal's width again, in case it was resized.
     fn measure(&mut self) {
         if let Self::Terminal(live, _) = self
             && let Some((width, _)) = screen::size()
@@ -371,7 +373,7 @@ impl Stage {
         }
     }
 
-    /// Learns what the persons of lines are called.
+    /// Loads the display names of the people in `lines`.
     async fn learn(&mut self, link: &Link<'_>, lines: &[ChatLine]) {
         match self {
             Self::Json => {}
@@ -392,7 +394,7 @@ impl Stage {
     fn state(&mut self, context: &Context, line: &ChatLine) -> Result<(), End> {
         match self {
             Self::Json => write(&event_line(context, "state", line)),
-            // On a pipe a line is printed once, as it was filed.
+            // In a pipe, each message is printed once, without later state changes.
             Self::Pipe(_) => Ok(()),
             Self::Terminal(live, editor) => {
                 let height = screen::size().map_or(0, |(_, height)| height);
@@ -478,12 +480,12 @@ fn away() -> End {
     Fault::new(Code::DaemonUnavailable, "the daemon closed the connection").into()
 }
 
-/// The next event of the connection, while there is one.
+/// Returns the connection's next event, or `None` without a connection.
 async fn event(link: &mut Option<Link<'_>>) -> Option<Box<Event>> {
     link.as_mut()?.events.next().await.map(Box::new)
 }
 
-/// What is typed next, while there is a keyboard.
+/// Returns the next keyboard input, or the end of input without a keyboard.
 async fn keys(keyboard: &mut Option<Keyboard>) -> Input {
     match keyboard {
         Some(keyboard) => keyboard.next().await,

@@ -1,7 +1,8 @@
-//! A conversation on a terminal while it goes on: lines above, the line being typed below, marks set where they stand.
+//! The live terminal view of a conversation: messages above, the input line below, and delivery
+//! marks updated in place.
 //! Spec: §11
 //!
-//! Everything here makes text for the terminal and changes nothing outside.
+//! This module only builds text for the terminal and has no side effects.
 
 use std::collections::BTreeMap;
 
@@ -14,38 +15,39 @@ use crate::context::Link;
 use crate::render::{cut, line, width};
 use crate::screen::{Screen, Style};
 
-/// The start of a row, emptied.
+/// Moves the cursor to the start of the row and clears the row.
 pub(super) const CLEAR: &str = "\r\u{1b}[K";
-/// The terminal keeps the place of its cursor, and goes back to it. Only the terminal knows how wide it draws an emoji of
-/// several characters.
+/// Escape codes that save and restore the cursor position. Only the terminal knows the width of a
+/// multi-character emoji.
 const HERE: &str = "\u{1b}7";
 const THERE: &str = "\u{1b}8";
 
-/// What the terminal shows.
+/// The state of the terminal view.
 #[derive(Debug)]
 pub(super) struct Live {
     screen: Screen,
     transcript: Transcript,
-    /// The conversation's name before the line being typed; `None` where nothing may be drawn over.
+    /// The prompt before the input line, which names the conversation. `None` if the terminal
+    /// cannot be redrawn.
     prompt: Option<String>,
     /// Rows printed so far.
     rows: u64,
-    /// In which row each own line begins whose fate is open.
+    /// The first row of each of the person's own messages whose delivery is pending.
     open: BTreeMap<Ulid, u64>,
 }
 
 impl Live {
-    /// An empty transcript. Without a prompt, rows only follow each other.
+    /// Creates an empty view. Without a prompt, rows are only appended.
     pub(super) fn new(screen: Screen, transcript: Transcript, prompt: Option<String>) -> Self {
         Self { screen, transcript, prompt, rows: 0, open: BTreeMap::new() }
     }
 
-    /// Learns what the persons of lines are called, before they are shown.
+    /// Loads the display names of the people in `lines`. Call it before showing them.
     pub(super) async fn learn(&mut self, link: &Link<'_>, lines: &[ChatLine]) {
         self.transcript.learn(link, lines).await;
     }
 
-    /// The terminal has another width: what stands where is no longer known.
+    /// Sets the terminal's width. A change invalidates the recorded row positions.
     pub(super) fn resized(&mut self, width: usize) {
         if width != self.screen.width {
             self.screen.width = width;
@@ -53,7 +55,7 @@ impl Live {
         }
     }
 
-    /// What is shown from now on is seen as it comes.
+    /// Marks the end of the history: later messages get no "new" separator.
     pub(super) fn caught_up(&mut self) {
         self.transcript.caught_up();
     }
@@ -69,7 +71,7 @@ impl Live {
         self.show(above.into_iter().chain(rows), editor)
     }
 
-    /// Shows how far a line of one's own has come: where it stands, or, when it was refused, below.
+    /// Updates the delivery mark of the person's own message in place, and prints a refusal below.
     pub(super) fn state(&mut self, of: &ChatLine, height: u64, editor: &Editor) -> String {
         let row = match of.state.is_some_and(is_open) {
             true => self.open.get(&of.id).copied(),
@@ -94,14 +96,14 @@ impl Live {
         out
     }
 
-    /// Says something of our own, in one row.
+    /// Renders a status message in one row.
     pub(super) fn say(&mut self, text: &str, style: Style, editor: &Editor) -> String {
         let row = cut(&line(&format!("-- {text} --")), self.screen.width);
         let row = self.screen.paint(style, &row);
         self.show([row], editor)
     }
 
-    /// The line being typed, drawn anew.
+    /// Redraws the input line.
     pub(super) fn typing(&self, editor: &Editor) -> String {
         let Some(prompt) = &self.prompt else { return String::new() };
         let head = format!("{prompt}> ");
@@ -118,7 +120,7 @@ impl Live {
         }
         for row in rows {
             out += &row;
-            // A terminal that is read key by key does not return the cursor by itself.
+            // In raw mode, a newline does not imply a carriage return.
             out += if self.prompt.is_some() { "\r\n" } else { "\n" };
             self.rows += 1;
         }
@@ -164,7 +166,7 @@ mod tests {
         live.line(&line(1, "hello", json!({})), &editor);
         live.line(&own("sent"), &editor);
         live.line(&line(3, "and\nmore", json!({})), &editor);
-        // Two rows of its own and two that came later.
+        // The message has two rows, and two more rows follow it.
         let set = live.state(&own("delivered"), 24, &editor);
         assert!(
             set.starts_with("\r\u{1b}[K\u{1b}[4A\u{1b}[6C✓\r\u{1b}[4B\r\u{1b}[Kbob> "),

@@ -1,8 +1,8 @@
-//! Lines of a conversation as a person reads them: the day above, then time, delivery mark, author and text.
+//! Renders chat messages: a date separator, then time, delivery mark, author and text.
 //! Spec: §11
 //!
-//! A row of a terminal begins with the time, or with the margin of a text that goes on; both are ours, so that no text can
-//! look like a line of somebody else's.
+//! Every terminal row starts with a time or a continuation margin that this module writes, so no
+//! text can imitate another person's message.
 
 use messaging_core::code::Code;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
@@ -13,40 +13,41 @@ use crate::screen::{Screen, Style};
 use crate::waiting;
 use messaging_ui::names::Names;
 
-/// The column that a delivery mark stands in.
+/// The column of the delivery mark.
 pub(super) const MARK: usize = 6;
-/// What stands before a text that goes on.
+/// The prefix of a continuation row.
 const MARGIN: &str = "        | ";
 
-/// The names of the columns on a pipe.
+/// The header row of piped output.
 const COLUMNS: &str = "SEQ\tTIME\tFROM\tSTATE\tID\tTEXT\n";
 
-/// Lines shown one after the other.
+/// A renderer for consecutive chat messages.
 #[derive(Clone, Debug)]
 pub(super) struct Transcript {
     clock: Clock,
     ids: bool,
     header: bool,
     day: String,
-    /// The number of the newest line that was read before, until a line after it is shown.
+    /// The sequence number of the last message already read. Cleared once the "new" separator is
+    /// shown.
     read_up_to: Option<u64>,
     names: Names,
 }
 
 impl Transcript {
-    /// A transcript that shows where the unread lines begin, after the line of number `read_up_to`.
+    /// Creates a transcript that marks the messages after sequence number `read_up_to` as new.
     pub(super) fn new(screen: &Screen, ids: bool, read_up_to: Option<u64>) -> Self {
         let clock = Clock::local();
         let header = screen.header;
         Self { clock, ids, header, day: String::new(), read_up_to, names: Names::default() }
     }
 
-    /// Learns what the persons of lines are called, before they are shown.
+    /// Loads the display names of the people in `lines`. Call it before showing them.
     pub(super) async fn learn(&mut self, link: &Link<'_>, lines: &[ChatLine]) {
         self.names.learn(link, &lines).await;
     }
 
-    /// A page of lines.
+    /// Renders a page of messages.
     pub(super) fn page(mut self, screen: &Screen, lines: &[ChatLine]) -> String {
         if screen.tty && lines.is_empty() {
             return screen.paint(Style::Dim, "No messages.") + "\n";
@@ -65,7 +66,8 @@ impl Transcript {
         out
     }
 
-    /// What stands above a line: its day, when the line before it was of another, and that what follows is new.
+    /// Returns the separators above a message: the date if it changed, and "new" before the first
+    /// unread message.
     pub(super) fn above(&mut self, screen: &Screen, line: &ChatLine) -> Vec<String> {
         let mut rows = Vec::new();
         let day = self.clock.day(line.at);
@@ -80,12 +82,12 @@ impl Transcript {
         rows
     }
 
-    /// Nothing that comes from now on stands below a sign that it is new: it is seen as it comes.
+    /// Marks the end of the history: later messages get no "new" separator.
     pub(super) fn caught_up(&mut self) {
         self.read_up_to = None;
     }
 
-    /// A line in rows of a terminal.
+    /// Renders a message as terminal rows.
     pub(super) fn rows(&self, screen: &Screen, of: &ChatLine) -> Vec<String> {
         let time = self.clock.minute(of.at);
         if of.notice.is_some() {
@@ -135,7 +137,7 @@ impl Transcript {
         rows
     }
 
-    /// A line for a pipe, under its header when that is wished.
+    /// Renders a message as a tab-separated row, after the header if one is still due.
     pub(super) fn tabbed(&mut self, of: &ChatLine) -> String {
         let header = std::mem::take(&mut self.header);
         let state = if of.waiting.is_some() { "waiting" } else { of.state.map_or("", state_word) };
@@ -153,7 +155,7 @@ impl Transcript {
         if header { COLUMNS.to_owned() + &row } else { row }
     }
 
-    /// Why a line waits, or what to do about a stranger's refusal.
+    /// Returns why a message is waiting, or what to do after a stranger refused it.
     pub(super) fn advice(&self, screen: &Screen, line: &ChatLine) -> Option<String> {
         if let Some(waiting) = &line.waiting {
             return Some(waiting::reason(screen, waiting));
@@ -165,7 +167,7 @@ impl Transcript {
         })
     }
 
-    /// Who refused a line.
+    /// Returns a note that names the people who refused a message.
     pub(super) fn refusal(&self, line: &ChatLine) -> Option<String> {
         if line.state != Some(LineState::Refused) {
             return None;
@@ -175,10 +177,10 @@ impl Transcript {
     }
 }
 
-/// An author is cut to half of a terminal, but not below this.
+/// The minimum width for an author's name, which is otherwise truncated to half the terminal.
 const LEAST: usize = 16;
 
-/// Who wrote a line: a person, or their agent.
+/// Returns a message's author: a person, or their agent.
 pub(in crate::commands) fn author(names: &Names, line: &ChatLine) -> String {
     let person = names.short(&line.person);
     match &line.agent {
@@ -195,7 +197,7 @@ fn shown_author(names: &Names, line: &ChatLine) -> String {
     }
 }
 
-/// How far a line of one's own came, as one sign.
+/// Returns the delivery mark of the person's own message.
 pub(super) fn mark(line: &ChatLine) -> char {
     match line.state {
         None => ' ',

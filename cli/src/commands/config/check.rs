@@ -66,24 +66,24 @@ impl Check {
     }
 }
 
-/// How a key with a dot is written.
+/// The hint on how to write a dotted key.
 const DOTS: &str =
     "A dotted key is a nested object: log.level is {\"log\": {\"level\": \"info\"}}.";
 
-/// What a file of settings is.
+/// The result of reading a configuration file.
 pub(in crate::commands) enum Found {
-    /// There is none.
+    /// The file does not exist.
     Nothing,
-    /// It is good, but for keys that nobody knows.
+    /// The file is valid, apart from any unknown keys.
     Valid {
-        /// Those keys.
+        /// The unknown keys.
         unknown: Vec<String>,
         /// Whether credentials in messages are refused.
         refuse_secrets: bool,
     },
 }
 
-/// Reads a file of settings as the daemon does at its start.
+/// Reads a configuration file as the daemon does at startup.
 pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Fault> {
     let next = "correct the file, then run `messaging config check`.";
     let unreadable = || Fault::new(Code::Forbidden, "the configuration file cannot be read");

@@ -1,4 +1,4 @@
-//! `config.json` as text: read, and edited so that the rest of the file stays as it is.
+//! Reads `config.json`, and edits it without changing the rest of its text.
 //! Spec: §8.5
 
 use std::fs::File;
@@ -24,7 +24,7 @@ pub(in crate::commands) struct ConfigFile<'a> {
 }
 
 impl<'a> ConfigFile<'a> {
-    /// Reads the file. A missing one is empty.
+    /// Reads the file. A missing file counts as empty.
     pub(in crate::commands) fn read(home: &'a Path) -> Result<Self, Fault> {
         let mut bytes = Vec::new();
         let file = File::open(home.join(NAME));
@@ -41,16 +41,17 @@ impl<'a> ConfigFile<'a> {
         }
     }
 
-    /// The file's value at a path of member names.
+    /// Returns the value at a path of JSON member names.
     pub(in crate::commands) fn get(&self, path: &[&str]) -> Result<Option<Value>, Fault> {
         edit::get(&self.text, path).map_err(|refused| self.refused(refused))
     }
 
-    /// Sets or removes one key, and returns whether the file changed. Concurrent edits take turns.
+    /// Sets or removes one key, and returns whether the file changed. A lock serializes concurrent
+    /// edits.
     ///
     /// Errors: the edit would turn a file that the daemon accepts into one that it refuses. Nothing was written.
     pub(super) fn change(home: &'a Path, key: &Key, value: Option<&Value>) -> Result<bool, Fault> {
-        // The daemon holds the lock of the home folder itself.
+        // Lock `run/`, because the daemon holds the lock on the home folder.
         let run = home.join("run");
         let lock = disk::create_private_folders(&run).and_then(|()| disk::folder_lock(&run));
         let _turn = lock
@@ -81,12 +82,12 @@ impl<'a> ConfigFile<'a> {
         written.map(|()| true).map_err(|error| failed(home, "written", &error))
     }
 
-    /// Turns a switch on.
+    /// Sets a boolean setting to true.
     pub(in crate::commands) fn turn_on(home: &'a Path, key: &str) -> Result<(), Fault> {
         Self::change(home, &Key::editable(key)?, Some(&Value::Bool(true))).map(drop)
     }
 
-    /// The text without the names of the home's team, as the settings of a new home.
+    /// Returns the text without the keys that identify the home's team, for use in a new home.
     pub(in crate::commands) fn without_names(&self) -> Result<String, Fault> {
         let text = ["relay", "relayKey", "person", "label", "teamId", "realm"]
             .into_iter()
@@ -100,7 +101,7 @@ impl<'a> ConfigFile<'a> {
     }
 }
 
-/// The key or rule for which the daemon would refuse a text; none when it accepts it.
+/// Returns the key or rule for which the daemon would reject `text`, or `None` if it is valid.
 fn objection(text: &str) -> Option<&'static str> {
     match wire::parse(text.as_bytes(), CONFIG_BYTES).and_then(|value| Config::read(&value)) {
         Ok(_) => None,

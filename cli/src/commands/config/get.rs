@@ -58,7 +58,7 @@ impl Get {
     }
 }
 
-/// A string as it is, and any other value as JSON, on one safe line.
+/// Formats a value on one terminal-safe line: a string unquoted, anything else as JSON.
 pub(super) fn shown(value: &Value) -> String {
     render::line(&value.as_str().map_or_else(|| value.to_string(), str::to_owned))
 }

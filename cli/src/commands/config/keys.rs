@@ -37,7 +37,7 @@ impl Key {
         Err(Fault::usage(format!("unknown setting \"{}\"", one_line(text, 100)), next))
     }
 
-    /// The same, for a key that is to be changed.
+    /// Parses a key that is about to be changed.
     ///
     /// Errors: also for a key that records the home's team, directory or host.
     pub(super) fn editable(text: &str) -> Result<Self, Fault> {
@@ -56,7 +56,7 @@ impl Key {
         ))
     }
 
-    /// Every key that has one value.
+    /// Returns every key that is a single setting, not a group.
     pub(super) fn all() -> impl Iterator<Item = Self> {
         Config::KEYS.iter().map(|key| Self((*key).to_owned()))
     }
@@ -65,7 +65,7 @@ impl Key {
         &self.0
     }
 
-    /// The member names that lead to it. An agent's name may contain dots.
+    /// Returns the key's path of JSON member names. An agent's name may contain dots.
     pub(super) fn path(&self) -> Vec<&str> {
         match self.agent() {
             Some(agent) => vec!["wake", "hosts", agent],
@@ -78,13 +78,13 @@ impl Key {
         key.strip_prefix(&self.0).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     }
 
-    /// The value that applies while the file has none.
+    /// Returns the value that applies if the file does not set one.
     pub(super) fn default_value(&self) -> Value {
         let setting = editable().find(|setting| setting.key == self.0);
         setting.and_then(|setting| serde_json::from_str(setting.default).ok()).unwrap_or_default()
     }
 
-    /// The valid values, in words.
+    /// Describes the valid values.
     pub(super) fn expected(&self) -> String {
         let own = if self.agent().is_some() { HOSTS } else { &self.0 };
         let setting = editable().find(|setting| setting.key == own);

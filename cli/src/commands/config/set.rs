@@ -74,7 +74,7 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
     })
 }
 
-/// Says what a setting is now.
+/// Builds the report of a setting's current value.
 pub(super) fn report(key: &Key, value: &Value, changed: bool) -> Report {
     let document = json!({"key": key.as_str(), "value": value, "changed": changed});
     let text = format!("{} = {}\n", one_line(key.as_str(), 100), shown(value));

@@ -46,7 +46,7 @@ impl List {
         let names = Names::of(&link, &(&contacts.entries, &contacts.reach)).await;
         let mut shown: Vec<&DirectoryEntry> = contacts.entries.iter().collect();
         if !self.all && !context.globals.json && shown.iter().any(|entry| entry.kept.is_some()) {
-            // An agent may not read this list, and is then shown every own agent.
+            // An agent may not call this method, so it is shown all of the person's agents.
             let own = link.call::<call::AgentsList>(&Nothing {}).await.map(|it| it.agents);
             let hidden = finished(&link, &own.unwrap_or_default()).await?;
             shown.retain(|entry| match entry.own {
@@ -126,7 +126,7 @@ fn person(names: &Names, reach: &Reach) -> [Cell; 5] {
     ]
 }
 
-/// What happens to requests to a person's agents.
+/// Describes how requests to a person's agents are handled.
 pub(in crate::commands) const fn asked(ask: Ask) -> &'static str {
     match ask {
         Ask::Open => "run without approval",

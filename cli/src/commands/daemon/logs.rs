@@ -52,7 +52,7 @@ enum Level {
 }
 
 const POLL: Duration = Duration::from_millis(250);
-/// The longest line that is read, bytes. The daemon writes none so long.
+/// The maximum length of a log line, in bytes. The daemon never writes one this long.
 const LINE_BYTES: usize = 65_536;
 
 impl Logs {
@@ -90,7 +90,7 @@ impl Logs {
     }
 }
 
-/// A log file read to its end, and further when it grows.
+/// A reader that follows a growing log file.
 struct Tail {
     path: PathBuf,
     file: BufReader<File>,
@@ -112,7 +112,7 @@ impl Tail {
         Ok(Self { path: path.to_owned(), file: BufReader::new(file), inode, partial: Vec::new() })
     }
 
-    /// The next whole line; `None` at the end for now.
+    /// Returns the next complete line, or `None` at the current end of the file.
     fn line(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         self.file.read_until(b'\n', &mut self.partial).map_err(|_| unreadable())?;
         if self.partial.last() != Some(&b'\n') {
@@ -131,7 +131,7 @@ impl Tail {
                 *self = Self::open(&self.path)?;
                 Ok(())
             }
-            // Between the two steps of a rotation there is no file for a moment.
+            // The file is briefly missing during a rotation.
             _ => Ok(()),
         }
     }
@@ -151,7 +151,7 @@ struct Line {
 }
 
 impl Line {
-    /// Reads a line; `None` for one that is no log line, such as one that was cut by a crash.
+    /// Parses a log line. Returns `None` for a malformed one, such as a line truncated by a crash.
     fn parse(text: &[u8]) -> Option<Self> {
         let whole = json::parse(text, LINE_BYTES).ok()?;
         let mut fields = whole.as_object()?.clone();

@@ -23,22 +23,22 @@ use crate::render::Report;
 #[command(verbatim_doc_comment)]
 pub(crate) struct Repair {}
 
-/// The longest word of the daemon on what it did, bytes.
-const WORD_BYTES: usize = 65_536;
+/// The maximum size of the daemon's repair report, in bytes.
+const REPORT_BYTES: usize = 65_536;
 
 impl Repair {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let flags = ["--repair".to_owned()];
         let word = context.step("reading the database", control::offline(context, &flags)).await?;
-        let told = json::parse(&word, WORD_BYTES).map_err(|_| {
+        let told = json::parse(&word, REPORT_BYTES).map_err(|_| {
             Fault::local("the repair reported no result", "run `messaging doctor`.")
         })?;
-        let text = told_text(&told);
+        let text = repair_summary(&told);
         Ok(Report::new(told, text))
     }
 }
 
-fn told_text(told: &Value) -> String {
+fn repair_summary(told: &Value) -> String {
     if told["repaired"] != true {
         return "the database is not damaged; nothing was changed\n".to_owned();
     }
@@ -65,18 +65,18 @@ mod tests {
     #[test]
     fn it_says_what_was_saved_what_was_lost_and_where_the_old_one_is() {
         assert_eq!(
-            told_text(&json!({"repaired": false})),
+            repair_summary(&json!({"repaired": false})),
             "the database is not damaged; nothing was changed\n"
         );
         let aside = "messaging.db.damaged-7";
         assert_eq!(
-            told_text(
+            repair_summary(
                 &json!({"repaired": true, "rows": 5, "lost": ["inbox", "sent"], "aside": aside})
             ),
             "5 rows recovered; rows were lost from: inbox, sent\nthe old database is kept as messaging.db.damaged-7\n"
         );
         assert_eq!(
-            told_text(&json!({"repaired": true, "aside": aside, "resumed": true})),
+            repair_summary(&json!({"repaired": true, "aside": aside, "resumed": true})),
             "finished an interrupted repair\nthe old database is kept as messaging.db.damaged-7\n"
         );
     }

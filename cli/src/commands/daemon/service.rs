@@ -36,16 +36,17 @@ pub(in crate::commands) struct Service {
     /// The unit's name or the agent's label.
     name: String,
     pub(in crate::commands) file: PathBuf,
-    /// The program that it should start.
+    /// The program that the service should start.
     pub(in crate::commands) program: PathBuf,
-    /// What the file should hold.
+    /// The expected content of the service file.
     pub(in crate::commands) text: String,
 }
 
 impl Service {
-    /// The service of the context's home, for the named manager or else this system's.
+    /// Returns the service for the context's home, using the named manager or else this system's.
     ///
-    /// The first home to be installed gets the plain name. Every other gets a suffix, so that no home replaces another's service.
+    /// The first home installed gets the plain name. Others get a suffix, so that no home replaces
+    /// another's service.
     pub(in crate::commands) fn of(
         context: &Context,
         named: Option<Manager>,
@@ -79,7 +80,7 @@ impl Service {
         Ok(if is_taken || suffixed.file.exists() { suffixed } else { plain })
     }
 
-    /// The file's present text; none when there is no file.
+    /// Returns the service file's current text, or `None` if the file does not exist.
     ///
     /// Errors: `invalid_state` for a file that this program did not write.
     pub(in crate::commands) fn installed(&self) -> Result<Option<String>, Fault> {
@@ -112,7 +113,7 @@ impl Service {
         Ok(true)
     }
 
-    /// Whether a service file starts the program by its lasting path.
+    /// Whether a service file starts this program by its stable path.
     pub(in crate::commands) fn names_this_program(&self, text: &str) -> bool {
         let word = self.manager.word(&self.program).unwrap_or_default();
         text.contains(&word) || text.contains(&word.replace("$$", "$"))
@@ -127,7 +128,7 @@ impl Service {
         })
     }
 
-    /// Stops the service, removes it and the folders that are then empty, and has the manager forget it.
+    /// Stops the service, removes its file and any folders left empty, and reloads the manager.
     pub(in crate::commands) fn uninstall(&self) -> Result<(), Fault> {
         // Without a running manager there is nothing to stop.
         match self.manager {
@@ -152,7 +153,7 @@ impl Service {
         self.manager != Manager::Systemd || !environment.login.as_ref().is_some_and(lingers)
     }
 
-    /// The link that `systemctl enable` makes.
+    /// Returns the path of the symlink that `systemctl enable` creates.
     fn enabling_link(&self) -> Option<PathBuf> {
         let wants = self.file.parent()?.join("default.target.wants");
         Some(wants.join(self.file.file_name()?)).filter(|_| self.manager == Manager::Systemd)
@@ -178,7 +179,7 @@ impl Service {
             || (systemctl(&["daemon-reload"]) && systemctl(&["enable", &self.name]))
     }
 
-    /// Starts the installed service, and returns whether the manager accepted that.
+    /// Starts the installed service, and returns whether the manager accepted the request.
     pub(in crate::commands) fn start(&self) -> bool {
         match self.manager {
             Manager::Systemd => systemctl(&["start", &self.name]),
@@ -191,7 +192,7 @@ impl Service {
         }
     }
 
-    /// The shell command that enables and starts it.
+    /// Returns the shell command that enables and starts the service.
     pub(in crate::commands) fn start_command(&self) -> String {
         let name = &self.name;
         match self.manager {
@@ -205,7 +206,7 @@ impl Service {
         }
     }
 
-    /// The shell command that stops it once its file is gone.
+    /// Returns the shell command that stops the service after its file is removed.
     pub(super) fn stop_command(&self) -> String {
         let name = &self.name;
         match self.manager {
@@ -219,7 +220,7 @@ impl Service {
 }
 
 impl Manager {
-    /// This system's.
+    /// This system's service manager.
     const OWN: Self = if cfg!(target_os = "macos") {
         Self::Launchd
     } else if cfg!(windows) {
@@ -235,7 +236,7 @@ impl Manager {
         }
     }
 
-    /// Where the file of a service is for this user.
+    /// Returns the path of this user's service file for `name`.
     fn file(self, environment: &Environment, name: &str) -> Result<PathBuf, Fault> {
         let user = environment.user.as_ref();
         let file = match self {
@@ -263,7 +264,7 @@ impl Manager {
         file.ok_or_else(|| Fault::usage("this user has no home folder", "set HOME."))
     }
 
-    /// The template with its paths, and with `suffix` after launchd's label.
+    /// Fills in the template's paths, and appends `suffix` to launchd's label.
     fn filled(self, program: &Path, home: &Path, suffix: &str) -> Result<String, Fault> {
         let template = match self {
             Self::Systemd => UNIT.to_owned(),
@@ -280,7 +281,7 @@ impl Manager {
         Ok(template.replace("@EXECUTABLE@", &executable).replace("@HOME@", &self.word(home)?))
     }
 
-    /// The text by which a file names its home.
+    /// Returns the text that names the home in a service file.
     fn home_argument(self, home: &Path) -> Result<String, Fault> {
         let word = self.word(home)?;
         Ok(match self {
@@ -289,13 +290,13 @@ impl Manager {
         })
     }
 
-    /// A path as one argument in the file.
+    /// Escapes a path as one argument in a service file.
     fn word(self, path: &Path) -> Result<String, Fault> {
         let text = path.to_str().filter(|text| !text.chars().any(char::is_control));
         let escaped = text.map(match self {
-            Self::Systemd => in_a_unit,
-            Self::Launchd => in_a_plist,
-            Self::Startup => in_a_script,
+            Self::Systemd => quote_for_unit,
+            Self::Launchd => escape_for_plist,
+            Self::Startup => quote_for_script,
         });
         escaped.ok_or_else(|| {
             Fault::usage(
@@ -305,7 +306,7 @@ impl Manager {
         })
     }
 
-    /// What becomes of the daemon when its user logs out.
+    /// Describes what happens to the daemon when its user logs out.
     pub(in crate::commands) const fn at_logout(self) -> &'static str {
         match self {
             Self::Systemd => {
@@ -339,8 +340,8 @@ fn succeeds(program: &str, args: &[&str]) -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
-/// A word of a command line in a unit: nothing in it is read as a specifier, a variable or a quote.
-fn in_a_unit(text: &str) -> String {
+/// Quotes an argument for a systemd unit, escaping specifiers, variables and quotes.
+fn quote_for_unit(text: &str) -> String {
     let mut word = String::from("\"");
     for letter in text.chars() {
         match letter {
@@ -354,16 +355,17 @@ fn in_a_unit(text: &str) -> String {
     word
 }
 
-fn in_a_plist(text: &str) -> String {
+fn escape_for_plist(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// A Windows path has no quotation mark, and within quotes only `%` is special.
-fn in_a_script(text: &str) -> String {
+/// Quotes a path for a batch script. A Windows path has no quotation mark, and within quotes only
+/// `%` is special.
+fn quote_for_script(text: &str) -> String {
     format!("\"{}\"", text.replace('%', "%%"))
 }
 
-/// `chcp` makes the last line be read as UTF-8.
+/// The Windows startup script. `chcp` makes the shell read the last line as UTF-8.
 const SCRIPT: &str = "@rem Written by `messaging daemon install`.\r\n@chcp 65001 >nul\r\n@@EXECUTABLE@ daemon start --quiet --home @HOME@\r\n";
 const UNIT: &str = include_str!("../../../assets/messagingd.service");
 const PLIST: &str = include_str!("../../../assets/org.messaging.messagingd.plist");

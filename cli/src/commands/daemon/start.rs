@@ -27,7 +27,7 @@ pub(crate) struct Start {
     wait: u64,
 }
 
-/// What a home in no realm is for.
+/// The next step for a home that has not joined a realm.
 const NEXT: &str = "Next: run `messaging init`; with an account at a key directory, run `messaging login <directory>`.";
 
 impl Start {

@@ -30,7 +30,7 @@ pub(crate) struct Bind {
     named: Named<Kind>,
 }
 
-/// What a device can be, also one that a host runs.
+/// The kind of a device, including one that a host runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Kind {
     Laptop,
@@ -39,7 +39,7 @@ enum Kind {
     Other,
 }
 
-/// Characters of a token.
+/// The maximum length of a token, in characters.
 const CHARS: usize = 8_192;
 
 impl Bind {

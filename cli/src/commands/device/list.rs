@@ -30,7 +30,7 @@ impl List {
     }
 }
 
-/// Devices of one person, a row each.
+/// Builds a table of one person's devices.
 pub(in crate::commands) fn table(context: &Context, devices: &[DeviceView]) -> Table {
     let mut table = Table::new(&["LABEL", "STATE", "SINCE", "VOUCHED BY", "DEVICE"], "No devices.");
     for device in devices {

@@ -42,7 +42,7 @@ pub(crate) struct Remove {
     own: bool,
 }
 
-/// A device as a person names it.
+/// A device given by id or by label.
 #[derive(Clone, Debug)]
 enum Named {
     Id(MachineId),
@@ -83,7 +83,7 @@ impl Remove {
     }
 }
 
-/// The one device that is meant; without a name this one.
+/// Finds the named device, or this device if no name is given.
 fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, Fault> {
     let fits = |device: &DeviceView| match named {
         None => device.own.is_some(),
@@ -91,7 +91,7 @@ fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, F
         Some(Named::Label(label)) => device.label == *label,
     };
     let mut found: Vec<DeviceView> = current.into_iter().filter(fits).collect();
-    // This one is removed with --self alone: another of its label is meant.
+    // Only --self removes this device, so a shared label refers to another one.
     if found.len() > 1 {
         found.retain(|device| device.own.is_none());
     }
@@ -101,7 +101,7 @@ fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, F
             Err(Fault::new(Code::NotFound, "none of your active devices has that label or id")
                 .next("check `messaging device list`."))
         }
-        // Labels of one person may repeat.
+        // A person's devices may share a label.
         (Some(last), _) => {
             found.push(last);
             let ids: Vec<String> = found.iter().map(|device| device.device.to_string()).collect();

@@ -32,7 +32,7 @@ impl Status {
     }
 }
 
-/// What is public about this device.
+/// Returns the public facts about this device.
 fn facts(screen: &Screen, names: &Names, device: &DeviceStatus) -> Facts {
     let mut facts = Facts::default();
     if let Some(alarm) = &device.alarm {
@@ -67,7 +67,7 @@ fn facts(screen: &Screen, names: &Names, device: &DeviceStatus) -> Facts {
     facts
 }
 
-/// How a device came into its person's account.
+/// Describes how a device joined its person's account.
 const fn came(via: Via) -> &'static str {
     match via {
         Via::Host => "by its host",

@@ -1,4 +1,4 @@
-//! Checks that an agent's shell can be told from the person's.
+//! Checks that an agent's shell can be distinguished from the person's.
 //! Spec: §11, §8.2 "Two sockets"
 
 use messaging_harness::caller::Caller;

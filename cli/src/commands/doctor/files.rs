@@ -1,4 +1,5 @@
-//! What can be seen without the daemon: folders, sockets, the lock, the settings, the keys, the store, the log.
+//! Checks that need no daemon: folders, sockets, the lock, the settings, the keys, the database and
+//! the log.
 //! Spec: §11, §8.1
 
 use std::fs::symlink_metadata;
@@ -16,13 +17,13 @@ use super::Check;
 use crate::commands::config::{Found, examine};
 use crate::control::{is_alive, locked_pid};
 
-/// Log lines looked at, from the end, bytes.
+/// The number of bytes examined at the end of the log.
 const LOG_TAIL: usize = 262_144;
 const DAY_MS: u64 = 86_400_000;
-/// Without a reader it is never so large.
+/// A write-ahead log size that is only reached if a reader keeps the database open.
 const LARGE_LOG_MIB: u64 = 256;
 
-/// The home: there, a real folder, this user's alone.
+/// Checks that the home exists, is a real folder, and is private to this user.
 pub(super) fn home(path: &Path) -> Check {
     match access::of_path(path) {
         Ok(found) => private("home", path, found),
@@ -34,7 +35,7 @@ pub(super) fn home(path: &Path) -> Check {
     }
 }
 
-/// A folder of the home.
+/// Checks a folder inside the home in the same way.
 pub(super) fn folder(id: &'static str, path: &Path) -> Check {
     match access::of_path(path) {
         Ok(found) => private(id, path, found),
@@ -72,7 +73,7 @@ fn private(id: &'static str, path: &Path, found: Status) -> Check {
     }
 }
 
-/// Both sockets: there, this user's, with modes that let in whom they should.
+/// Checks that both sockets exist, belong to this user, and have the expected modes.
 pub(super) fn sockets(place: &Place) -> Vec<Check> {
     [("admin.sock", Socket::Admin, [0o600, 0o660]), ("agent.sock", Socket::Agent, [0o600, 0o660])]
         .into_iter()
@@ -92,7 +93,7 @@ pub(super) fn sockets(place: &Place) -> Vec<Check> {
         .collect()
 }
 
-/// The lock file and the daemon that answers name the same process.
+/// Checks that the lock file names the process of the daemon that responds.
 pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
     match (locked_pid(run), daemon) {
         (Some(locked), Some(pid)) if locked == pid => {
@@ -109,7 +110,7 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
             "has no process id, but a daemon is running",
             "run `messaging daemon restart`.",
         ),
-        // It is suspended, or was not asked since others can write its home.
+        // The daemon is suspended, or was not contacted because other users can write to its home.
         (Some(locked), None) if is_alive(locked) => Check::warn(
             "lock",
             format!("held by process {locked}, which is running but not responding"),
@@ -132,7 +133,7 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
     }
 }
 
-/// The disk of the home has room, and can be written.
+/// Checks that the home's disk is writable and has free space.
 pub(super) fn disk(home: &Path) -> Check {
     let id = "disk";
     let Some(free) = files::free_bytes(home) else {
@@ -154,12 +155,12 @@ pub(super) fn disk(home: &Path) -> Check {
     }
 }
 
-/// Below it the store cannot work, bytes.
+/// The free space, in bytes, below which the database cannot work.
 const FULL: u64 = 1 << 20;
-/// Below it a busy day may fill the disk, bytes.
+/// The free space, in bytes, below which a busy day may fill the disk.
 const LOW: u64 = 64 << 20;
 
-/// The settings, read as the daemon reads them.
+/// Checks the settings, reading them as the daemon does.
 pub(super) fn config(home: &Path) -> Check {
     let next = "run `messaging config check`.";
     match examine(&home.join("config.json")) {
@@ -177,7 +178,7 @@ pub(super) fn config(home: &Path) -> Check {
     }
 }
 
-/// The file of private keys: this user's alone. It is looked at, never opened.
+/// Checks that the private key file is private to this user. Only its metadata is read.
 pub(super) fn keys(home: &Path) -> Check {
     let id = "keys";
     let path = home.join("identity.json");
@@ -202,7 +203,7 @@ pub(super) fn keys(home: &Path) -> Check {
     }
 }
 
-/// The store of a daemon that does not run, read without touching it.
+/// Checks the database of a stopped daemon without modifying it.
 pub(super) fn store(home: &Path, in_use: bool) -> Check {
     let id = "store";
     let path = home.join("messaging.db");
@@ -232,7 +233,7 @@ pub(super) fn store(home: &Path, in_use: bool) -> Check {
     }
 }
 
-/// The store's own log is small, unless somebody has been reading the store for long.
+/// Checks the size of the write-ahead log, which grows while a reader keeps the database open.
 pub(super) fn store_log(home: &Path) -> Check {
     let id = "store log";
     match symlink_metadata(home.join("messaging.db-wal")).map_or(0, |found| found.len()) >> 20 {
@@ -245,7 +246,7 @@ pub(super) fn store_log(home: &Path) -> Check {
     }
 }
 
-/// The log of the last day holds no error.
+/// Checks that the log has no errors from the last day.
 pub(super) fn log(home: &Path, now: Ms) -> Check {
     let id = "log";
     let Ok(bytes) = std::fs::read(home.join("logs").join("messagingd.log")) else {
@@ -306,7 +307,7 @@ mod tests {
             std::fs::write(run.path().join("messagingd.lock"), format!("{pid}\n")).unwrap();
             lock(run.path(), None).code
         };
-        // A process that runs has left nothing.
+        // The lock of a running process is not stale.
         assert_eq!((left(2_147_483_647), left(std::process::id())), (Some("stale_lock"), None));
         std::fs::write(run.path().join("messagingd.lock"), "-1\n").unwrap();
         assert_eq!(lock(run.path(), Some(12)).state, State::Warn);

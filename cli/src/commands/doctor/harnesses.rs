@@ -1,7 +1,7 @@
 //! Checks of each coding harness that is set up, for the user and for the current project.
 //! Spec: §11
 //!
-//! Findings are warnings: a broken harness does not mean that the device is unwell.
+//! Findings are only warnings, because a broken harness does not mean that the device is broken.
 
 use std::path::{Path, PathBuf};
 
@@ -45,7 +45,7 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
     checks
 }
 
-/// Says why a harness would not run our hooks in a folder, and what to do about it.
+/// Returns why a harness would not run our hooks in a folder, and how to fix it.
 pub(in crate::commands) fn missing_hooks(
     context: &Context,
     harness: Harness,
@@ -73,11 +73,11 @@ pub(in crate::commands) fn missing_hooks(
     }
 }
 
-/// The user's scope, the current folder, and its repository's top folder.
+/// Returns the scopes to check: the user, the current folder, and its repository's root.
 fn scopes(here: &Path, places: &Places) -> Vec<Scope> {
     let top = here.ancestors().find(|folder| folder.join(".git").exists());
     let folders = std::iter::once(here).chain(top.filter(|top| *top != here));
-    // In the user's own folder, a project's files are the user's.
+    // In the user's home folder, the project files are the same as the user files.
     let projects = folders.filter(|folder| *folder != places.user).map(PathBuf::from);
     std::iter::once(Scope::User).chain(projects.map(Scope::Project)).collect()
 }

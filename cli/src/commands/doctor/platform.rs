@@ -71,7 +71,7 @@ fn installed(text: &str, service: &Service) -> Check {
     Check::warn("service", message, "run `messaging init` again.").coded("service_outdated")
 }
 
-/// Tells a relay that listens from one whose address is gone.
+/// Checks that the hosted relay is listening and that this computer still has its address.
 fn hosted(home: &Path, hosting: &Hosting) -> Check {
     let listen = hosting.listen;
     if TcpListener::bind((listen.ip(), 0))

@@ -1,4 +1,5 @@
-//! What a running daemon says about itself, its device, its team and its relay.
+//! Checks of the status that a running daemon reports for itself, its device, its team and its
+//! relay.
 //! Spec: §11
 
 use messaging_core::limits::RETAINED_KEYS;
@@ -14,10 +15,10 @@ use crate::commands::status::{
 use crate::render::{since, when};
 use crate::screen::Screen;
 
-/// Every check of a daemon of this release.
+/// Runs all checks on a daemon of this version.
 pub(super) fn all(overview: &Overview, screen: &Screen) -> Vec<Check> {
     let Some(device) = &overview.device else {
-        // On a store that cannot be read nothing else is known.
+        // If the database is unreadable, no other status is available.
         return vec![store(overview)];
     };
     let realm = if overview.is_in_directory() {
@@ -30,7 +31,8 @@ pub(super) fn all(overview: &Overview, screen: &Screen) -> Vec<Check> {
         store(overview),
         identity(overview, device.binding),
         alarm(overview),
-        // Before the relay, which another copy keeps from this one.
+        // Listed before the relay check, because a duplicate instance disconnects this one from the
+        // relay.
         twin(overview.status.twin_since.is_some()),
         relay(overview, screen),
         realm,
@@ -79,7 +81,7 @@ fn identity(overview: &Overview, binding: Binding) -> Check {
         ),
         (Some(identity), _) => Check::ok("identity", overview.place(identity)),
         (None, _) if keys_are_missing(overview) => {
-            Check::warn("identity", "unknown, because the keys are missing", mended_by(overview))
+            Check::warn("identity", "unknown, because the keys are missing", alarm_remedy(overview))
         }
         (None, _) if overview.lacks_database() => {
             Check::warn("identity", RECOVERING, "see the relay check.").coded("recovering")
@@ -92,7 +94,7 @@ fn identity(overview: &Overview, binding: Binding) -> Check {
     }
 }
 
-/// The place of this device in its person's account.
+/// Checks this device's membership in its person's account.
 fn account(overview: &Overview, binding: Binding) -> Check {
     let id = "identity";
     match (&overview.status.identity, binding) {
@@ -109,7 +111,7 @@ fn account(overview: &Overview, binding: Binding) -> Check {
         )
         .coded("replace"),
         _ if keys_are_missing(overview) => {
-            Check::warn(id, "unknown, because the keys are missing", mended_by(overview))
+            Check::warn(id, "unknown, because the keys are missing", alarm_remedy(overview))
         }
         (_, Binding::AttestDue) => Check::warn(
             id,
@@ -129,7 +131,7 @@ fn account(overview: &Overview, binding: Binding) -> Check {
     }
 }
 
-/// Whether the directory was checked lately, and did not contradict itself.
+/// Checks that the directory was verified recently and is consistent.
 fn directory(
     health: DirectoryHealth,
     is_unchecked: bool,
@@ -170,20 +172,21 @@ fn keys_are_missing(overview: &Overview) -> bool {
 fn alarm(overview: &Overview) -> Check {
     match overview.alarms().into_iter().next() {
         None => Check::ok("alarm", "none"),
-        // Each has a check of its own.
+        // Both conditions have their own check.
         Some(_) if overview.status.damaged.is_some() || overview.status.twin_since.is_some() => {
             Check::ok("alarm", "see below")
         }
-        Some(alarm) => Check::fail("alarm", alarm, mended_by(overview)),
+        Some(alarm) => Check::fail("alarm", alarm, alarm_remedy(overview)),
     }
 }
 
-fn mended_by(overview: &Overview) -> &'static str {
-    mending(overview.status.alarm, overview.is_in_directory())
+fn alarm_remedy(overview: &Overview) -> &'static str {
+    remedy_for(overview.status.alarm, overview.is_in_directory())
 }
 
-/// The one step that ends an alarm; without one of the home's own, two histories were shown.
-const fn mending(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static str {
+/// Returns the fix for an alarm. `None` means that the alarm is not about the home, but about two
+/// conflicting histories.
+const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static str {
     match alarm {
         Some(DaemonAlarm::KeysMissing) if in_directory => {
             "run `messaging replace`; or restore identity.json from a backup, then run `messaging daemon restart`."
@@ -215,7 +218,7 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
     }
     if keys_are_missing(overview) {
         let message = format!("{url}, cannot connect without this device's keys");
-        return Check::warn("relay", message, mended_by(overview));
+        return Check::warn("relay", message, alarm_remedy(overview));
     }
     let since = relay.since.map(|at| format!(", {}", since(screen, at))).unwrap_or_default();
     let why =
@@ -227,7 +230,7 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         let (code, meaning, next) = crate::remedy::explained(cause);
         return Check::fail("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
-    if takes_no_mail(relay) {
+    if rejects_mail(relay) {
         let (code, meaning, next) = crate::remedy::explained(Cause::Behind);
         return Check::warn("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
@@ -246,22 +249,22 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
     }
 }
 
-/// Whether nobody signed in on this device yet.
+/// Whether this device has not signed in yet.
 fn is_unsigned(device: &DeviceStatus) -> bool {
     device.binding == Binding::None
 }
 
-/// Whether the relay welcomed this machine and takes nothing from it.
-fn takes_no_mail(relay: &RelayView) -> bool {
+/// Whether the relay accepted this device's connection but rejects its mail.
+fn rejects_mail(relay: &RelayView) -> bool {
     relay.state == RelayState::Connected
         && failure_now(relay).and_then(cause_of) == Some(Cause::Behind)
 }
 
-/// What ends the fight of two copies.
+/// The fix for two instances that compete for the relay connection.
 const STOP_THE_OTHER: &str =
     "find the other copy of this home and stop its daemon; then run `messaging daemon restart`.";
 
-/// Whether another copy of this home fights for the relay.
+/// Checks whether a duplicate instance of this home competes for the relay connection.
 fn twin(stands: bool) -> Check {
     if stands {
         Check::fail("twin", TWIN, STOP_THE_OTHER).coded("twin")
@@ -322,7 +325,7 @@ mod tests {
     #[test]
     fn a_relay_that_takes_no_mail_is_not_well_though_it_is_connected() {
         let told = |state, last_error: &str, at| {
-            takes_no_mail(&RelayView {
+            rejects_mail(&RelayView {
                 url: None,
                 state,
                 since: Some(Ms(10)),
@@ -346,7 +349,7 @@ mod tests {
             ["contact the directory's operator", "`messaging replace`", "`messaging replace`"];
         for (steps, is_directory) in [(in_team, false), (in_directory, true)] {
             for (alarm, step) in alarms.into_iter().zip(steps) {
-                let next = mending(alarm, is_directory);
+                let next = remedy_for(alarm, is_directory);
                 assert!(next.contains(step), "{next}");
                 assert!(next.ends_with('.') && !next.contains("  "), "{next}");
             }

@@ -12,7 +12,7 @@ use super::Check;
 
 const INIT: &str = "run `messaging tau init` again.";
 
-/// Returns no check for a home without tau.
+/// Runs the tau checks. Returns none for a home without tau.
 pub(super) async fn all(home: &Path) -> Vec<Check> {
     let mut checks = Vec::new();
     if let Err(error) = run(home, &mut checks).await {
@@ -51,7 +51,7 @@ async fn run(home: &Path, checks: &mut Vec<Check>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Spines refuse an envelope whose time is more than five minutes off.
+/// Checks the clock. Spines refuse an envelope whose time is more than five minutes off.
 fn clock(health: &Health) -> Option<Check> {
     let seconds = SystemTime::now()
         .duration_since(health.date?)

@@ -1,4 +1,5 @@
-//! The files of an export: private, new, hashed as they are written, and gone again when the export fails.
+//! The files of an export. They are private, never overwrite anything, are hashed while written,
+//! and are deleted if the export fails.
 
 use std::fs;
 use std::io::{BufWriter, ErrorKind, Write as _};
@@ -17,7 +18,7 @@ pub(super) struct Folder {
     files: Vec<PathBuf>,
 }
 
-/// One file on its way.
+/// A file that is being written.
 #[derive(Debug)]
 pub(super) struct File {
     name: &'static str,
@@ -26,7 +27,7 @@ pub(super) struct File {
     bytes: u64,
 }
 
-/// A file that is whole.
+/// A finished file, as the manifest lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Listed {
     pub(super) name: &'static str,
@@ -36,7 +37,7 @@ pub(super) struct Listed {
 }
 
 impl Folder {
-    /// The folder at `path`, made when it is missing.
+    /// Opens the folder at `path`, creating it if needed.
     pub(super) fn open(path: &Path) -> Result<Self, Fault> {
         let is_new = match files::create_private_folder(path) {
             Ok(()) => true,
@@ -51,9 +52,9 @@ impl Folder {
         Ok(Self { path: path.to_owned(), is_new, files: Vec::new() })
     }
 
-    /// A new file of it.
+    /// Creates a new file in the folder.
     ///
-    /// Errors: `invalid_request` for a name that is taken.
+    /// Errors: `invalid_request` if the file already exists.
     pub(super) fn file(&mut self, name: &'static str) -> Result<File, Fault> {
         let path = self.path.join(name);
         let file = match files::create_new(&path) {
@@ -70,7 +71,7 @@ impl Folder {
         Ok(File { name, file: BufWriter::new(file), hash: Sha256::new(), bytes: 0 })
     }
 
-    /// The export is whole: its files stay.
+    /// Marks the export as complete, so that its files are not deleted on drop.
     pub(super) fn keep(mut self) -> Result<(), Fault> {
         files::sync(&self.path).map_err(|_| unwritable())?;
         self.files.clear();
@@ -82,7 +83,7 @@ impl Folder {
 impl Drop for Folder {
     fn drop(&mut self) {
         for path in &self.files {
-            // What cannot be deleted was reported as not exported.
+            // Ignore errors: the export has already been reported as failed.
             let _ = fs::remove_file(path);
         }
         if self.is_new {
@@ -92,14 +93,14 @@ impl Drop for Folder {
 }
 
 impl File {
-    /// Writes more.
+    /// Appends bytes to the file.
     pub(super) fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
         self.hash.update(bytes);
         self.bytes += bytes.len() as u64;
         self.file.write_all(bytes).map_err(|_| unwritable())
     }
 
-    /// Nothing follows: it is on disk from here on.
+    /// Flushes and syncs the file, and returns its size and hash.
     pub(super) fn end(self) -> Result<Listed, Fault> {
         let file = self.file.into_inner().map_err(|_| unwritable())?;
         file.sync_all().map_err(|_| unwritable())?;

@@ -1,5 +1,5 @@
-//! A page to look at: every text of somebody else's is escaped, hidden characters are shown, and the page may load and run
-//! nothing.
+//! HTML export. All untrusted text is escaped, hidden characters are made visible, and the page may
+//! not load or run anything.
 
 use messaging_core::file::StoredFile;
 use messaging_core::peer_text::terminal_safe;
@@ -11,7 +11,7 @@ use super::at;
 use crate::render::stamp;
 use messaging_ui::names::Names;
 
-/// What stands before the first message.
+/// The HTML before the first message.
 pub(super) const HEAD: &str = "<!DOCTYPE html>
 <html lang=\"en\"><head><meta charset=\"utf-8\">
 <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">
@@ -26,10 +26,10 @@ pre { font: inherit; white-space: pre-wrap; overflow-wrap: anywhere; margin: .3e
 </style></head><body><h1>Messages</h1>
 ";
 
-/// What stands after the last.
+/// The HTML after the last message.
 pub(super) const FOOT: &str = "</body></html>\n";
 
-/// One message.
+/// Renders one message as HTML.
 pub(super) fn entry(names: &Names, entry: &Held) -> String {
     let time = stamp(at(entry));
     match entry {
@@ -100,7 +100,7 @@ fn body(message: &A2aObject) -> String {
     text
 }
 
-/// Text of others as a page may show it: nothing in it is a tag, an entity or the end of an attribute.
+/// Escapes untrusted text, so that it cannot form a tag or an entity, or end an attribute.
 fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in terminal_safe(text).chars() {

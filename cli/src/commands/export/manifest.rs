@@ -1,4 +1,4 @@
-//! What an export holds, and by which hashes its files are known.
+//! The export's manifest: a summary of its content, and the hashes of its files.
 
 use messaging_core::time::Ms;
 use messaging_ipc::results::archive::Held;
@@ -8,7 +8,7 @@ use super::folder::{File, Listed};
 use crate::fault::Fault;
 use crate::render::{self, stamp};
 
-/// The list of an export.
+/// The content of `manifest.json`.
 #[derive(Clone, Debug)]
 pub(super) struct Manifest {
     format: &'static str,
@@ -17,7 +17,7 @@ pub(super) struct Manifest {
     pub(super) with: Option<String>,
     pub(super) since: Option<Ms>,
     pub(super) messages: u64,
-    /// Messages of which no text was kept.
+    /// The number of messages whose text was not stored.
     pub(super) without_text: u64,
     pub(super) files: Vec<Listed>,
 }
@@ -46,7 +46,7 @@ impl Manifest {
         }
     }
 
-    /// The list as a document.
+    /// Returns the manifest as JSON.
     pub(super) fn json(&self) -> Value {
         let files: Vec<Value> = self
             .files
@@ -69,7 +69,7 @@ impl Manifest {
         list
     }
 
-    /// Writes the list into its file.
+    /// Writes the manifest to its file.
     pub(super) fn write(&self, mut file: File) -> Result<(), Fault> {
         file.write((render::json(&self.json(), true) + "\n").as_bytes())?;
         file.end().map(drop)

@@ -1,4 +1,5 @@
-//! Mail for a mail program: one RFC 5322 message for each, every part in base64, so that every byte is as it was.
+//! Mbox export: one RFC 5322 message per entry, with every part in base64 to preserve its exact
+//! bytes.
 
 use std::fmt::Write as _;
 
@@ -13,10 +14,10 @@ use super::at;
 use crate::fault::Fault;
 use messaging_ui::names::Names;
 
-/// Writes messages.
+/// A formatter of mbox messages.
 #[derive(Debug)]
 pub(super) struct Writer {
-    /// This machine, as `person@label`.
+    /// This device, as `person@label`.
     me: String,
 }
 
@@ -32,7 +33,7 @@ impl Writer {
         Self { me }
     }
 
-    /// One message, with the line that begins it.
+    /// Formats one message, including its mbox separator line.
     pub(super) fn message(&self, names: &Names, entry: &Held) -> Result<String, Fault> {
         let time = at(entry);
         let mut out = format!("From messaging@localhost {}\n", date(time, "%a %b %e %H:%M:%S %Y"));
@@ -145,7 +146,8 @@ fn text_of<'p>(part: &'p Map<String, Value>, name: &str) -> Option<&'p str> {
     part.get(name).and_then(Value::as_str)
 }
 
-/// The media type that its author gave, when it is one: it becomes a header.
+/// Returns the author's media type if it is valid. It must be checked because it goes into a
+/// header.
 fn media_type(part: &Map<String, Value>) -> Option<&str> {
     let kind = text_of(part, "mediaType")?;
     let (group, name) = kind.split_once('/')?;
@@ -158,7 +160,7 @@ fn media_type(part: &Map<String, Value>) -> Option<&str> {
         .then_some(kind)
 }
 
-/// An address of ours as a mailbox: of a domain that nobody has.
+/// Formats an address as an email mailbox in a reserved domain.
 fn mailbox(names: &Names, address: &str) -> String {
     format!(
         "{} <{}@messaging.invalid>",
@@ -167,7 +169,7 @@ fn mailbox(names: &Names, address: &str) -> String {
     )
 }
 
-/// A short text in a header.
+/// Encodes text for a header, truncated to 45 bytes.
 fn word(text: &str) -> String {
     let mut cut = text;
     while cut.len() > 45 {

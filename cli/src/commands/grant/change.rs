@@ -1,4 +1,5 @@
-//! A change of a grant: the whole grant written anew from the current one, after its sentence was shown.
+//! Changes a grant: builds a complete new grant from the current one, and shows a preview before
+//! setting it.
 //! Spec: §11, §8.2, §6.9
 
 use messaging_core::time::Ms;
@@ -11,7 +12,8 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Report, line};
 
-/// Reads the current grant for whom `whom` names, lets `change` write it anew, says what will hold, asks, and sets it.
+/// Reads the current grant for `whom`, applies `change`, previews the result, asks for
+/// confirmation, and sets it.
 pub(super) async fn change(
     context: &Context,
     whom: &str,
@@ -27,7 +29,7 @@ pub(super) async fn change(
     set(context, &link, grant).await
 }
 
-/// Says what a grant means, asks, and sets it.
+/// Previews a grant, asks for confirmation, and sets it.
 pub(super) async fn set(
     context: &Context,
     link: &Link<'_>,
@@ -38,13 +40,13 @@ pub(super) async fn set(
         return Ok(Report::declined());
     }
     let set = link.call::<call::GrantSet>(&grant).await?;
-    // Whoever was asked has read the sentence.
+    // Without --yes, the prompt has already shown the sentence.
     let text = if context.globals.yes { line(&preview.sentence) } else { "done".to_owned() };
     Ok(Report::of(&set, text + "\n"))
 }
 
-/// The levels of the current grant as a new one. Trust that has ended is not written again, nor a level that a grant of
-/// this kind has not.
+/// Copies the current grant's levels into a new grant. Omits expired trust, and levels that this
+/// kind of grant does not have.
 fn rewritten(subject: Subject, current: Option<&GrantView>, now: Ms) -> SetGrant {
     SetGrant {
         subject,
@@ -57,7 +59,7 @@ fn rewritten(subject: Subject, current: Option<&GrantView>, now: Ms) -> SetGrant
     }
 }
 
-/// Sets what happens to requests. Trust means that they run, so it ends when they do not.
+/// Sets the level for requests. Trust requires `open`, so any other level ends it.
 pub(super) fn ask(grant: &mut SetGrant, ask: Option<Ask>) {
     grant.ask = ask;
     if ask != Some(Ask::Open) {

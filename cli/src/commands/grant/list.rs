@@ -79,7 +79,7 @@ fn row(context: &Context, names: &Names, grant: &GrantView) -> [Cell; 6] {
     [Cell::new(subject(names, &grant.subject)), lines, agents, requests, trust, set]
 }
 
-/// The levels of a grant, or of what lapsed of one.
+/// The levels of a current or lapsed grant.
 pub(super) struct Levels {
     pub(super) chat: Option<ChatLevel>,
     pub(super) agent_mail: Option<AgentMail>,
@@ -89,10 +89,10 @@ pub(super) struct Levels {
 }
 
 impl Levels {
-    /// The columns for lines, agents' lines, requests, trust as it is at `now`.
+    /// Returns the cells for chat, agent chat, requests, and trust as of `now`.
     pub(super) fn cells(&self, now: Ms) -> [Cell; 4] {
         if matches!(self.chat, Some(ChatLevel::Blocked)) {
-            // A block refuses everything, whatever else is set and holds again after it.
+            // A block overrides all other levels, which apply again after an unblock.
             return ["blocked", "blocked", "refused", "off"].map(Cell::new);
         }
         let lines = match (self.discoverable, self.chat) {
@@ -130,7 +130,8 @@ const fn chat_word(level: ChatLevel) -> &'static str {
     }
 }
 
-/// Whom a grant is about: `bob`, `#ops`, or the id of a channel that is no longer here.
+/// Formats a grant's subject: `bob`, `#ops`, or the id of a channel that is no longer on this
+/// device.
 pub(super) fn subject(names: &Names, subject: &GrantSubject) -> String {
     match subject {
         GrantSubject::Person { person } => names.short(person),

@@ -201,7 +201,7 @@ fn empty(subject: Subject) -> SetGrant {
     }
 }
 
-/// Reads how long trust lasts, in milliseconds.
+/// Parses a trust duration into milliseconds.
 fn span(text: &str) -> Result<u64, Fault> {
     input::duration_within(text, None, 60_000..=TRUST_MAX_MS).map_err(|expected| {
         let typed = messaging_core::peer_text::one_line(text, 40);

@@ -1,4 +1,4 @@
-//! The harnesses' part of `init`: finds the installed ones and sets each up.
+//! The harness step of `init`: finds the installed harnesses and sets each up.
 //! Spec: §11
 
 use serde_json::{Value, json};
@@ -10,18 +10,19 @@ use crate::render::Facts;
 use crate::screen::Style;
 use crate::setup::{Action, Harness, Installed, Places, Plan, Scope, Trouble};
 
-/// The installed harnesses. One whose files cannot be edited is left alone and does not stop the others.
+/// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
+/// others.
 #[derive(Default)]
 pub(super) struct Harnesses(Vec<(Harness, State)>);
 
 enum State {
-    /// It needs no change.
+    /// The harness needs no change.
     Done,
-    /// Its files are to be changed, and these sentences say what that allows.
+    /// The planned changes, with sentences that describe what they allow.
     Planned(Plan, Vec<String>),
-    /// Its files were changed.
+    /// The harness's files were changed.
     Changed,
-    /// Its files were left alone, for this reason.
+    /// The harness was not set up, for this reason.
     Failed(String),
 }
 
@@ -47,7 +48,7 @@ impl Harnesses {
         Ok(Self(found))
     }
 
-    /// What would be done.
+    /// Describes the planned steps.
     pub(super) fn steps(&self) -> Vec<String> {
         let mut steps = Vec::new();
         let mut allowed = Vec::new();
@@ -72,7 +73,7 @@ impl Harnesses {
         steps
     }
 
-    /// Changes the files, each after a backup.
+    /// Backs up and changes each file.
     pub(super) fn apply(&mut self) {
         for (_, state) in &mut self.0 {
             if let State::Planned(plan, _) = state {
@@ -103,7 +104,7 @@ impl Harnesses {
         }
     }
 
-    /// The first thing to try.
+    /// Returns the first suggestion for the "Next" section.
     pub(super) fn first_step(&self) -> String {
         match self.0.iter().find(|(_, state)| !matches!(state, State::Failed(_))) {
             Some((harness, _)) => format!(

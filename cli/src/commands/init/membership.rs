@@ -1,4 +1,4 @@
-//! The team's part of `init`: creates a personal team, gives it a relay, or joins another.
+//! The team step of `init`: creates a personal team, gives it a relay, or joins another team.
 //! Spec: §4, §8.9
 
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ use crate::fault::Fault;
 use crate::input::Pasted;
 use crate::render;
 
-/// What the options ask for.
+/// The team options from the command line.
 pub(super) struct Wish {
     pub(super) person: Option<RosterPerson>,
     pub(super) label: Option<Label>,
@@ -48,14 +48,14 @@ impl Invite {
         Ok(Self { text, ticket: pasted.decode()? })
     }
 
-    /// Joins through a daemon that is in no team.
+    /// Redeems the ticket through a daemon that has no team yet.
     pub(super) async fn redeem(&self, link: &Link<'_>, label: &Label) -> Result<(), Fault> {
         let params = Join { ticket: self.text.clone(), label: label.clone() };
         link.wait::<call::TeamJoin>("joining the team", &params).await.map(drop)
     }
 }
 
-/// What a home belongs to.
+/// The kind of realm that a home belongs to.
 #[derive(Clone, PartialEq, Eq)]
 enum State {
     Nothing,
@@ -66,7 +66,7 @@ enum State {
         person: String,
         relay: String,
     },
-    /// A team that no longer has this device, or whose database is lost.
+    /// A team that this device was removed from, or whose database is lost.
     Stranded,
     Directory,
 }
@@ -75,7 +75,8 @@ impl State {
     async fn of_daemon(link: &Link<'_>) -> Result<Self, Fault> {
         let mut status = status(link).await?;
         if status.relay.url.is_some() && status.relay.state != RelayState::Connected {
-            // The relay's answer tells whether the device is still a member, or recovers it.
+            // Wait for the relay, whose response shows whether the device is still a member, or
+            // lets it recover.
             team::relay::await_connection(link).await;
             status = self::status(link).await?;
         }
@@ -95,7 +96,7 @@ impl State {
         }
     }
 
-    /// The state as the settings record it, for a home whose daemon is not running.
+    /// Reads the state from the settings, for a home whose daemon is not running.
     fn of_settings(context: &Context) -> Result<Self, Fault> {
         let home = context.home()?;
         let file = ConfigFile::read(&home)?;
@@ -110,21 +111,21 @@ impl State {
     }
 }
 
-/// What has to be done about the team.
+/// The plan for the team step.
 pub(super) struct Membership {
     wish: Wish,
     person: RosterPerson,
     label: Label,
-    /// The state that the plan is for.
+    /// The home's state when the plan was made.
     state: State,
-    /// Whether an earlier run has joined a team, and was interrupted before it switched to it.
+    /// Whether an earlier run joined a team but was interrupted before switching to it.
     is_switching: bool,
     /// Whether `--key` differs from the stored pin.
     has_new_key: bool,
 }
 
 impl Membership {
-    /// Looks at the home.
+    /// Inspects the home and plans the step.
     ///
     /// Errors: the options contradict the team that the home is in.
     pub(super) async fn plan(context: &Context, wish: Wish) -> Result<Self, Fault> {
@@ -161,7 +162,7 @@ impl Membership {
                 "this home is in a key directory, so it cannot be in a team",
                 "use another home (--home) for the team.",
             )),
-            // Starting afresh would cut the keys off from their team.
+            // Starting over would separate the keys from their team.
             State::Stranded if invite.is_none() => Err(refusal(
                 "this home belongs to a team, but the device was removed, or its database is missing",
                 "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
@@ -179,7 +180,7 @@ impl Membership {
         }
     }
 
-    /// What would be done.
+    /// Describes the planned steps.
     pub(super) fn steps(&self) -> Vec<String> {
         let Self { person, label, state, .. } = self;
         let mut steps = Vec::new();
@@ -214,7 +215,8 @@ impl Membership {
         self.wish.relay.as_ref().filter(|url| self.has_new_key || !is_present(url))
     }
 
-    /// Does it, going by what the running daemon says. Returns the folder of a team that was archived.
+    /// Applies the plan to the state that the running daemon reports. Returns the archive's folder
+    /// if a team was archived.
     pub(super) async fn apply(
         &self,
         context: &Context,
@@ -267,7 +269,7 @@ pub(super) async fn status(link: &Link<'_>) -> Result<DaemonStatus, Fault> {
     link.call::<call::DaemonStatus>(&Nothing {}).await
 }
 
-/// The login name as a person's name; `user` when it makes none.
+/// Derives a person's name from the login name, or returns `user` if the result is invalid.
 fn login_name(context: &Context) -> Result<RosterPerson, Fault> {
     let login = context.environment.login.as_deref().unwrap_or_default().to_string_lossy();
     let name = RosterPerson::parse(&team::slug(&login)).ok();

@@ -1,4 +1,4 @@
-//! The daemon's part of `init`: it runs now, and starts again after a reboot.
+//! The daemon step of `init`: starts the daemon now, and makes it start after a reboot.
 //! Spec: §8.1 "Process"
 
 use std::path::Path;
@@ -12,18 +12,18 @@ use crate::context::Context;
 use crate::control;
 use crate::fault::Fault;
 
-/// How the daemon is started.
+/// The plan for starting the daemon.
 pub(super) struct Startup {
     pub(super) is_running: bool,
     /// The user service, or why there is none.
     service: Result<Service, String>,
     must_install: bool,
-    /// Whether the daemon that runs is of an older version.
+    /// Whether the running daemon is an older version.
     is_outdated: bool,
 }
 
 impl Startup {
-    /// Looks at the daemon and its service.
+    /// Inspects the daemon and its service, and plans the step.
     ///
     /// Errors: a daemon that a host runs, or one of another version.
     pub(super) async fn plan(context: &Context, wants_service: bool) -> Result<Self, Fault> {
@@ -44,7 +44,7 @@ impl Startup {
         Ok(Self { is_running, service, must_install, is_outdated })
     }
 
-    /// What would be done.
+    /// Describes the planned steps.
     pub(super) fn steps(&self) -> Vec<String> {
         let file = self.service_file().filter(|_| self.must_install);
         let install = file.map(|file| {
@@ -75,7 +75,8 @@ impl Startup {
         self.start(context).await
     }
 
-    /// Starts the daemon unless it runs: by its service if possible, so that it is restarted after a crash.
+    /// Starts the daemon unless it is running. Prefers the service, which restarts it after a
+    /// crash.
     pub(super) async fn start(&self, context: &Context) -> Result<(), Fault> {
         if !control::is_running(context).await? && self.service.as_ref().is_ok_and(Service::start) {
             for _ in 0..SERVICE_LOOKS {
@@ -85,7 +86,7 @@ impl Startup {
                 tokio::time::sleep(LOOK).await;
             }
         }
-        // If the service's daemon failed, this one fails too and says why.
+        // If the service failed to start the daemon, this direct start fails too and reports why.
         context.step("starting the daemon", control::start(context, START)).await.map(drop)
     }
 
@@ -93,14 +94,14 @@ impl Startup {
         self.service.as_ref().ok().map(|service| service.file.as_path())
     }
 
-    /// Says so if the service ends at logout.
+    /// Returns a note if the service stops at logout.
     pub(super) fn at_logout(&self, context: &Context) -> Option<&'static str> {
         let service =
             self.service.as_ref().ok().filter(|it| it.ends_at_logout(&context.environment))?;
         Some(service.manager.at_logout())
     }
 
-    /// What happens after a reboot.
+    /// Describes how the daemon starts after a reboot.
     pub(super) fn outcome(&self) -> String {
         match &self.service {
             Ok(_) => "running; a user service starts it at login".to_owned(),
@@ -113,6 +114,6 @@ impl Startup {
 
 /// How long a daemon may take to start.
 pub(super) const START: Duration = Duration::from_secs(10);
-/// How often, and how many times, a daemon that its service starts is looked for.
+/// The polling interval and the number of polls while the service starts the daemon.
 const LOOK: Duration = Duration::from_millis(25);
 const SERVICE_LOOKS: u32 = 120;

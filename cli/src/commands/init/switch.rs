@@ -1,12 +1,14 @@
-//! Archives a home's team, which is personal or has lost this device, and joins a team that it is invited to.
+//! Archives a home's team (a personal one, or one that this device was removed from) and joins
+//! another team by invite.
 //! Spec: §4 "Invites", §8.9
 //!
 //! ```text
 //! join in HOME/joining ─▶ copy the old team to HOME/archive/N ─▶ rename joining to joined ─▶ move its files up
 //! ```
 //!
-//! A second daemon joins in the staging folder, so a bad ticket or an absent relay leaves the old team running. The rename
-//! is the commit point: before it a new run starts over with the staged keys, and after it any run of `init` finishes the move.
+//! A second daemon joins in the staging folder, so a bad ticket or an unreachable relay leaves the
+//! old team running. The rename is the commit point: before it, a new run starts over with the
+//! staged keys; after it, any run of `init` finishes the move.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -29,7 +31,7 @@ const STAGING: &str = "joining";
 const COMMITTED: &str = "joined";
 const DATABASE: &str = "messaging.db";
 const LOG: &str = "messaging.db-wal";
-/// A team's files. The settings go last: they mark a move that is not finished.
+/// A team's files. The settings are moved last, because their presence marks an unfinished move.
 const FILES: [&str; 4] = [DATABASE, LOG, "identity.json", "config.json"];
 
 /// Joins the team and switches to it. Returns the archive's folder. The daemon is left stopped.
@@ -51,7 +53,8 @@ pub(super) async fn join(
     let joined = redeem(&staging, invite, label).await;
     control::stop(&staging).await?;
     if let Err(fault) = joined {
-        // With these two the staged keys may be a member's, so they are kept for the next run.
+        // After these two errors the staged keys may already belong to a member, so keep them for
+        // the next run.
         if !matches!(fault.code, Code::RelayUnavailable | Code::InvalidState) {
             fs::remove_dir_all(&folder).map_err(failed)?;
         }
@@ -64,14 +67,15 @@ pub(super) async fn join(
     Ok(archive)
 }
 
-/// Archives the team and leaves the home in none. Returns the archive's folder. The daemon is left stopped.
+/// Archives the team and leaves the home without one. Returns the archive's folder. The daemon is
+/// left stopped.
 pub(super) async fn leave(context: &Context) -> Result<PathBuf, Fault> {
     let home = context.home()?;
     control::stop(context).await?;
     let _lock = lock(&home)?;
     let settings = ConfigFile::read(&home)?.without_names()?;
     let archive = archive(&home).map_err(failed)?;
-    // The settings go last: until then an interrupted run leaves a home that can be left again.
+    // Replace the settings last, so that an interrupted run can be repeated.
     for name in [DATABASE, LOG, "messaging.db-shm", "identity.json"] {
         absent(fs::remove_file(home.join(name))).map_err(failed)?;
     }
@@ -91,7 +95,7 @@ async fn redeem(staging: &Context, invite: &Invite, label: &Label) -> Result<(),
     }
 }
 
-/// The context whose settings name the new team, while a committed switch is not finished.
+/// Returns a context for the new team's folder, if a committed switch is unfinished.
 pub(super) fn pending(context: &Context) -> Result<Option<Context>, Fault> {
     let folder = context.home()?.join(COMMITTED);
     Ok(folder.join("config.json").exists().then(|| context.with_home(folder)))
@@ -108,7 +112,8 @@ pub(super) async fn finish(context: &Context) -> Result<(), Fault> {
     move_up(&home).map_err(failed)
 }
 
-/// Keeps every daemon out of the home. SQLite holds the daemon's lock on this file.
+/// Takes the daemon's lock, so that no daemon can start in the home. The daemon locks this file
+/// through SQLite.
 fn lock(home: &Path) -> Result<File, Fault> {
     let file = disk::private().write(true).open(home.join("run/messagingd.lock.db"));
     let file = file.map_err(failed)?;
@@ -134,7 +139,7 @@ fn archive(home: &Path) -> io::Result<PathBuf> {
     }
     disk::sync(&partial.join("cli"))?;
     disk::sync(&partial)?;
-    // A short name leaves room for the sockets of a daemon that runs there.
+    // A short name keeps the socket paths within their length limit if a daemon runs there.
     let mut numbered = (1..=u32::MAX).map(|number| archives.join(number.to_string()));
     let folder = numbered.find(|folder| !folder.exists()).ok_or(ErrorKind::AlreadyExists)?;
     disk::rename(&partial, &folder)?;
@@ -148,7 +153,7 @@ fn move_up(home: &Path) -> io::Result<()> {
     let folder = home.join(COMMITTED);
     disk::sync(home)?;
     if folder.join(DATABASE).exists() {
-        // The old database's log must not be applied to the new one.
+        // The old database's write-ahead log must not be applied to the new one.
         absent(fs::remove_file(home.join(LOG)))?;
         absent(fs::remove_file(home.join("messaging.db-shm")))?;
     }

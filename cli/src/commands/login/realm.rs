@@ -1,4 +1,4 @@
-//! How a home comes into a directory realm: shown first, then asked about, then pinned.
+//! Joins a home to a directory realm: shows the directory, asks for confirmation, then pins it.
 //! Spec: §15.8
 
 use messaging_core::code::Code;
@@ -15,10 +15,11 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Facts;
 
-/// Puts this home into a directory, unless it is in it. False when the person was asked and said no. `command` is the one that
-/// needs it.
+/// Joins this home to a directory, unless it is already in it. Returns false if the person
+/// declined. `command` is the calling command, for error messages.
 ///
-/// Errors: usage where none is named and this home is in none; `invalid_state` in a team, or in another directory.
+/// Errors: usage if no directory is given and the home has none; `invalid_state` if the home is in
+/// a team or another directory.
 pub(in crate::commands) async fn enter(
     context: &Context,
     link: &Link<'_>,
@@ -57,7 +58,7 @@ pub(in crate::commands) async fn enter(
 async fn join(context: &Context, link: &Link<'_>, url: RelayUrl) -> Result<bool, Fault> {
     let find = Find { url: url.clone() };
     let found = link.wait::<call::DirectoryFind>("reading the directory", &find).await;
-    let found = found.map_err(unheard)?;
+    let found = found.map_err(suggest_address_check)?;
     context.present(|_| facts(&found));
     let sentence = "This home will join that directory and cannot switch later. Compare the key's fingerprint with the one from \
      the directory's operator.";
@@ -68,7 +69,8 @@ async fn join(context: &Context, link: &Link<'_>, url: RelayUrl) -> Result<bool,
     Ok(true)
 }
 
-/// Returns the directory that now answers at this home's address, if it is another one.
+/// Returns the directory now at this home's relay address, if it differs from the one that the home
+/// joined.
 pub(super) async fn replacement(link: &Link<'_>) -> Result<Option<(RelayUrl, Directory)>, Fault> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     let is_doubtful =
@@ -79,7 +81,8 @@ pub(super) async fn replacement(link: &Link<'_>) -> Result<Option<(RelayUrl, Dir
     Ok(found.ok().filter(|found| Some(found.realm) != status.realm.id).map(|found| (url, found)))
 }
 
-/// Archives the home's history and keys, and joins the new directory. False when the person said no.
+/// Archives the home's history and keys, and joins the new directory. Returns false if the person
+/// declined.
 pub(super) async fn rejoin(
     context: &Context,
     url: RelayUrl,
@@ -101,13 +104,14 @@ pub(super) async fn rejoin(
     Ok(true)
 }
 
-/// No realm stands yet, so `messaging status` cannot say more than the address that was typed.
-fn unheard(fault: Fault) -> Fault {
+/// Suggests checking the typed address. The home has no realm yet, so `messaging status` would not
+/// help.
+fn suggest_address_check(fault: Fault) -> Fault {
     const CHECK: &str = "check the directory's address, and that this device can reach it.";
     fault.next_if(Code::DirectoryUnavailable, CHECK).next_if(Code::RelayUnavailable, CHECK)
 }
 
-/// What would be pinned.
+/// Describes the directory that would be pinned.
 fn facts(found: &Directory) -> Facts {
     let mut facts = Facts::default();
     facts.add("Directory", &found.relay);
@@ -127,7 +131,10 @@ mod tests {
     #[test]
     fn a_directory_that_does_not_answer_is_looked_for_at_its_name() {
         for code in [Code::DirectoryUnavailable, Code::RelayUnavailable] {
-            assert!(unheard(Fault::new(code, "x")).remedy.contains("address"), "{code}");
+            assert!(
+                suggest_address_check(Fault::new(code, "x")).remedy.contains("address"),
+                "{code}"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A sign-in as a person sees it: where to go, what to type, what to compare, and what came of it.
+//! The sign-in flow: shows the URL, the code and the fingerprint, and reports the result.
 //! Spec: §15.9 "Signing in through the browser"
 
 use std::time::{Duration, Instant};
@@ -18,13 +18,13 @@ use crate::render::{Facts, until};
 use crate::screen::Screen;
 use messaging_ui::names::Names;
 
-/// The longest that one look at a sign-in waits for its end.
+/// The maximum wait of one poll for a sign-in's result.
 pub(in crate::commands) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Shows where a person signs in, and waits until they did.
+/// Shows the sign-in instructions, and waits until the person has signed in.
 ///
-/// Errors: what the sign-in failed with; `invalid_state` for one that was cancelled, or forgotten by a daemon that was started
-/// anew.
+/// Errors: the sign-in's own error; `invalid_state` if it was cancelled, or lost in a daemon
+/// restart.
 pub(in crate::commands) async fn signed_in(
     context: &Context,
     link: &Link<'_>,
@@ -48,25 +48,25 @@ pub(in crate::commands) async fn signed_in(
     }
 }
 
-/// The next step after a sign-in that came to nothing.
+/// Returns the next step after a failed sign-in.
 pub(super) fn next(code: Code, message: &str) -> &'static str {
     match code {
         _ if message == RESTORED => "run `messaging replace`, which gives this device new keys.",
         Code::RateLimited => "wait a minute, then run the command again.",
         Code::Expired => "run the command again: a code is valid for ten minutes.",
-        // This one cannot see the others yet.
+        // This device cannot list the other devices yet.
         Code::DeviceLimit => "run `messaging device remove` on a signed-in device, then try again.",
         code => remedy::of(code),
     }
 }
 
-/// A look that waits so long for a change, at most [`PATIENCE`].
+/// Returns the parameters of a poll that waits `left` for a change, at most [`PATIENCE`].
 pub(super) fn look(left: Duration) -> Wait {
     let ms = u64::try_from(left.min(PATIENCE).as_millis()).unwrap_or(0);
     Wait { wait_ms: Count::clamped(ms) }
 }
 
-/// Where to go, what to type there, and what to compare.
+/// Describes the URL to open, the code to enter, and the fingerprint to compare.
 pub(super) fn facts(screen: &Screen, start: &LoginStart) -> Facts {
     let mut facts = Facts::default();
     facts.add("Sign in", format!("to {}", purpose(start.purpose)));
@@ -77,7 +77,7 @@ pub(super) fn facts(screen: &Screen, start: &LoginStart) -> Facts {
     facts
 }
 
-/// What a sign-in is for, behind `to`.
+/// Describes a sign-in's purpose, as a phrase that follows `to`.
 pub(super) const fn purpose(of: LoginPurpose) -> &'static str {
     match of {
         LoginPurpose::Bind => "add this device to your account",
@@ -88,7 +88,8 @@ pub(super) const fn purpose(of: LoginPurpose) -> &'static str {
     }
 }
 
-/// Who this device is, once its keys stand in the directory: nothing can be sent before. It takes one epoch.
+/// Waits until this device's keys are published in the directory, then describes its identity.
+/// Publishing takes one epoch, and nothing can be sent before.
 pub(in crate::commands) async fn who_i_am(
     context: &Context,
     link: &Link<'_>,

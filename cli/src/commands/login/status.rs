@@ -55,7 +55,7 @@ impl Status {
     }
 }
 
-/// The state, and the exit status that a script decides by.
+/// Builds the report of a sign-in's state, with an exit status for scripts.
 fn report(context: &Context, state: &LoginState, waited: bool) -> Report {
     let mut shown = Facts::default();
     let mut exit = Exit::Done;

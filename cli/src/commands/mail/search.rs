@@ -66,7 +66,7 @@ impl Search {
             found.hits.extend(page.hits);
             found.cursor = page.cursor;
             match &found.cursor {
-                // One call looks at so much and no more.
+                // Each call scans a limited amount of mail, so continue from the cursor.
                 Some(cursor) if (found.hits.len() as u64) < self.limit => {
                     ask.cursor = Some(Str::new(cursor.clone())?);
                 }

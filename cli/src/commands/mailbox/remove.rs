@@ -44,7 +44,7 @@ impl Remove {
         let link = context.connect().await?;
         let key = mailbox.open(&link).await?;
         let done = link.call::<call::SessionUnregister>(&KeyOnly { key }).await?;
-        // The key goes last: without it nobody could end the session.
+        // Delete the key last, because ending the session needs it.
         mailbox.delete()?;
         Ok(Report::of(&done, format!("removed {}\n", self.name)))
     }

@@ -38,7 +38,7 @@ fn id(text: &str) -> Result<Id, &'static str> {
     Str::new(text.to_owned()).map_err(|_| "at most 64 characters")
 }
 
-/// How many notices one call lists or takes.
+/// The maximum number of notifications that one call lists or acknowledges.
 const AT_ONCE: usize = 500;
 
 impl Ack {

@@ -37,7 +37,8 @@ impl Watch {
         let clock = Clock::local();
         let mut names = Names::default();
         let mut link = context.connect().await?;
-        // What was acknowledged, or came before notices were kept for it, still waits.
+        // Items may be waiting without a notification: it was acknowledged, or the item predates
+        // notifications for its kind.
         if let Some(note) = person_counts(&link).await.ok().as_ref().and_then(waiting_note) {
             context.note(&note);
         }

@@ -82,17 +82,18 @@ fn row(names: &Names, person: &Person) -> [Cell; 6] {
     ]
 }
 
-/// The organisation as people name it: the directory says `domain:example.org`.
+/// Returns the organisation's display name, without the prefix of the directory's
+/// `domain:example.org`.
 pub(super) fn organisation(person: &Person) -> Option<PeerText> {
     let org = person.org.as_ref()?.as_untrusted();
     Some(PeerText::new(org.strip_prefix("domain:").unwrap_or(org)))
 }
 
-/// How a person stands to the reader.
+/// Describes a person's relation to the user.
 pub(super) fn relation(person: &Person) -> &'static str {
     match person.relation {
         Relation::Own => "you",
-        // A team names no organisation.
+        // Team members have no organisation.
         Relation::Org if person.org.is_none() => "your team",
         Relation::Org => "your organisation",
         Relation::Contact => "contact",

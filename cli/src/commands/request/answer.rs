@@ -18,7 +18,7 @@ use crate::prompt;
 use crate::render::Report;
 use crate::screen::Screen;
 
-/// What is answered.
+/// The requests to answer.
 #[derive(Debug, clap::Args)]
 struct Which {
     /// Request id, or its last four or more characters
@@ -139,7 +139,7 @@ impl Block {
 }
 
 impl Which {
-    /// Says what the answer means, asks, and answers.
+    /// Previews the answer's effect, asks for confirmation, and sends the answer.
     async fn answer(
         self,
         context: &Context,
@@ -196,7 +196,7 @@ impl Which {
             count => format!("{done} {count} requests\n"),
         };
         let report = Report::of(&answered, text);
-        // The id that was answered names nothing any more: one that waits does.
+        // The answered id is no longer valid, so suggest one that is still waiting.
         let Some(next) = others.first() else { return Ok(report) };
         let wait = match others.len() {
             1 => "1 more request from the same person is waiting".to_owned(),
@@ -209,9 +209,9 @@ impl Which {
     }
 }
 
-/// The other messages and tasks of whoever sent this one, the oldest first.
+/// Returns the other waiting messages and tasks from the same sender, oldest first.
 async fn others(link: &Link<'_>, id: &Ulid) -> Vec<Ulid> {
-    // The answer is given without this.
+    // This only feeds a hint, so a failure must not block the answer.
     let Ok(waiting) = link.call::<call::RequestList>(&Nothing {}).await else { return Vec::new() };
     let asks = || {
         waiting.requests.iter().filter_map(|request| match request {
@@ -224,7 +224,7 @@ async fn others(link: &Link<'_>, id: &Ulid) -> Vec<Ulid> {
     others.map(|held| held.id).collect()
 }
 
-/// The command that gives an answer.
+/// Returns the subcommand for an answer.
 fn verb(answer: Answer) -> &'static str {
     match answer {
         Answer::Once => "once",

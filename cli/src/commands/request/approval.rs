@@ -16,7 +16,7 @@ use crate::fault::Fault;
 use crate::render::{Cell, Facts, Report, behind, until, when};
 use crate::screen::Screen;
 
-/// Returns its row of `request list`.
+/// Returns a permission prompt's row in `request list`.
 pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
     let call = format!("{} {}", approval.tool.as_untrusted(), approval.detail.as_untrusted());
     [
@@ -29,7 +29,8 @@ pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
     ]
 }
 
-/// Shows it with its whole input. Each line of the model's text stands behind a bar.
+/// Renders a permission prompt with its full input. Each line of the model's text is prefixed with
+/// a bar.
 pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
     let mut facts = Facts::default();
     facts.add("Id", approval.id).add("Kind", "permission prompt").add("Agent", &approval.agent);
@@ -52,7 +53,7 @@ pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
     format!("{}\n{}\n", facts.render(screen), lines.join("\n"))
 }
 
-/// Allows it after showing it, or denies it.
+/// Shows and allows a permission prompt, or denies it.
 pub(super) async fn answer(
     context: &Context,
     link: &Link<'_>,

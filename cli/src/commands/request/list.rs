@@ -46,7 +46,8 @@ impl List {
         table.column("FLAGS", flags.iter().map(Option::as_ref));
         table.column("JUDGE", reasons.into_iter());
         let mut text = table.render(&context.screen);
-        // A terminal cuts the column, and the start of an email proves nothing.
+        // Repeat the sender in full: a terminal truncates the column, and a partial email address
+        // proves nothing.
         for request in waiting.requests.iter().filter(|_| context.screen.tty) {
             let Some(sender) = sender(request) else { continue };
             let head = format!("{} is from ", request.id());
@@ -71,7 +72,7 @@ fn warnings(request: &RequestView) -> (Option<PeerText>, Option<&PeerText>) {
     (read::flags(flags).map(PeerText::new), reason)
 }
 
-/// The verified sender of a message request.
+/// Returns the verified sender of a message request.
 fn sender(request: &RequestView) -> Option<String> {
     let RequestView::Contact { name, email, org, .. } = request else { return None };
     Some(requester(&NoticeFrom { name: name.clone(), email: email.clone(), org: org.clone() }))
@@ -110,9 +111,9 @@ fn row(context: &Context, names: &Names, request: &RequestView) -> [Cell; 6] {
     }
 }
 
-/// Marks a preview that may lack the end of its text.
+/// Appends an ellipsis to a preview that may be truncated.
 fn shortened(preview: &PeerText) -> PeerText {
     let text = preview.as_untrusted();
-    // A cut never splits a surrogate pair, so it may come one unit early.
+    // Truncation never splits a surrogate pair, so it may happen one UTF-16 unit early.
     if text.encode_utf16().count() >= 279 { format!("{text}…").into() } else { preview.clone() }
 }

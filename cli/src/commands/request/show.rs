@@ -46,7 +46,7 @@ impl Show {
     }
 }
 
-/// Shows a request, with the whole of a message or task.
+/// Renders a request, with the full text of a message or task.
 pub(super) async fn report(
     screen: &Screen,
     link: &Link<'_>,

@@ -22,7 +22,8 @@ use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::Report;
 
-/// Sends the letter to every member, with one context id. It succeeds if one of them is reached.
+/// Sends the message to every member, with one context id. Succeeds if at least one member is
+/// reached.
 pub(super) async fn send(
     context: &Context,
     letter: Letter,
@@ -52,7 +53,7 @@ pub(super) async fn send(
         link.call::<call::EventsSubscribe>(&messaging_ipc::params::KeyOnly { key: key.clone() })
             .await?;
     }
-    // A repeated --key must ask for the same context again.
+    // A retry with the same --key must produce the same context id.
     let seed =
         letter.key.clone().unwrap_or_else(|| b64::encode(&random::bytes::<16>(&mut SystemRandom)));
     let context_id = draft.context_id.clone().map_or_else(|| derived(&seed, key.as_str()), Ok)?;
@@ -93,7 +94,8 @@ fn derived<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, M
     printable("--key", &format!("broadcast-{}", jcs::canonical(&json!([seed, purpose]))?.hash()))
 }
 
-/// Returns the result or the refusal for one member. Errors: those that every member would get.
+/// Sends to one member, and returns the result or the refusal. Errors: those that every member
+/// would get.
 async fn send_one(
     link: &Link<'_>,
     send: &msg::Send,

@@ -1,4 +1,4 @@
-//! Reads a letter's text, files and options, before its recipient and its sender are known.
+//! Reads a message's text, files and options, before its recipient and sender are resolved.
 //! Spec: §8.2 "msg.send"
 
 use messaging_core::code::Code;
@@ -13,7 +13,7 @@ use crate::body::{Body, Parts};
 use crate::context::Context;
 use crate::fault::Fault;
 
-/// The checked options of a letter to an agent.
+/// The validated options of a message to an agent.
 #[derive(Clone, Debug)]
 pub(super) struct Draft {
     pub(super) context_id: Option<Printable<1, A2A_ID_CHARS>>,
@@ -50,7 +50,7 @@ impl Letter {
 }
 
 impl Draft {
-    /// Returns the call that sends it from the session `key`.
+    /// Builds the parameters for sending the message from the session `key`.
     pub(super) fn to(self, key: SessionKey, to: Target, parts: Parts) -> msg::Send {
         let Self { context_id, idempotency_key, metadata, wake } = self;
         msg::Send { context_id, idempotency_key, metadata, wake, ..msg::Send::new(key, to, parts) }

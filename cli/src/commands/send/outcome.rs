@@ -1,4 +1,4 @@
-//! Tells the sender how far a message got, and when its agent will see it.
+//! Reports a message's delivery status, and when the receiving agent will see it.
 //! Spec: §8.2 "expect"
 
 use messaging_core::stage::Stage;
@@ -13,7 +13,8 @@ use crate::exit::Exit;
 use crate::remedy;
 use crate::render::Report;
 
-/// Whether the recipient's person may be asked before the agent sees it, as far as this machine knows.
+/// Whether the message may need the recipient's approval before the agent sees it, as far as this
+/// device knows.
 pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
     if !matches!(result.stage, Stage::Accepted | Stage::Relayed) {
         return false;
@@ -22,7 +23,8 @@ pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
     known.is_ok_and(|known| known.may_ask_first(&result.to))
 }
 
-/// Says what to do about one of the person's own coding agents that mail does not wake.
+/// Returns advice if the recipient is one of the person's own coding agents and mail does not wake
+/// it.
 pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) -> Option<String> {
     if !matches!(result.expect?, Expect::NextPrompt | Expect::OnRead | Expect::Kept)
         || !is_still_to_be_seen(result.stage)
@@ -44,7 +46,8 @@ pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) ->
     ))
 }
 
-/// What became of a send to whom a person calls `to`. `asks_first` says that the recipient's person may have to allow it.
+/// Builds the report of a send. `to` is the recipient's display name, and `asks_first` means that
+/// their approval may be needed.
 pub(in crate::commands) fn report(
     result: &SendResult,
     to: &str,
@@ -72,7 +75,7 @@ pub(in crate::commands) fn report(
     }
     let report = Report::of(result, text + "\n");
     match refusal {
-        // The result stands on stdout; the step that follows from its code is for the person.
+        // The result goes to stdout, and the next step for its code is a note for the person.
         Some(code) => {
             let step = remedy::of_rejected(code);
             Report { exit: Exit::of(code), ..report }.noting(format!("Next: {step}"))
@@ -82,7 +85,8 @@ pub(in crate::commands) fn report(
     }
 }
 
-/// Whether it only waits for the agent. What is held waits for the person first.
+/// Whether the message is only waiting for the agent. A held message needs the person's approval
+/// first.
 const fn is_still_to_be_seen(stage: Stage) -> bool {
     matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Delivered)
 }

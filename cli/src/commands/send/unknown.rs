@@ -11,7 +11,7 @@ use crate::address::or_teammate;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 
-/// Agents that are named when another one is not known.
+/// The maximum number of running agents listed in an unknown-agent error.
 const AGENTS: usize = 5;
 
 /// Names the unknown agent in the failure, and lists the person's known agents. Other devices learn of a new agent within

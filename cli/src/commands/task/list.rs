@@ -102,7 +102,7 @@ impl State {
     }
 }
 
-/// Which tasks a list shows.
+/// The filter of a task list.
 #[derive(Clone, Debug)]
 struct Filter {
     role: Option<TaskRole>,
@@ -128,7 +128,7 @@ impl Filter {
         Ok(if self.states.is_empty() { None } else { Some(Bounded::new(self.states.clone())?) })
     }
 
-    /// Whether the daemon would list a task.
+    /// Whether a task matches the filter, by the daemon's rules.
     fn fits(&self, role: TaskRole, state: TaskState, peer: &PeerRef) -> bool {
         self.role.is_none_or(|wanted| wanted == role)
             && (self.states.is_empty() || self.states.contains(&state))
@@ -204,7 +204,7 @@ fn table_of_all(context: &Context, names: &Names, page: &TaskPage) -> String {
     table.render(&context.screen)
 }
 
-/// The agent whose tasks are wished, by its full address.
+/// Resolves the `--with` argument to an agent's full address.
 async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
     let wrong = || {
         Fault::usage(

@@ -81,8 +81,8 @@ impl Show {
     }
 }
 
-/// Prints the task and what becomes of it until it ends. A daemon that goes away is waited for, and a task that changed
-/// meanwhile is printed anew.
+/// Prints the task and its changes until it ends. Reconnects if the daemon goes away, and prints
+/// the task again if it changed meanwhile.
 async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report, Fault> {
     let mut link = context.connect().await?;
     let mut shown: Option<(Ms, TaskStatus)> = None;
@@ -134,7 +134,7 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
     }
 }
 
-/// Subscribes, and then looks, so that no change can be missed.
+/// Subscribes and then fetches the task, so that no change is missed.
 pub(super) async fn look(link: &Link<'_>, mailbox: &Mailbox, id: Ulid) -> Result<OneTask, Fault> {
     let key = mailbox.open(link).await?;
     link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
@@ -147,13 +147,13 @@ pub(super) async fn look(link: &Link<'_>, mailbox: &Mailbox, id: Ulid) -> Result
     }
 }
 
-/// Whose task it is.
+/// The owner of a task.
 enum Owner {
     Mailbox,
     Agent,
 }
 
-/// A task of the mailbox or, for the person, of any agent.
+/// Fetches a task of the mailbox or, if the caller is the person, of any agent.
 async fn find(link: &Link<'_>, key: SessionKey, task_id: Ulid) -> Result<(OneTask, Owner), Fault> {
     match link.call::<call::TaskGet>(&Get { key, task_id, role: None }).await {
         Err(fault) if is_elsewhere(link, &fault) => {
@@ -173,7 +173,7 @@ fn changed(screen: &Screen, change: &TaskChange) -> String {
     }
 }
 
-/// Which artifact an update brought, and how much of it.
+/// Describes an artifact update: the artifact's name, and whether it is appended or complete.
 pub(super) fn piece(artifact: &A2aObject, append: bool, last_chunk: bool) -> String {
     let more = if append { "more of " } else { "" };
     let whole = if last_chunk { ", complete" } else { "" };
@@ -187,7 +187,7 @@ fn said(screen: &Screen, status: &TaskStatus) -> String {
     behind(screen.columns(), &head, "  ", &text).join("\n") + "\n"
 }
 
-/// A task for a person, and as it came.
+/// Builds a task's report, as text and as JSON.
 pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTask) -> Report {
     let task = &found.task;
     let mut facts = Facts::default();
@@ -234,7 +234,7 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
     Report::of(found, text)
 }
 
-/// Who asked whom, when that says more than who asks now.
+/// Adds the delegation chain and scope, if they show more than the direct requester.
 pub(in crate::commands) fn chain(facts: &mut Facts, names: &Names, chain: &DelegationSummary) {
     if chain.depth < 2 && chain.scope.is_none() {
         return;
@@ -248,7 +248,7 @@ pub(in crate::commands) fn chain(facts: &mut Facts, names: &Names, chain: &Deleg
     }
 }
 
-/// A text under its head, behind a margin, so that no text can look like a head.
+/// Renders a heading with indented text, so that the text cannot imitate a heading.
 fn block(screen: &Screen, head: &str, text: &str, others: &str) -> String {
     let mut block = format!("\n{head}\n");
     if !text.is_empty() {
@@ -258,7 +258,7 @@ fn block(screen: &Screen, head: &str, text: &str, others: &str) -> String {
     block + others
 }
 
-/// What was said to an executor that ended without having read it.
+/// Lists the follow-ups that the executor had not read when the task ended.
 fn unread(task: &TaskRecord) -> String {
     let is_unread = |sent: &&FollowUp| sent.stage.rank(Track::Mail) < Stage::Read.rank(Track::Mail);
     let unread: Vec<&FollowUp> = task.follow_ups.iter().flatten().filter(is_unread).collect();

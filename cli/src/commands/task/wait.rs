@@ -43,7 +43,7 @@ pub(crate) struct Wait {
     mailbox: SessionName,
 }
 
-/// The longest time between two looks at the task.
+/// The maximum interval between two polls of the task.
 const LOOK: Duration = Duration::from_secs(2);
 
 impl Wait {
@@ -86,7 +86,7 @@ impl Wait {
     }
 }
 
-/// Updates `found` until its task has ended, or waits for input that it has not been given.
+/// Updates `found` until the task ends or needs input that it has not received yet.
 async fn settle(
     context: &Context,
     mailbox: &Mailbox,
@@ -110,7 +110,7 @@ async fn settle(
         {
             return Ok(());
         }
-        // The next look meets a connection that has ended.
+        // The next poll detects a closed connection.
         let _ = timeout(LOOK, link.events.next()).await;
     }
 }

@@ -1,4 +1,4 @@
-//! `messaging tau expose` and `auto-reply`: who answers contacts, besides the person.
+//! `messaging tau expose` and `auto-reply`: the agents and commands that answer contacts.
 
 use std::path::Path;
 
@@ -131,7 +131,7 @@ impl AutoReply {
     }
 }
 
-/// Reads a typed sub-tau's name.
+/// Parses a sub-tau's name from user input.
 pub(super) fn sub(text: &str) -> Result<Sub, Fault> {
     Sub::parse(&input::value(text).trim_start_matches('/').to_ascii_lowercase()).map_err(|rule| {
         Fault::usage(
@@ -141,7 +141,7 @@ pub(super) fn sub(text: &str) -> Result<Sub, Fault> {
     })
 }
 
-/// Checks a command's program as the hub will. `None` for no command.
+/// Checks a command's program by the hub's rules. Returns `None` for an empty command.
 fn checked(context: &Context, argv: Vec<String>) -> Result<Option<Vec<String>>, Fault> {
     let Some(program) = argv.first() else { return Ok(None) };
     let path = Path::new(program);

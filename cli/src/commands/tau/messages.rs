@@ -77,7 +77,7 @@ impl Log {
     }
 }
 
-/// Reads `ADDRESS` or `ADDRESS/SUB`.
+/// Parses `ADDRESS` or `ADDRESS/SUB`.
 fn target(text: &str) -> Result<(Address, Option<Sub>), Fault> {
     match (address(text), input::value(text).rsplit_once('/')) {
         (Err(_), Some((host, sub))) if Address::typed(host).is_ok() => {
@@ -87,7 +87,7 @@ fn target(text: &str) -> Result<(Address, Option<Sub>), Fault> {
     }
 }
 
-/// The text stands behind a margin, so that none of it can look like the head of an entry.
+/// Renders a log entry with its text indented, so that the text cannot imitate an entry's header.
 fn paragraph(context: &Context, entry: &Entry) -> String {
     let screen = &context.screen;
     let way = if entry.direction == Direction::In { "from" } else { "to" };

@@ -47,7 +47,8 @@ pub(crate) struct Set {
 }
 
 impl Init {
-    /// Saves a spine only after it has taken the card, so a typing error cannot break a working setup.
+    /// Runs `tau init`. Saves a spine only after it has accepted the card, so a typo cannot break a
+    /// working setup.
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let mut named = Settings::default();
         named.set("name", &self.name)?;
@@ -59,7 +60,7 @@ impl Init {
         if spine.is_none() && self.token_file.is_some() {
             return Err(Fault::usage("--token-file needs a spine", "add --spine URL."));
         }
-        // Before new keys are stored, because those would keep a later --import from working.
+        // Check the card before storing new keys, which would prevent a later --import.
         if let Some(spine) = spine.as_ref().filter(|_| !self.replace) {
             context
                 .step("reading the card", node.check_card(spine, self.import.as_deref()))
@@ -99,7 +100,7 @@ impl Set {
         let node = super::open(context)?;
         let key = self.key.trim().to_ascii_lowercase().replace('-', "_");
         let settings = json!(node.change_settings(|settings| settings.set(&key, &self.value))?);
-        // The hub reads the others again for each envelope.
+        // Only these settings need a reload. The hub rereads the others for each envelope.
         if matches!(key.as_str(), "enabled" | "name" | "link" | "poll_timeout_seconds") {
             reload(context, &node).await?;
         }
@@ -138,7 +139,7 @@ pub(super) fn status(context: &Context) -> Result<Report, Fault> {
     Ok(if configured { report } else { report.noting(NO_SPINE) })
 }
 
-/// Returns the own address, name and public keys.
+/// Returns this tau's address, name and public keys.
 fn describe(node: &Node) -> Result<(Value, Facts), Fault> {
     let keys =
         node.find_identity()?.map(|identity| (identity.sign_key(), identity.box_key())).unzip();
@@ -152,7 +153,8 @@ fn describe(node: &Node) -> Result<(Value, Facts), Fault> {
     Ok((json, facts))
 }
 
-/// Opens the person's mailbox, has the daemon replace or stop the hub, and waits a moment for that.
+/// Opens the person's mailbox, asks the daemon to restart or stop the hub, and waits briefly for
+/// that.
 async fn reload(context: &Context, node: &Node) -> Result<(), Fault> {
     let is_enabled = node.settings()?.enabled;
     let link = match context.connect().await {

@@ -60,5 +60,5 @@ impl Claim {
     }
 }
 
-/// The longest that one call waits.
+/// The maximum wait of one call.
 const LONGEST: Duration = Duration::from_secs(120);

@@ -40,8 +40,8 @@ pub(crate) struct Create {
     label: Option<Label>,
 }
 
-/// No team stands yet, so `messaging status` cannot say more than the address that was typed.
-fn unheard(fault: Fault) -> Fault {
+/// Suggests checking the typed address. There is no team yet, so `messaging status` would not help.
+fn suggest_address_check(fault: Fault) -> Fault {
     fault.next_if(
         Code::RelayUnavailable,
         "check the --relay address, and that a relay is running there.",
@@ -61,11 +61,11 @@ impl Create {
                 link.call::<call::TeamCreatePinned>(&WithKey { relay_key, params }).await
             }
         };
-        let created = created.map_err(|fault| unheard(fault).at_relay(&relay))?;
+        let created = created.map_err(|fault| suggest_address_check(fault).at_relay(&relay))?;
         let mut facts = Facts::default();
         facts.add("Team", created.team);
         facts.add("You", format!("{}@{}", created.person, created.label));
-        // The team stands, whether its card can be shown or not.
+        // The team was created, so a failure to fetch its card is not an error.
         facts.maybe("Card", super::list(&link).await.ok().and_then(|team| team.card));
         let report = Report::of(&created, facts.render(&context.screen));
         Ok(report.noting("Next: invite a teammate with `messaging team invite <person>`."))
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn a_relay_that_does_not_answer_is_looked_for_at_its_address() {
-        let next = |code| unheard(Fault::new(code, "x")).remedy;
+        let next = |code| suggest_address_check(Fault::new(code, "x")).remedy;
         assert!(next(Code::RelayUnavailable).contains("--relay"));
         assert_eq!(next(Code::Forbidden), Fault::new(Code::Forbidden, "x").remedy);
     }

@@ -159,9 +159,9 @@ async fn stop(
     ))
 }
 
-/// Writes the settings, and has the daemon follow them.
+/// Writes the hosting settings, and asks the daemon to reload them.
 async fn apply(link: &Link<'_>, home: &Path, hosting: Option<&Hosting>) -> Result<(), Fault> {
-    // An older daemon refuses this, before anything is written.
+    // Call this first, so that an older daemon fails before anything is written.
     link.call::<call::TeamReloadHost>(&Nothing {}).await?;
     Hosting::write(home, hosting).map_err(|error| {
         Fault::local(

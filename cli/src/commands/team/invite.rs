@@ -46,7 +46,7 @@ impl Invite {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         super::check_name(&self.person)?;
         let link = context.connect().await?;
-        // Only words to the admin hang on it.
+        // This only affects the notes shown to the admin, so ignore a failure.
         let (is_known, is_local) = match super::list(&link).await {
             Ok(team) => (
                 team.members.iter().any(|member| member.person == self.person),

@@ -35,7 +35,7 @@ impl Join {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let label = super::label(self.label)?;
         let pasted = Pasted::read::<InviteTicket>("Ticket: ", true).await;
-        // A bad ticket is a failure. Input that could not be one is a usage error.
+        // An invalid ticket is a failure. Input of an implausible size is a usage error.
         let exit = if pasted.has_plausible_size() { Exit::Failed } else { Exit::Usage };
         let ticket = pasted.secret::<InviteTicket>().map_err(|fault| Fault { exit, ..fault })?;
         let link = context.connect().await?;

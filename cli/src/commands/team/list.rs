@@ -28,7 +28,7 @@ impl List {
         let screen = &context.screen;
         let mut members =
             Table::new(&["PERSON", "LABEL", "ROLE", "STATE", "JOINED", "DEVICE"], "No devices.");
-        // The roster has them by the letters of their ids, in which nobody finds a person.
+        // The roster is ordered by device id, so sort by person for readability.
         let mut listed: Vec<&Member> = team.members.iter().collect();
         listed.sort_by_cached_key(|member| (member.person.to_string(), member.label.to_string()));
         for member in listed {

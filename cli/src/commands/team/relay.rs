@@ -49,7 +49,7 @@ impl Relay {
     }
 }
 
-/// Reads a pin, also as curl and openssl write it.
+/// Parses a pin. Also accepts the formats of curl and openssl.
 pub(in crate::commands) fn pin(text: &str) -> Result<Hash, &'static str> {
     let text =
         messaging_core::input::value(text).trim_start_matches("sha256//").trim_end_matches('=');
@@ -93,7 +93,7 @@ pub(in crate::commands) async fn await_connection(link: &Link<'_>) {
     }
 }
 
-/// Gives a refusal of the relay its next step.
+/// Adds the next step to an error from the relay.
 async fn explain(link: &Link<'_>, fault: Fault) -> Fault {
     match fault.code {
         Code::Forbidden => {

@@ -35,7 +35,7 @@ pub(crate) struct Remove {
     who: Who,
 }
 
-/// What goes: one machine, or all that a person has in the team.
+/// The target of a removal: one device, or all of a person's devices and invites.
 #[derive(Clone, Debug)]
 enum Who {
     Machine(Named),
@@ -75,9 +75,10 @@ async fn one(context: &Context, link: &Link<'_>, machine: &Named) -> Result<Repo
     }
     let removed = link.call::<call::TeamRemove>(&OneMachine { machine: member.machine }).await?;
     let report = Report::of(&removed, format!("removed {name}\n"));
-    // It is gone, whether the rest can be listed or not: after removing itself, a machine sees no list.
+    // The removal succeeded, so ignore a failure to list: a device that removed itself can no
+    // longer list the team.
     let rest = match super::list(link).await {
-        Ok(team) => still_there(&team, &member),
+        Ok(team) => remaining_access(&team, &member),
         Err(_) => None,
     };
     Ok(match rest {
@@ -86,8 +87,9 @@ async fn one(context: &Context, link: &Link<'_>, machine: &Named) -> Result<Repo
     })
 }
 
-/// Says what else would let the person in, whose machine was just removed.
-fn still_there(team: &Team, removed: &Member) -> Option<String> {
+/// Returns a note on the person's remaining devices and open invites, after one of their devices
+/// was removed.
+fn remaining_access(team: &Team, removed: &Member) -> Option<String> {
     let person = &removed.person;
     let others = team.members.iter().filter(|member| member.machine != removed.machine);
     let mut left: Vec<String> =
@@ -126,7 +128,8 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
     let mut text = String::new();
     let mut revoked = Vec::new();
     let mut removed = Vec::new();
-    // First the invites: a machine that one of them lets in meanwhile is in the list that is read after them.
+    // Revoke the invites first, so that a device that joins meanwhile appears in the list fetched
+    // afterwards.
     for invite_id in open {
         match link.call::<call::TeamRevoke>(&Revoke { invite_id }).await {
             Ok(_) => {
@@ -184,7 +187,7 @@ mod tests {
             "members": [member(DESK, "desk"), member(LAPTOP, "laptop")]});
         let told = |team: &serde_json::Value| {
             let team: Team = serde_json::from_value(team.clone()).unwrap();
-            still_there(&team, &team.members[0])
+            remaining_access(&team, &team.members[0])
         };
         assert!(told(&team).unwrap().starts_with("bob still has bob@laptop. "));
         team["members"] = json!([member(DESK, "desk")]);

@@ -27,7 +27,8 @@ use crate::render::Report;
 
 /// How long a wait lasts without `--timeout`.
 const WAIT: Duration = Duration::from_secs(600);
-/// How long one call waits. In between, the caller looks for workers that wait for approval.
+/// The duration of one poll. Between polls, the caller checks for workers that are waiting for
+/// approval.
 const POLL: Duration = Duration::from_secs(1);
 
 /// A worker, with its activity, or the facts that were observed when it ended.
@@ -73,7 +74,7 @@ impl<'a> Caller<'a> {
         Ok(Self { context, mailbox, link, key })
     }
 
-    /// Returns one worker as it is now.
+    /// Returns a worker's current state.
     pub(in crate::commands) async fn get(&self, name: SessionName) -> Result<Worker, Fault> {
         let found = self.poll(vec![name], false, Duration::ZERO).await?.workers.pop();
         found.ok_or_else(|| Fault::new(Code::NotFound, "no such worker"))
@@ -100,11 +101,12 @@ impl<'a> Caller<'a> {
         any: bool,
     ) -> Result<WaitedWorkers, Fault> {
         let until = Instant::now() + self.context.globals.timeout.map_or(WAIT, Duration::from_secs);
-        // The first answer fixes the names, so that a worker that ends between two calls is not missed.
+        // The first response determines the names, so that a worker that ends between two calls is
+        // not missed.
         let mut latest = self.poll(names, any, Duration::ZERO).await?;
         let mut told = None;
         while !latest.done && Instant::now() < until {
-            self.tell_of_prompts(&latest.workers, &mut told).await;
+            self.note_prompts(&latest.workers, &mut told).await;
             let names = latest.workers.iter().map(|worker| worker.name.clone()).collect();
             match self.poll(names, any, POLL.min(until - Instant::now())).await {
                 Ok(waited) => latest = waited,
@@ -118,7 +120,7 @@ impl<'a> Caller<'a> {
     }
 
     async fn activities(&self) -> BTreeMap<SessionName, Activity> {
-        // An older daemon knows none.
+        // An older daemon reports no activities.
         self.link
             .call::<call::ActivityList>(&KeyOnly { key: self.key.clone() })
             .await
@@ -126,8 +128,8 @@ impl<'a> Caller<'a> {
             .activities
     }
 
-    /// Says which agents have begun to wait for approval after `told`.
-    async fn tell_of_prompts(&self, workers: &[Worker], told: &mut Option<Ms>) {
+    /// Prints a note for each worker that started waiting for approval after the time `told`.
+    async fn note_prompts(&self, workers: &[Worker], told: &mut Option<Ms>) {
         let mut waiting = self.activities().await;
         waiting.retain(|name, it| {
             it.state == ActivityState::Approval
@@ -140,10 +142,10 @@ impl<'a> Caller<'a> {
         }
     }
 
-    /// Waits a moment, and tells whether a worker has ended.
+    /// Waits briefly, and returns whether a worker has ended.
     pub(super) async fn ends_soon(&mut self, worker: &Worker) -> Result<bool, Fault> {
         match self.poll(vec![worker.name.clone()], false, AGAIN).await {
-            // Its name may be a later worker's by now.
+            // Compare the task too, because a later worker may have reused the name.
             Ok(waited) => {
                 Ok(waited.workers.iter().all(|it| it.result.is_some() || it.task != worker.task))
             }
@@ -158,7 +160,7 @@ impl<'a> Caller<'a> {
         let mut found = Vec::new();
         for worker in workers {
             let get = GetObserved { key: self.key.clone(), task: worker.task };
-            // An older daemon has none.
+            // An older daemon reports no observations.
             let observed = self.link.call::<call::WorkerObserved>(&get).await.unwrap_or_default();
             found.push(Observation {
                 worker: worker.clone(),

@@ -39,7 +39,7 @@ pub(super) async fn logs(
     let mut has_ended = worker.result.is_some() || !follow;
     loop {
         file.read_to_end(&mut pending).map_err(|error| failed(&worker, &error))?;
-        // The keeper may be in the middle of a character.
+        // The keeper may have written only part of a multi-byte character.
         let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
         let text = String::from_utf8_lossy(&Vec::from_iter(pending.drain(..end))).into_owned();
         let report = Report::new(json!({"log": text}), shown(context, &worker, &text));
@@ -105,7 +105,7 @@ pub(super) async fn clean(
         workers.push(worker);
     } else {
         worktrees.extend(workers.iter().filter_map(|worker| worktree(worker).ok()));
-        // The daemon forgets old workers, and their worktrees stay.
+        // The daemon forgets old workers, but their worktrees remain.
         worktrees.extend(
             Worktree::all_near(&here()).into_iter().filter(|_| !context.caller().is_agent()),
         );
@@ -165,7 +165,8 @@ pub(super) async fn clean(
     })
 }
 
-/// Finds a worker by its name, or by that of its worktree: a later worker may have taken its own.
+/// Finds a worker by its name or by its worktree's name, because a later worker may have reused the
+/// former.
 pub(super) async fn find(caller: &Caller<'_>, name: SessionName) -> Result<Worker, Fault> {
     let missing = match caller.get(name.clone()).await {
         Err(fault) if fault.code == Code::NotFound => fault,

@@ -12,13 +12,13 @@ use crate::screen::Screen;
 /// The note for an empty list.
 pub(super) const NONE: &str = "No workers are running. Start one with `messaging spawn`.";
 
-/// Follows the name of a worker that has a permission prompt.
+/// The text after the name of a worker that has a pending permission prompt.
 pub(super) const WAITING: &str =
     "is waiting for approval. The person answers with `messaging request list` or `messaging ui`.";
 
 /// Returns a table in which each worker follows its parent, indented on a terminal.
 pub(super) fn tree(screen: &Screen, workers: &[Worker]) -> String {
-    // Parents come first, so each row goes after the rows that are below its parent already.
+    // Parents come first in the input, so insert each row after its parent's existing descendants.
     let mut rows: Vec<&Worker> = Vec::new();
     for worker in workers {
         let parent =
@@ -56,7 +56,7 @@ fn state(worker: &Worker) -> String {
     }
 }
 
-/// Returns everything about one worker.
+/// Renders the details of one worker.
 pub(super) fn details(context: &Context, observation: &Observation) -> String {
     let worker = &observation.worker;
     let mut facts = Facts::default();
@@ -96,7 +96,7 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
                 result.branch.as_ref().map(|branch| format!("Branch: {}\n", one_line(branch, 256))),
             );
         }
-        // The worker chose the names of its files and commits.
+        // This text is untrusted: the worker chose the names of its files and commits.
         text += &if context.caller().is_agent() {
             untrusted(context, worker, &facts.as_str().into())
         } else {
@@ -114,7 +114,8 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
     workers.iter().map(one).collect::<Vec<_>>().join("\n")
 }
 
-/// Names the commands that review a single worker's work, if it may have left any.
+/// Adds the next step for a single worker with a worktree: review its work, or clean up if it left
+/// none.
 pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation]) -> Report {
     let [Observation { worker, observed: Some(observed), .. }] = workers else { return report };
     let name = &worker.name;
@@ -132,7 +133,7 @@ pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation
     }
 }
 
-/// Sets a worker's text apart from ours: fenced for a model, indented for a person.
+/// Marks a worker's text as untrusted: fenced for a model, indented for a person.
 fn untrusted(context: &Context, worker: &Worker, text: &PeerText) -> String {
     let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
     crate::untrusted::block(context, from, FenceKind::Artifact, text)

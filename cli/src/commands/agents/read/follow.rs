@@ -24,14 +24,15 @@ use messaging_ui::names::Names;
 struct Seen(HashMap<(Ulid, bool), Ms>);
 
 impl Seen {
-    /// Records an entry, and returns when it had last changed before; none for a new one.
+    /// Records an entry and returns its previous change time, or `None` if the entry is new.
     fn replace(&mut self, entry: &ConvEntry) -> Option<Ms> {
         let (ConvEntry::Mail { id, direction, .. } | ConvEntry::Task { id, direction, .. }) = entry;
         self.0.insert((*id, *direction == Direction::In), entry.changed_at())
     }
 }
 
-/// Prints the newest entries, and then each new one and each change of a task. It waits for a daemon that went away.
+/// Prints the newest entries, then each new entry and each task update. Reconnects if the daemon
+/// goes away.
 pub(super) async fn follow<'c>(
     context: &'c Context,
     mut link: Link<'c>,
@@ -77,7 +78,8 @@ pub(super) async fn follow<'c>(
     }
 }
 
-/// Subscribes, and then fetches what is new or has changed, the oldest first. At the start, `most` limits how far back it goes.
+/// Subscribes, then fetches new and changed entries, oldest first. On the first call, `most` limits
+/// the number of entries.
 async fn news(
     link: &Link<'_>,
     params: &ReadAgent,
@@ -93,7 +95,8 @@ async fn news(
     {
         conversations.extend(all.into_iter().map(|one| one.conversation));
     }
-    // Entries count as seen only once they are fetched whole, so a restart of the daemon in between loses none.
+    // Entries count as seen only once their full text is fetched, so a daemon restart in between
+    // loses none.
     let mut now_seen = Seen(seen.0.clone());
     let mut news = Vec::new();
     for conversation in conversations {

@@ -1,4 +1,4 @@
-//! The entries of an agent's conversation, each with its whole text.
+//! The entries of an agent's conversation, each with its full text.
 
 use messaging_core::code::Code;
 use messaging_core::jcs;
@@ -30,7 +30,7 @@ pub(super) async fn whole(link: &Link<'_>, entries: &[ConvEntry]) -> Result<Vec<
     let mut whole = Vec::new();
     for listed in entries {
         let (said, results) = match contents(link, listed).await {
-            // It was deleted after it was listed.
+            // The entry was deleted after it was listed.
             Err(fault) if fault.code == Code::NotFound => {
                 (Vec::from_iter(start(listed)), Vec::new())
             }
@@ -41,7 +41,7 @@ pub(super) async fn whole(link: &Link<'_>, entries: &[ConvEntry]) -> Result<Vec<
     Ok(whole)
 }
 
-/// The start of an entry's text, which the list has.
+/// Returns the preview or title that the listing has for an entry.
 fn start(listed: &ConvEntry) -> Option<A2aObject> {
     let text = match listed {
         ConvEntry::Mail { preview, .. } => preview.as_ref()?,
@@ -67,7 +67,7 @@ async fn contents(
     })
 }
 
-/// Paragraphs on a terminal, and one row for each entry in a pipe.
+/// Renders entries as paragraphs on a terminal, or one row each in a pipe.
 pub(super) fn render(screen: &Screen, names: &Names, entries: &[Entry]) -> String {
     if screen.tty && !entries.is_empty() {
         return entries.iter().map(|entry| entry.paragraph(screen, names)).collect();
@@ -84,7 +84,7 @@ pub(super) fn render(screen: &Screen, names: &Names, entries: &[Entry]) -> Strin
 }
 
 impl Entry {
-    /// The listed entry with `text`, and a task's `result`.
+    /// Returns the entry as JSON, with `text` and a task's `result` added.
     pub(super) fn to_json(&self) -> Value {
         let mut json = jcs::to_value(&self.listed).unwrap_or_default();
         for (key, parts) in [("text", &self.said), ("result", &self.results)] {
@@ -109,7 +109,7 @@ impl Entry {
         [when(screen, *at), way.to_owned(), names.peer(peer), kind.to_owned(), state]
     }
 
-    /// The text stands behind a margin, so that none of it can look like the head of an entry.
+    /// Renders the entry with its text indented, so that the text cannot imitate an entry's header.
     fn paragraph(&self, screen: &Screen, names: &Names) -> String {
         let [at, way, peer, kind, state] = self.head(screen, names);
         let way = if way == "in" { "from" } else { "to" };

@@ -22,27 +22,27 @@ use crate::render::{Clock, Report, behind, cut, line, stamp};
 use crate::screen::{Screen, Style};
 use messaging_ui::names::Names;
 
-/// A page of what changed while the daemon was away.
+/// The page size for fetching the changes missed while disconnected.
 const PAGE: u64 = 100;
 
-/// Tasks that are followed.
+/// The state of a followed task list.
 pub(super) struct Follow<'a> {
     context: &'a Context,
     mailbox: Mailbox,
     filter: Filter,
     clock: Clock,
     names: Names,
-    /// How each task stood when it was last shown.
+    /// Each task's state when it was last shown.
     shown: BTreeMap<(Ulid, TaskRole), Shown>,
-    /// When the newest change shown happened.
+    /// The time of the newest change shown.
     newest: Ms,
 }
 
-/// How a task stood when it was shown.
+/// A task's state when it was last shown.
 struct Shown {
     at: Ms,
     status: TaskStatus,
-    /// Whether by a list, which may be ahead of the events.
+    /// Whether the state came from a list, which may be ahead of the events.
     listed: bool,
 }
 
@@ -52,7 +52,7 @@ impl Shown {
     }
 }
 
-/// A line about a change.
+/// A task change to print.
 struct Change<'a> {
     id: Ulid,
     peer: &'a PeerRef,
@@ -63,11 +63,11 @@ struct Change<'a> {
     said: String,
 }
 
-/// Why nothing more is printed.
+/// The reason why following stops.
 enum End {
-    /// Nobody reads the output.
+    /// The output pipe was closed.
     Closed,
-    /// It cannot go on.
+    /// An unrecoverable error.
     Failed(Fault),
 }
 
@@ -84,7 +84,7 @@ impl From<std::io::Error> for End {
 }
 
 impl<'a> Follow<'a> {
-    /// Follows the tasks of a mailbox that a filter lets through.
+    /// Creates a follower for the mailbox's tasks that match a filter.
     pub(super) fn new(context: &'a Context, mailbox: Mailbox, filter: Filter) -> Self {
         let clock = Clock::local();
         let shown = BTreeMap::new();
@@ -92,7 +92,7 @@ impl<'a> Follow<'a> {
         Self { context, mailbox, filter, clock, names: Names::default(), shown, newest }
     }
 
-    /// Prints the list and what becomes of it, until nobody reads it any more.
+    /// Prints the list and then each change, until the output is closed.
     pub(super) async fn run(mut self, limit: u64) -> Result<Report, Fault> {
         match self.follow(limit).await {
             End::Closed => Ok(Report::printed()),
@@ -132,7 +132,7 @@ impl<'a> Follow<'a> {
         }
     }
 
-    /// Opens the mailbox and subscribes. This comes before the look, so that no change can be missed.
+    /// Opens the mailbox and subscribes. Call it before listing, so that no change is missed.
     async fn subscribe(&self, link: &Link<'_>) -> Result<SessionKey, Fault> {
         let key = self.mailbox.open(link).await?;
         link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
@@ -156,14 +156,15 @@ impl<'a> Follow<'a> {
         Ok(())
     }
 
-    /// Prints what changed while the daemon was away, oldest first.
+    /// Prints the changes missed while disconnected, oldest first.
     async fn again(&mut self, link: &Link<'_>) -> Result<(), End> {
         let key = self.subscribe(link).await?;
         let mut missed = Vec::new();
         let mut cursor: Option<Str<1, 512>> = None;
         loop {
             let list = self.filter.params(key.clone(), PAGE)?;
-            // A task that left the states asked for is told too, as it is while the daemon is there.
+            // Drop the state filter, so that a task that left those states is also printed, as it
+            // is while connected.
             let updated_after = Some(self.newest);
             let list = ListTasks { cursor: cursor.take(), updated_after, state: None, ..list };
             let page = link.call::<call::TaskList>(&list).await?;
@@ -231,7 +232,8 @@ impl<'a> Follow<'a> {
             .print_event(&json, &change.text(&self.context.screen, &self.clock, &self.names))?)
     }
 
-    /// Whether a task changed unseen: one that was asked for, or was shown.
+    /// Whether a task has an unprinted change. The task must match the filter or have been shown
+    /// before.
     fn is_missed(&self, task: &TaskListItem) -> bool {
         match self.shown.get(&(task.id, task.role)) {
             Some(shown) => !shown.covers(task.updated_at, &task.status),
@@ -245,13 +247,14 @@ impl<'a> Follow<'a> {
     }
 }
 
-/// The text of a status.
+/// Returns the text of a status message.
 fn said(status: &TaskStatus) -> String {
     status.message.as_ref().map(A2aObject::text).unwrap_or_default()
 }
 
 impl Change<'_> {
-    /// The columns of the list and what was said: one row on a pipe; at a terminal the text stands below, behind a margin.
+    /// Renders the list's columns and the message: one row in a pipe, or with the text indented
+    /// below on a terminal.
     fn text(&self, screen: &Screen, clock: &Clock, names: &Names) -> String {
         let peer = names.peer(self.peer);
         if !screen.tty {

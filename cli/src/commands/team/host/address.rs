@@ -1,4 +1,4 @@
-//! Chooses the address of a hosted relay, and the local one that it listens on.
+//! Chooses a hosted relay's public address and its local listen address.
 //! Spec: §7 "TLS"
 
 use std::io::ErrorKind;
@@ -13,7 +13,7 @@ use crate::{prompt, render};
 
 const PORT: u16 = 8_443;
 
-/// Reads `HOST[:PORT]`, also after `wss://` or `https://`.
+/// Parses `HOST[:PORT]`, with an optional `wss://` or `https://` prefix.
 pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
     let text = input::value(text).trim_start_matches("wss://").trim_start_matches("https://");
     let text = text.trim_end_matches("/v1/connect").trim_end_matches('/');
@@ -71,7 +71,7 @@ fn is_tailscale(ip: IpAddr) -> bool {
     }
 }
 
-/// Returns the local address to listen on, after trying it. `own` is where the hosted relay listens now.
+/// Returns a local address that can be bound. `own` is the hosted relay's current listen address.
 pub(super) fn listener(
     relay: &RelayUrl,
     given: Option<SocketAddr>,

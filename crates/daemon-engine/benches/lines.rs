@@ -1,8 +1,9 @@
-//! What reading and finding costs a daemon that holds 200,000 lines, beside one that holds none: CPU time of one call, over a
-//! store in a file.
+//! Measures the CPU time of one read or search call in a daemon with 200,000 chat messages and in
+//! one with none, each with an on-disk database.
 //! Spec: §8.2 "Chats"
 //!
-//! CPU time, not wall time: it says the same on a busy machine. Sockets are not in it.
+//! CPU time is used because, unlike wall time, it does not change on a busy machine. Socket I/O is
+//! not included.
 #![allow(clippy::unwrap_used, reason = "a bench that cannot be set up should stop")]
 
 use std::io::Write as _;
@@ -24,7 +25,7 @@ use serde_json::{Value, json};
 const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(0) };
 const CONN: ConnId = ConnId(1);
 const LINES: u64 = 200_000;
-/// Rooms, each with one person.
+/// The number of rooms, each with one person.
 const ROOMS: u64 = 40;
 /// How often each call is made.
 const CALLS: usize = 101;
@@ -42,7 +43,7 @@ fn main() {
     }
 }
 
-/// The calls, with what each shows.
+/// Returns the calls to measure, each with its label.
 fn calls() -> Vec<(&'static str, &'static str, Value)> {
     let find = |query: &str| json!({"query": query});
     let within = |query: &str| json!({"query": query, "conversation": "dm:alice"});
@@ -66,7 +67,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value)> {
     ]
 }
 
-/// The median of a call's CPU time, ms.
+/// Returns the median CPU time of a call, in ms.
 fn cost(daemon: &mut Loop<DaemonEngine>, method: &str, params: &Value) -> f64 {
     let mut times: Vec<f64> = (0..CALLS)
         .map(|_| {
@@ -94,7 +95,7 @@ fn cost(daemon: &mut Loop<DaemonEngine>, method: &str, params: &Value) -> f64 {
     times.get(CALLS / 2).copied().unwrap()
 }
 
-/// Milliseconds of CPU that this thread has used.
+/// Returns the CPU time that this thread has used, in ms.
 fn cpu() -> f64 {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     #[allow(clippy::cast_precision_loss, reason = "a bench runs for minutes, not for years")]
@@ -102,7 +103,7 @@ fn cpu() -> f64 {
     ms
 }
 
-/// A daemon of a team of one, with so many lines.
+/// Builds a daemon in a one-person team, with `lines` chat messages.
 fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
     let mut rng = SeededRandom::new(7);
     let keys = IdentityFile::generate(&mut rng);
@@ -159,7 +160,7 @@ fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
     daemon
 }
 
-/// Lines of a dozen words each, in rooms that take turns.
+/// Inserts chat messages of a dozen words each, round-robin across the rooms.
 fn write_lines(fill: &Connection, lines: u64, rng: &mut SeededRandom) {
     let mut insert = fill
         .prepare(
@@ -195,7 +196,7 @@ fn write_lines(fill: &Connection, lines: u64, rng: &mut SeededRandom) {
     }
 }
 
-/// One of a few thousand words, some of them often.
+/// Returns one of a few thousand words. Some are much more frequent than the rest.
 fn word(rng: &mut SeededRandom) -> String {
     const OFTEN: [&str; 8] =
         ["deployment", "failed", "again", "the", "staging", "please", "review", "tomorrow"];

@@ -1,8 +1,9 @@
 //! `config.json` as typed settings, read once at start.
 //! Spec: §8.5
 //!
-//! An unknown key is named and left alone, so that a rolled-back daemon starts; a known key with a
-//! wrong type or value ends the start, because a setting that is silently ignored is worse than none.
+//! An unknown key is reported and ignored, so that a downgraded daemon still starts. A known key
+//! with a wrong type or value aborts startup, because a silently ignored setting is worse than
+//! none.
 
 mod file;
 mod judge;
@@ -32,45 +33,48 @@ pub use notify::Notify;
 pub use settings::{SETTINGS, Setting, Values};
 pub use wake_commands::WakeCommand;
 
-/// The largest `config.json`, bytes.
+/// The maximum size of `config.json`, in bytes.
 pub const CONFIG_BYTES: usize = 65_536;
 
-/// The line and the column, from 1, at which a text stops being JSON. None when it is JSON, be it of a kind that the settings
-/// refuse: with a key twice, or a number that not every reader holds.
+/// Returns the 1-based line and column of the first JSON syntax error. Returns `None` for valid
+/// JSON, even if the settings would reject it for a duplicate key or a number that not every parser
+/// can represent.
 #[must_use]
 pub fn broken_at(text: &[u8]) -> Option<(usize, usize)> {
     let error = serde_json::from_slice::<Value>(text).err()?;
     Some((error.line().max(1), error.column().max(1)))
 }
 
-/// Every setting, with the defaults of §8.5 in the place of absent keys.
+/// All settings, with the defaults of §8.5 for absent keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// The team's relay; written on joining.
     pub relay: Option<RelayUrl>,
     /// `relayKey`: the only key to accept from that relay.
     pub relay_key: Option<Hash>,
-    /// This machine's person; written on joining.
+    /// This device's person; written on joining.
     pub person: Option<RosterPerson>,
-    /// This machine's label; written on joining.
+    /// This device's label; written on joining.
     pub label: Option<Label>,
     /// The team's id; written on joining, so that a device can recover without its database.
     pub team_id: Option<Hash>,
-    /// The directory realm that this home is in for good; one with a relay and a person of its own is in none.
+    /// The directory realm that this home permanently belongs to. A home with its own relay and
+    /// person has none.
     pub realm: Option<Pins>,
-    /// Who runs the daemon in the person's place; then always in a directory realm.
+    /// The host that runs the daemon on the person's behalf. Requires a directory realm.
     pub deployment: Option<Deployment>,
-    /// What one sender machine may hold here.
+    /// The inbox quota for each sending device.
     pub quota: Quota,
-    /// Which of a session's words presence tells others.
+    /// The session details that presence shares with others.
     pub share: Share,
-    /// Whether a sleeping client may be woken over its host.
+    /// Whether an idle client may be woken through its host.
     pub wake_bridge: bool,
-    /// What wakes the client of a session, by the session's name: the machine's person named it.
+    /// The commands that the person configured to wake clients, by session name.
     pub wake_commands: BTreeMap<SessionName, WakeCommand>,
     /// Whether content that looks like a credential is refused.
     pub refuse_secrets: bool,
-    /// How many messages agents of this machine may send on one beginning with no person's act between; `None` is no bound.
+    /// How many messages this device's agents may send in one message chain without human input.
+    /// `None` means no limit.
     pub causal_limit: Option<u64>,
     /// `workers.max`: how many workers may run at once.
     pub max_workers: u64,
@@ -78,9 +82,9 @@ pub struct Config {
     pub approval_wait_seconds: u64,
     /// `collisions`: what happens before an agent changes another's uncommitted work.
     pub collisions: Collisions,
-    /// `files.maxBytes`: the largest file that is sent.
+    /// `files.maxBytes`: the maximum size of a file to send.
     pub max_file_bytes: u64,
-    /// `files.localBytes`: the most that the home keeps of stored files.
+    /// `files.localBytes`: the maximum total size of the stored files kept in the home.
     pub local_file_bytes: u64,
     /// The judge of mail to and from other persons; `None` turns it off.
     pub judge: Option<Judge>,
@@ -90,7 +94,7 @@ pub struct Config {
     pub scp: Option<String>,
     /// The limits on mail between this daemon's own sessions.
     pub local: LocalLimits,
-    /// How long finished things are kept.
+    /// The retention periods for finished records.
     pub retention: Retention,
     /// Days between encryption-key rotations; `None` turns them off.
     pub rotate_enc_days: Option<u16>,
@@ -107,23 +111,24 @@ pub struct Config {
 pub enum Collisions {
     /// The call is refused once.
     Stop,
-    /// The call runs, and both agents are told.
+    /// The call runs, and both agents are notified.
     Tell,
     /// Nothing is recorded or checked.
     Off,
 }
 
-/// The inbox items and bytes held from one sender machine; `None` is no cap.
+/// The limits on inbox items and bytes stored from one sending device. `None` means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quota {
-    /// Items.
+    /// The maximum number of items.
     pub items: Option<u64>,
-    /// Bytes of opened payload.
+    /// The maximum bytes of decrypted payload.
     pub bytes: Option<u64>,
 }
 
 impl Quota {
-    /// Whether one more message of `size` bytes exceeds it, given the count and the size of those that are stored.
+    /// Whether one more message of `size` bytes would exceed the quota, given the count and total
+    /// size of the stored messages.
     pub(crate) fn is_exceeded(self, (items, bytes): (u64, u64), size: u64) -> bool {
         self.items.is_some_and(|most| items >= most)
             || self.bytes.is_some_and(|most| bytes.saturating_add(size) > most)
@@ -145,7 +150,7 @@ impl Default for LocalLimits {
     }
 }
 
-/// The words about a session that presence carries; none by default.
+/// The session details that presence includes. All are off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Share {
     /// The repository's name.
@@ -159,17 +164,17 @@ pub struct Share {
 /// Days before the sweep deletes finished rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
-    /// Read inbox items, acknowledged notices.
+    /// Days for read inbox items and acknowledged notifications.
     pub read_days: u16,
-    /// Unread items whose session is gone.
+    /// Days for unread items whose session has ended.
     pub orphaned_days: u16,
-    /// Settled sent rows.
+    /// Days for sent messages whose delivery has finished.
     pub sent_days: u16,
-    /// Whether what agents sent is kept with its record, for the person.
+    /// Whether the content of agents' sent messages is stored for the person to read.
     pub sent_text: bool,
-    /// Ended tasks.
+    /// Days for ended tasks.
     pub task_days: u16,
-    /// Chat lines.
+    /// Days for chat messages.
     pub transcript_days: u16,
 }
 
@@ -180,7 +185,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Reads the settings of a parsed `config.json` and names the keys it does not know.
+    /// Reads the settings from a parsed `config.json`, and also returns the unknown keys.
     ///
     /// Errors: `invalid_request`, naming the key.
     pub fn read(value: &Value) -> Result<(Config, Vec<ConfigKey>), Failure> {
@@ -190,8 +195,8 @@ impl Config {
         reader.finish().map(|()| (config, keys::unknown(members)))
     }
 
-    /// Sets the three values that create, join and claim write, and keeps everything else of the
-    /// file as it stands, keys of other releases included.
+    /// Sets the three values that create, join and claim write. Preserves the rest of the file,
+    /// including keys from other versions.
     #[must_use]
     pub fn with_membership(
         file: &Map<String, Value>,
@@ -204,7 +209,7 @@ impl Config {
         file
     }
 
-    /// Sets or removes the relay's pin, and keeps everything else of the file.
+    /// Sets or removes the relay's pinned key, and preserves the rest of the file.
     #[must_use]
     pub fn with_relay_key(mut file: Map<String, Value>, key: Option<Hash>) -> Map<String, Value> {
         file.remove("relayKey");
@@ -212,7 +217,7 @@ impl Config {
         file
     }
 
-    /// Sets the names of a personal team, which has no relay.
+    /// Sets the person and label for a personal team, which has no relay.
     #[must_use]
     pub fn with_names(
         file: &Map<String, Value>,
@@ -225,7 +230,7 @@ impl Config {
         file
     }
 
-    /// Sets the team's id, and keeps everything else of the file.
+    /// Sets the team's id, and preserves the rest of the file.
     #[must_use]
     pub fn with_team(file: &Map<String, Value>, team: &Hash) -> Map<String, Value> {
         let mut file = file.clone();
@@ -236,8 +241,8 @@ impl Config {
     /// Every key that this version reads, as a dotted path.
     pub const KEYS: &[&str] = settings::KEYS;
 
-    /// Puts a home into a directory realm, and keeps everything else of the file as it stands. A home's realm never changes:
-    /// the caller has seen that there is none.
+    /// Sets the home's directory realm, and preserves the rest of the file. A home's realm never
+    /// changes, so the caller must have checked that none is set.
     #[must_use]
     pub fn with_realm(file: &Map<String, Value>, realm: &Pins) -> Map<String, Value> {
         let mut file = file.clone();
@@ -245,8 +250,8 @@ impl Config {
         file
     }
 
-    /// Gives a home to a supervising host: from then on no daemon serves it without the host's key. Everything else of the
-    /// file is kept.
+    /// Assigns the home to a supervising host, and preserves the rest of the file. From then on, no
+    /// daemon serves the home without the host's key.
     #[must_use]
     pub fn with_deployment(
         file: &Map<String, Value>,

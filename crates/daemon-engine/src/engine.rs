@@ -54,7 +54,8 @@ use crate::turn::store_health::StoreHealth;
 pub use boot::{Boot, StartError};
 use parts::PARTS;
 
-/// The daemon's brain. It owns what it remembers of the store, and nothing of the world.
+/// The daemon's state machine. It owns the in-memory copy of the stored state, and performs no
+/// external I/O.
 pub struct DaemonEngine {
     pub(crate) facts: Facts,
     pub(crate) supervisor: Option<Supervisor>,
@@ -104,7 +105,8 @@ pub(crate) struct Facts {
 impl DaemonEngine {
     /// Loads the engine from an open store and starts it.
     ///
-    /// The loop is driven with [`Loop::turn`]; what it returns here is carried out first. Errors: [`StartError`].
+    /// Drive the loop with [`Loop::turn`], after first carrying out the effects returned here.
+    /// Errors: [`StartError`].
     pub fn start(
         store: Store,
         boot: Boot,
@@ -119,10 +121,11 @@ impl DaemonEngine {
         Ok((running, first))
     }
 
-    /// The engine as its store has it.
+    /// Loads the engine's state from the database.
     pub(crate) fn load(view: View<'_>, boot: Boot, now: Now) -> Result<Self, StartError> {
         let machine = kv::machine(&view)?;
-        // A roster whose machine was never written is an unfinished create or join: `Start` drops it.
+        // A roster without a stored device id comes from an unfinished create or join. `Start`
+        // drops it.
         let realm = match &boot.config.realm {
             Some(pins)
                 if kv::get(&view, kv::REALM_ID)?
@@ -209,7 +212,8 @@ impl DaemonEngine {
         self.store_health.is_damaged()
     }
 
-    /// Whether this process was up at a time that an envelope of this machine names.
+    /// Whether this process was already running at `at`, the timestamp of an envelope from this
+    /// device.
     pub(crate) fn was_up(&self, at: Ms) -> bool {
         at > self.facts.started.wall
     }
@@ -219,7 +223,7 @@ impl DaemonEngine {
         self.lifecycle.is_stopping()
     }
 
-    /// Reads again what memory holds of the store.
+    /// Reloads the in-memory state from the database.
     fn reload(&mut self, view: &View<'_>, now: Ms) -> Result<(), StoreError> {
         self.home.machine = kv::machine(view)?;
         self.consent.mark_due();
@@ -304,7 +308,7 @@ impl DaemonEngine {
     }
 }
 
-/// Whether an input asks only how the process is, or that it ends: neither needs the store.
+/// Whether an input is a status query or a stop request. Neither needs the database.
 fn is_about_the_process(input: &In) -> bool {
     match input {
         In::Stop => true,
@@ -318,9 +322,9 @@ fn is_about_the_process(input: &In) -> bool {
 /// How an input is answered when its writes failed.
 #[derive(Debug)]
 pub enum Ticket {
-    /// A request: `internal`.
+    /// A request, which is answered `internal`.
     Call(ConnId, RequestId),
-    /// A new connection: it is closed.
+    /// A new connection, which is closed.
     Opened(ConnId),
     /// Any other input has no caller to answer.
     Other,
@@ -391,12 +395,12 @@ impl Machine for DaemonEngine {
             self.reload(cx.tx, cx.now.wall)?;
             self.store_health.reloaded();
         }
-        // Also later, when the first input's writes failed.
+        // Tried on every input, because the first input's writes may have failed.
         if may_write {
             lifecycle::start_once(self, &mut cx)?;
         }
         self.dispatch(&mut cx, input)?;
-        // While the store fails, timers rest: what is due would only fail again at once.
+        // While the database is failing, timers back off: due work would only fail again at once.
         if may_write && (!is_tick || self.store_health.may_try(cx.mono())) {
             self.run_due(&mut cx)?;
             status::refresh(self, &cx)?;
@@ -467,11 +471,11 @@ impl Machine for DaemonEngine {
             let now = Volatile { health, is_damaged, waiters: self.waiters.len(), activity };
             self.changes.settle(wrote, now, out);
         }
-        // Should it fail, the next input tries again.
+        // If the reload fails, the next input tries again.
         if self.store_health.is_stale() && self.reload(&settled.rows, settled.now.wall).is_ok() {
             self.store_health.reloaded();
         }
-        // Only now: of an input that was refused, memory held what no commit has.
+        // Clear the flag only now: after a refused input, memory contained uncommitted changes.
         if !self.store_health.is_stale()
             && let Some(directory) = self.realm.directory_mut()
         {
@@ -482,7 +486,7 @@ impl Machine for DaemonEngine {
     fn deadline(&self) -> Option<Mono> {
         let rest = self.store_health.rest_until();
         if self.is_stopping() {
-            // Nothing else is done any more, however long it is due.
+            // While stopping, no other work runs, even if it is overdue.
             return self.lifecycle.deadline().map(|at| at.max(rest));
         }
         let due = PARTS.iter().filter_map(|part| (part.deadline)(self));

@@ -1,28 +1,29 @@
-//! The log: every event the daemon can write is a row here, with its level and its fields.
+//! Defines every log event of the daemon, with its level and fields.
 //! Spec: §8.1, §12 "Logs"
 //!
-//! A field's type must be [`LogSafe`], so text that a peer or a caller chose cannot reach a log line:
-//! counts, codes, ids that the protocol makes, names of this machine's own sessions, and fixed words only.
+//! A field's type must be [`LogSafe`], so that text chosen by a peer or a caller cannot reach the
+//! log. Only counts, codes, protocol-generated ids, this device's session names and fixed strings
+//! are allowed.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ClientKind, MachineId, SessionName, Ulid};
 use serde_json::Value;
 
-/// How loud an event is. A configured level shows itself and everything louder.
+/// An event's severity. A configured level shows events of that level and all more severe ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// A defect of this program, or a state it cannot leave by itself.
+    /// A bug in this program, or a state that it cannot recover from by itself.
     Error,
     /// Something a person may want to act on.
     Warn,
-    /// The normal course.
+    /// Normal operation.
     Info,
     /// One line per envelope or call.
     Debug,
 }
 
 impl Level {
-    /// The level named `text`; none for another word.
+    /// Parses the level name `text`. Returns `None` if it is unknown.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         match text {
@@ -34,7 +35,7 @@ impl Level {
         }
     }
 
-    /// The level's word in a log line.
+    /// Returns the level's name in the log.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -46,9 +47,9 @@ impl Level {
     }
 }
 
-/// A value that may stand in a log line.
+/// A value that is safe to write to the log.
 pub trait LogSafe {
-    /// The value as it is written.
+    /// Returns the value to log.
     fn logged(&self) -> Value;
 }
 
@@ -88,7 +89,7 @@ macro_rules! log_safe_text {
 
 log_safe_text!(MachineId, Ulid, SessionName, ClientKind);
 
-/// The name of a key of the person's own configuration file.
+/// The name of a key in the person's own configuration file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigKey(pub(crate) String);
 
@@ -98,12 +99,12 @@ impl LogSafe for ConfigKey {
     }
 }
 
-/// An id that the supervising host signed: a device or a member of its own.
+/// A device or member id that the supervising host issued and signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostsId(String);
 
 impl HostsId {
-    /// The id, when it has the look of one: 1 to 128 printable characters of ASCII.
+    /// Accepts an id of 1 to 128 printable ASCII characters.
     pub(crate) fn of(text: &str) -> Option<Self> {
         let fits =
             (1..=128).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
@@ -125,7 +126,7 @@ impl<T: LogSafe> LogSafe for Option<T> {
 
 macro_rules! log_events {
     ($($(#[doc = $doc:literal])* $variant:ident $name:literal $level:ident { $($field:ident: $type:ty),* $(,)? })*) => {
-        /// One line of the log, before its time is put to it.
+        /// A log entry, without its timestamp.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum LogEvent {
             $(
@@ -151,7 +152,7 @@ macro_rules! log_events {
                 }
             }
 
-            /// How loud it is.
+            /// Returns the event's severity.
             #[must_use]
             pub const fn level(&self) -> Level {
                 match self {
@@ -159,7 +160,7 @@ macro_rules! log_events {
                 }
             }
 
-            /// Its fields by name, in their order. An absent one is left out.
+            /// Returns the event's named fields in order, omitting absent ones.
             #[must_use]
             pub fn fields(&self) -> Vec<(&'static str, Value)> {
                 match self {
@@ -181,27 +182,27 @@ macro_rules! log_events {
 }
 
 log_events! {
-    /// The engine has its store, identity and realm.
+    /// The engine has loaded its database, identity and realm.
     DaemonStart "daemon.start" Info { version: &'static str, pid: u32 }
-    /// The engine serves.
+    /// The engine is serving requests.
     DaemonRunning "daemon.running" Info { ms: u64 }
-    /// The machine slept, or its clock was set.
+    /// The device resumed from sleep, or its clock was set.
     DaemonWoke "daemon.woke" Info {}
-    /// A stop was asked for.
+    /// A stop was requested.
     DaemonStopping "daemon.stopping" Info {}
-    /// Everything is closed.
+    /// Shutdown is complete.
     DaemonStopped "daemon.stopped" Info { ms: u64 }
-    /// Others may put things beside the home.
+    /// Other users can write to the home's parent directory.
     HomeParentWritable "home.parent_writable" Warn {}
-    /// A key of `config.json` that this release does not know.
+    /// `config.json` contains a key that this version does not know.
     ConfigUnknownKey "config.unknown_key" Warn { key: ConfigKey }
     /// The store opened.
     StoreOpened "store.opened" Info { schema: u64 }
-    /// A write failed; the word is the store's own.
+    /// A database write failed. `error` is the store's name for the failure.
     StoreFailing "store.failing" Error { error: &'static str }
-    /// A write went through again.
+    /// A database write succeeded after a failure.
     StoreRecovered "store.recovered" Info {}
-    /// The store's log is very large, because somebody has been reading from it for long.
+    /// The database's write-ahead log is very large because of a long-running reader.
     StoreLogLarge "store.log_large" Warn { bytes: u64 }
     /// A connection opened.
     IpcOpen "ipc.open" Debug { conn: u64, tier: &'static str }
@@ -209,17 +210,17 @@ log_events! {
     IpcClose "ipc.close" Debug { conn: u64 }
     /// A connection was refused.
     IpcRefused "ipc.refused" Warn { reason: &'static str }
-    /// A call was answered with an error; `method` is a known one, else `?`.
+    /// A call was answered with an error. `method` is `?` for an unknown method.
     IpcError "ipc.error" Info { method: &'static str, code: Code }
-    /// The host granted a call: to one method, or to its own.
+    /// The host's grant authorized a call. The grant covers one method, or the host's own methods.
     GrantAllowed "grant.allowed" Info { method: &'static str, scope: &'static str, dev: Option<HostsId>, mbr: Option<HostsId> }
-    /// A call's grant was not taken; the word says which rule it broke.
+    /// A call's grant was rejected. `reason` names the rule that it violated.
     GrantRefused "grant.refused" Warn { method: &'static str, reason: &'static str }
-    /// A session's ticket was not taken; the word says which rule it broke.
+    /// A session's ticket was rejected. `reason` names the rule that it violated.
     TicketRefused "ticket.refused" Warn { reason: &'static str }
     /// A session registered for the first time.
     SessionRegistered "session.registered" Info { name: SessionName, agent: ClientKind }
-    /// A session lost its last connection, or said goodbye.
+    /// A session lost its last connection, or unregistered.
     SessionKept "session.kept" Info { name: SessionName, agent: ClientKind }
     /// A worker was created.
     WorkerSpawned "worker.spawned" Info { name: SessionName }
@@ -233,81 +234,85 @@ log_events! {
     NotifyFailed "notify.failed" Warn { through: &'static str, outcome: &'static str }
     /// A session peeked at an agent.
     AgentPeeked "agent.peeked" Info { name: SessionName, by: SessionName, turns: u64 }
-    /// A new key took a kept name over.
+    /// A new key took over a kept session's name.
     SessionTakenOver "session.taken_over" Info { name: SessionName, agent: ClientKind }
-    /// A kept session reached its end.
+    /// A kept session expired.
     SessionExpired "session.expired" Info { name: SessionName, agent: ClientKind }
-    /// The link is being opened; `attempt` counts from 1 since the last welcome.
+    /// The daemon is connecting to the relay. `attempt` counts from 1 since the last welcome.
     RelayConnecting "relay.connecting" Debug { attempt: u32 }
-    /// The relay took the hello; `head` is its roster's last sequence number.
+    /// The relay accepted the hello. `head` is its roster's last sequence number.
     RelayWelcome "relay.welcome" Info { head: u64 }
     /// The link closed.
     RelayClosed "relay.closed" Info { code: Option<u32> }
-    /// The link or the relay did something worth telling; the word is ours.
+    /// The relay or the connection to it had a problem. `reason` is a fixed string of the daemon.
     RelayError "relay.error" Warn { reason: &'static str }
     /// A roster entry was applied.
     RosterApplied "roster.applied" Info { seq: u64, op: &'static str }
     /// A roster entry was refused.
     RosterRefused "roster.refused" Warn { seq: u64, code: Code }
-    /// Two valid entries of one sequence number.
+    /// Two valid roster entries have the same sequence number.
     RosterFork "roster.fork" Error { seq: u64 }
-    /// A member was shown another chain than this machine.
+    /// Another member was shown a different roster chain than this device.
     RosterDiverged "roster.diverged" Error { seq: u64, device: MachineId }
     /// A larger tree head of the key directory was adopted.
     DirAdopted "dir.adopted" Debug { size: u64 }
-    /// A person could not be read at the key directory.
+    /// Fetching a person from the key directory failed.
     DirFetch "dir.fetch" Warn { code: Code }
-    /// The key directory contradicted itself, or this home runs from an older copy.
+    /// The key directory contradicted itself, or this home was restored from an older backup.
     DirAlarm "dir.alarm" Error { kind: &'static str }
     /// This device was removed from its person's account.
     DirUnbound "dir.unbound" Warn {}
-    /// A sign-in through the browser went on.
+    /// A browser sign-in changed state.
     LoginState "login.state" Info { state: &'static str, purpose: Option<&'static str>, code: Option<Code> }
-    /// An envelope waits for its budget.
+    /// An envelope was deferred until its budget allows it.
     InboundDeferred "inbound.deferred" Debug { device: MachineId, r#type: &'static str }
     /// An envelope was dropped without an answer.
     InboundDropped "inbound.dropped" Info { device: Option<MachineId>, r#type: &'static str, code: Code }
     /// An envelope was answered with a rejection.
     InboundRejected "inbound.rejected" Info { device: MachineId, r#type: &'static str, code: Code }
-    /// An ask waits for the person's answer.
+    /// A request is waiting for the person's approval.
     InboundHeld "inbound.held" Info { device: MachineId }
-    /// An ask that waits cannot be shown to the person: what is kept of it is damaged.
+    /// A request that awaits approval cannot be shown, because its stored data is damaged.
     HeldDamaged "held.damaged" Error { device: MachineId }
-    /// A grant from another device of the person was not taken.
+    /// A grant from another of the person's devices was rejected.
     GrantSkipped "grant.skipped" Warn { device: MachineId, code: Code }
-    /// Another person's card was not kept.
+    /// Another person's card was not stored.
     CardSkipped "card.skipped" Debug { device: MachineId, code: Code }
-    /// Grants of a removed device were signed anew; `lapsed` counts those of which a part waits for the person.
+    /// A removed device's grants were signed again. `lapsed` counts those that partly need the
+    /// person's confirmation.
     GrantsResigned "grant.resigned" Info { kept: u64, lapsed: u64 }
     /// A sent envelope ended without being relayed.
     OutboxFinal "outbox.final" Info { id: Ulid, code: Code }
     /// A sent envelope expired in the outbox.
     OutboxExpired "outbox.expired" Info { id: Ulid }
-    /// A call held something that looks like a credential.
+    /// A call was refused because it contained something that looks like a credential.
     SecretRefused "secret.refused" Warn { method: &'static str, kind: &'static str }
-    /// An agent's message was refused: too many go back to one root, and no person acted since.
+    /// An agent's message was refused, because its message chain reached the limit without human
+    /// input.
     LoopRefused "loop.refused" Warn { session: SessionName, root: Ulid }
-    /// This machine has a new encryption key.
+    /// This device has a new encryption key.
     RotateDone "rotate.done" Info {}
-    /// A new encryption key was not published, or a replaced one not erased; the word is ours.
+    /// A new encryption key was not published, or a replaced one was not erased. `reason` is a
+    /// fixed string of the daemon.
     RotateFailed "rotate.failed" Warn { reason: &'static str }
-    /// A host, or a command, was asked to wake a client; `ids` counts what waits for it.
+    /// A host or a command was called to wake a client. `ids` counts the items waiting for the
+    /// client.
     WakeCall "wake.call" Info { outcome: &'static str, ids: u64 }
-    /// The tau hub ended by itself, and is started again after `seconds`.
+    /// The tau hub exited unexpectedly, and restarts after `seconds`.
     TauEnded "tau.ended" Warn { seconds: u64 }
-    /// The SCP server ended by itself, and is started again after `seconds`.
+    /// The SCP server exited unexpectedly, and restarts after `seconds`.
     ScpEnded "scp.ended" Warn { seconds: u64 }
-    /// The relay that this device hosts ended by itself, and is started again after `seconds`.
+    /// The relay that this device hosts exited unexpectedly, and restarts after `seconds`.
     HostedRelayEnded "host.relay_ended" Warn { seconds: u64 }
     /// The home was deleted, so the daemon stops.
     HomeGone "home.gone" Warn {}
-    /// The relay was given this host's wake ticket, or was not.
+    /// The outcome of giving this host's wake ticket to the relay.
     WakeArmed "wake.armed" Info { outcome: &'static str }
-    /// The relay was told to forget it.
+    /// The relay was asked to delete the wake ticket.
     WakeDisarmed "wake.disarmed" Info { outcome: &'static str }
-    /// A copy of the home is held for whoever asked.
+    /// A snapshot of the home is held for the caller.
     SnapshotHeld "snapshot.held" Info { files: u64, bytes: u64 }
-    /// The copy of the home is let go.
+    /// The snapshot of the home was released.
     SnapshotReleased "snapshot.released" Info {}
     /// A retention sweep deleted rows.
     SweepDone "sweep.done" Debug { rows: u64 }

@@ -65,56 +65,57 @@ pub(crate) use dispatch::again;
 use dispatch::dispatch;
 pub(crate) use team::one as one_member;
 
-/// What is known of a call when its handler runs.
+/// The context of a call, passed to its handler.
 pub(crate) struct Call {
     pub(crate) reply: Reply,
     session: Option<SessionRow>,
     /// How much of the method the host's grant allows.
     access: Access,
-    /// What its parameters hold that must not be sent.
+    /// A credential found in the call's parameters, which must not be sent.
     credential: Option<Found>,
 }
 
 impl Call {
-    /// The connection that calls.
+    /// Returns the calling connection.
     fn conn(&self) -> ConnId {
         self.reply.conn
     }
 
-    /// The session of a call that is scoped to one.
+    /// Returns the session of a session-scoped call.
     fn session(&self) -> CallResult<&SessionRow> {
-        // The table says which methods have one; a row that says otherwise answers as for an unknown key.
+        // The method table decides which methods have a session. If its row is wrong, fail as for
+        // an unknown key.
         self.session.as_ref().ok_or_else(no_session)
     }
 }
 
 /// A handler's answer.
 pub(crate) enum Answer<R> {
-    /// It is done.
+    /// The result is ready.
     Now(R),
-    /// A flow answers when it is done.
+    /// The response is sent later, when a flow completes.
     Later,
 }
 
 /// The outcome of a handler.
 pub(crate) type Handled<R> = CallResult<Answer<R>>;
 
-/// The refusal of a parameter that has the right shape and the wrong meaning.
+/// Builds the error for a parameter that is well-formed but has an invalid value.
 fn field(field: &'static str, words: &'static str) -> Halt {
     Halt::Refused(Refusal::field(field, words))
 }
 
-/// The refusal of something that is not here.
+/// Builds a `not_found` error.
 fn not_found(words: &'static str) -> Halt {
     Halt::refused(Code::NotFound, words)
 }
 
-/// The refusal of a key that this connection does not hold.
+/// Builds the error for a session key that this connection has not registered.
 fn no_session() -> Halt {
     Halt::refused(Code::NotFound, "this connection has not registered that session key")
 }
 
-/// A client asks.
+/// Handles a client's request.
 pub(crate) fn request(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -123,7 +124,7 @@ pub(crate) fn request(
 ) -> Result<(), StoreError> {
     match engine.ipc.tier(conn) {
         Some(tier) => dispatch(engine, cx, conn, tier, request),
-        // Its goodbye came first.
+        // The connection has already closed.
         None => Ok(()),
     }
 }

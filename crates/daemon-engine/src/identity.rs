@@ -14,37 +14,38 @@ use messaging_core::version::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// Most bytes of `identity.json`.
+/// The maximum size of `identity.json`, in bytes.
 pub const IDENTITY_BYTES: usize = 65_536;
 
-/// The contents of `identity.json`: every private key of this machine.
+/// The contents of `identity.json`: all of this device's private keys.
 ///
-/// Its `Debug` shows public halves only. The shell reads and writes the file; nothing else leaves this process.
+/// Its `Debug` output shows only public keys. The shell reads and writes the file, and the private
+/// keys leave this process in no other way.
 #[derive(Clone)]
 pub struct IdentityFile {
     /// The signing key and the current encryption key.
     pub identity: Identity,
     /// Retired encryption keys, newest first.
     pub retained: Vec<RetainedKey>,
-    /// A new encryption key whose publication is not settled.
+    /// A new encryption key whose publication is not yet confirmed.
     pub pending: Option<PendingKey>,
 }
 
-/// A retired encryption key, kept for what was sealed before everybody saw its successor.
+/// A retired encryption key, kept to decrypt envelopes sealed before all peers saw its successor.
 #[derive(Clone, Debug)]
 pub struct RetainedKey {
     /// The key.
     pub secret: EncSecret,
-    /// When it is erased.
+    /// When the key will be erased.
     pub until: Ms,
 }
 
-/// A new encryption key that the realm may or may not name yet.
+/// A new encryption key that may or may not be published in the realm yet.
 #[derive(Clone, Debug)]
 pub struct PendingKey {
     /// The key.
     pub secret: EncSecret,
-    /// When it was made.
+    /// When the key was generated.
     pub at: Ms,
 }
 
@@ -79,16 +80,16 @@ impl KeychainChoice {
 }
 
 impl IdentityFile {
-    /// Fresh keys.
+    /// Generates new keys.
     #[must_use]
     pub fn generate(rng: &mut (impl Random + ?Sized)) -> Self {
         Self { identity: Identity::generate(rng), retained: Vec::new(), pending: None }
     }
 
-    /// Reads the object of `identity.json`. Unknown members are ignored.
+    /// Parses the JSON of `identity.json`. Unknown fields are ignored.
     ///
-    /// Errors: `invalid_request`, naming the member; also for a keychain pointer, which holds no keys,
-    /// and for a public half that is not its private half's.
+    /// Errors: `invalid_request`, naming the field. Also for a keychain pointer, which contains no
+    /// keys, and for a public key that does not match its private key.
     pub fn read(value: &Value) -> Result<Self, Failure> {
         if value.get("store").is_some() {
             return Err(Failure::invalid("store (expected private keys, not a keychain pointer)"));
@@ -113,7 +114,7 @@ impl IdentityFile {
         let pending = match value.get("pending") {
             None => None,
             Some(key) => {
-                // Either name is a pending key's time; this program writes `at`.
+                // Both field names are accepted for a pending key's time. This program writes `at`.
                 let at = time(key, "at").or_else(|| time(key, "since"));
                 let at = at.ok_or(Failure::invalid("pending.at"))?;
                 let secret = pair(key, ["pending.enc", "pending.encKey"])?;
@@ -123,7 +124,7 @@ impl IdentityFile {
         Ok(Self { identity: Identity { signing, enc }, retained, pending })
     }
 
-    /// The object of `identity.json`, private keys included: for the identity's own file only.
+    /// Serializes the identity, including private keys. Use only to write `identity.json`.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let seed = self.identity.signing.seed();
@@ -148,25 +149,25 @@ impl IdentityFile {
                 at: key.at,
             }),
         };
-        // A struct of texts and numbers always serialises.
+        // A struct of strings and numbers always serializes.
         serde_json::to_value(file).unwrap_or_default()
     }
 
-    /// The machine these keys are.
+    /// Returns the id of the device that these keys identify.
     #[must_use]
     pub fn machine(&self) -> &MachineId {
         self.identity.machine()
     }
 
-    /// The keys that may open an envelope at `now`: the current one, then the retired ones, newest first, then one
-    /// whose publication is not settled.
+    /// Returns the keys that may decrypt an envelope at `now`: the current one, then the retired
+    /// ones (newest first), then the pending one.
     pub(crate) fn opening_keys(&self, now: Ms) -> Vec<&EncSecret> {
         let retired = self.retained.iter().filter(|key| key.until > now).map(|key| &key.secret);
         let pending = self.pending.iter().map(|key| &key.secret);
         std::iter::once(&self.identity.enc).chain(retired).chain(pending).collect()
     }
 
-    /// Whether the private half of `enc` is here.
+    /// Whether this identity has the private key for `enc`.
     #[must_use]
     pub fn holds(&self, enc: &EncKey) -> bool {
         self.identity.enc.public() == enc

@@ -46,19 +46,20 @@ pub(crate) struct Inbound {
 }
 
 impl Inbound {
-    /// The link is gone: the relay delivers again on the next one.
+    /// Drops the waiting deliveries after a disconnect. The relay redelivers them on the next
+    /// connection.
     pub(crate) fn unlinked(&mut self) {
         self.room.clear();
         self.needs = Needs::default();
     }
 
-    /// When a sender's budget has room for what waits.
+    /// Returns when a sender's budget next allows a waiting delivery.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.room.next_at()
     }
 }
 
-/// An envelope came from the relay.
+/// Handles an envelope from the relay.
 pub(crate) fn arrived(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -71,7 +72,7 @@ pub(crate) fn arrived(
     let waiting = Waiting::new(deliver.env, glance);
     let room = &mut engine.inbound.room;
     if room.holds(&waiting) {
-        // Sent again while it waits.
+        // A duplicate of a delivery that is already waiting.
         return Ok(());
     }
     if !engine.link.is_ready() || room.must_queue_behind_roster(&waiting) {
@@ -84,7 +85,7 @@ pub(crate) fn arrived(
     Ok(())
 }
 
-/// An envelope that this machine sealed to itself: judged like any other, without a relay to ask.
+/// Verifies an envelope that this device sealed to itself, like any other but without a relay.
 pub(crate) fn local(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -93,7 +94,7 @@ pub(crate) fn local(
     verify::judge(engine, cx, checked, Via::Local).map(drop)
 }
 
-/// The roster has more, or the link is ready: what waited for it is judged.
+/// Verifies the deliveries that were waiting for new roster entries or for the relay connection.
 pub(crate) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
@@ -101,7 +102,7 @@ pub(crate) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     take_all(engine, cx, Patience::MayWait)
 }
 
-/// The directory was asked for what an envelope needs: those that waited are judged.
+/// Records the outcome of a directory lookup, and verifies the deliveries that were waiting for it.
 pub(crate) fn learned(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -112,7 +113,8 @@ pub(crate) fn learned(
     resume(engine, cx)
 }
 
-/// The entries up to `asked` were asked for, and came or did not: what waited for them is judged for good.
+/// Handles the end of a roster sync up to `asked`, successful or not. Deliveries that waited for
+/// those entries get a final decision.
 pub(crate) fn synced(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -129,7 +131,8 @@ fn take_all(
     cx: &mut Ctx<'_, '_>,
     patience: Patience,
 ) -> Result<(), StoreError> {
-    // The entries may have removed a device of the person: what it kept out is still kept out of what waited for them.
+    // The entries may have removed one of the person's devices. The restrictions in its grants must
+    // still apply to the waiting deliveries.
     consent::signers::run_due(engine, cx)?;
     for waiting in engine.inbound.room.leave_roster() {
         if !engine.link.is_ready() {
@@ -144,16 +147,18 @@ fn take_all(
     Ok(())
 }
 
-/// Judges what waited for a budget that has room again.
+/// Verifies the deliveries whose sender's budget has refilled.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
     }
-    // This very input may have removed a device of the person: what it kept out is still kept out.
+    // This input may have removed one of the person's devices. The restrictions in its grants must
+    // still apply.
     consent::signers::run_due(engine, cx)?;
     while let Some(waiting) = engine.inbound.room.leave_budget(cx.mono()) {
         if engine.inbound.room.must_queue_behind_roster(&waiting) {
-            // An earlier one of this sender went there when its turn came.
+            // An earlier delivery from this sender is now waiting for the roster, so keep the
+            // order.
             engine.inbound.room.wait_for_roster(waiting);
         } else {
             take(engine, cx, waiting, Patience::MayWait)?;
@@ -162,11 +167,12 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// Whether an envelope whose sender has seen more than this machine may wait for the entries.
+/// Whether an envelope whose sender has a newer roster than this device may wait for the missing
+/// entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Patience {
     MayWait,
-    /// For entries up to this one it has waited already.
+    /// The envelope has already waited for the entries up to this sequence number.
     EndsAt(u64),
 }
 
@@ -195,7 +201,7 @@ fn take(
         }
         Outcome::Behind { env, signer, seq } => match patience {
             Patience::EndsAt(asked) if seq <= asked => withhold(engine, cx, &env, signer, seq)?,
-            // Its proof is kept already; the relay sends it again.
+            // The evidence is already stored. The relay will redeliver the envelope.
             _ if engine.realm.just_asked_for(&signer, cx.mono()) => {}
             Patience::EndsAt(_) | Patience::MayWait => {
                 engine.inbound.room.wait_for_roster(Waiting::new(env, glance));
@@ -206,7 +212,8 @@ fn take(
     Ok(())
 }
 
-/// The relay did not provide entries that a member has seen: the envelope stays unacknowledged, and proves it.
+/// Handles a relay that withholds roster entries that a member has seen. The envelope stays
+/// unacknowledged, and is stored as evidence.
 ///
 /// Spec: §5 "Roster head check" `ahead`
 fn withhold(

@@ -44,7 +44,7 @@ pub(crate) struct Judging {
 }
 
 impl Judging {
-    /// Schedules a first look, for the cases of the previous process.
+    /// Schedules a first check, for cases left by the previous process.
     pub(crate) fn new() -> Self {
         Self { senders: Senders::default(), running: BTreeSet::new(), due: true }
     }
@@ -61,10 +61,10 @@ impl Judging {
     }
 }
 
-/// A message between an own agent and another person's.
+/// A message between one of this person's agents and another person's agent.
 pub(crate) struct Letter<'a> {
     pub(crate) side: Side,
-    /// Its envelope.
+    /// The envelope id.
     pub(crate) id: Ulid,
     /// The other person's device.
     pub(crate) device: MachineId,
@@ -74,7 +74,7 @@ pub(crate) struct Letter<'a> {
     pub(crate) message: &'a Value,
 }
 
-/// The line that the command reads.
+/// The JSON line passed to the judge's command.
 #[derive(Serialize, Deserialize)]
 struct Question {
     side: String,
@@ -120,7 +120,7 @@ pub(crate) fn ask(
     Ok(waits)
 }
 
-/// Stores the verdict of a command that has ended, or the one that `judge.fail` gives.
+/// Stores the verdict of a finished command, or the `judge.fail` fallback if it gave none.
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -165,7 +165,7 @@ fn decide(
     rows::decide(cx.tx, case.seq, verdict, reason)
 }
 
-/// Starts commands, applies verdicts, and answers the senders that have waited long enough.
+/// Starts commands, applies verdicts, and answers the senders whose wait has timed out.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if std::mem::take(&mut engine.judging.due) {
         start(&engine.config, &mut engine.judging.running, cx)?;
@@ -181,7 +181,7 @@ fn start(
 ) -> Result<(), StoreError> {
     for case in rows::all(cx.tx)?.iter().filter(|case| case.verdict.is_none()) {
         match config.judge.as_ref().filter(|judge| judge.enforces || !case.waits) {
-            // The person has turned the judge, or its enforcement, off since.
+            // The person has since turned off the judge or its enforcement.
             None => rows::decide(cx.tx, case.seq, Verdict::Pass, "")?,
             Some(Judge { argv: None, .. }) => {
                 let question = serde_json::from_str(&rows::question(cx.tx, case.seq)?);

@@ -2,9 +2,9 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! The engine has no sockets, files, threads, clocks or random source. The shell lends them, or
-//! carries out an effect and reports the result as an input. A whole daemon therefore runs in a
-//! test, as a [`Loop`](messaging_store::Loop) over a store in memory.
+//! The engine has no sockets, files, threads, clocks or random source. The shell supplies them, or
+//! carries out an effect and reports the result as an input. A whole daemon can therefore run in a
+//! test, as a [`Loop`](messaging_store::Loop) over an in-memory store.
 //!
 //! [`DaemonEngine`] starts from a store and a [`Boot`]. [`In`] and [`Out`] list its inputs and
 //! effects.

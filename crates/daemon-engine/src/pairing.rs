@@ -14,25 +14,26 @@ use serde_json::{Value, json};
 
 use crate::identity::{IdentityFile, pair, private, secret};
 
-/// The contents of `pairing.json`: fresh private keys and what they are for. Its `Debug` shows public halves only.
+/// The contents of `pairing.json`: new private keys and their purpose. Its `Debug` output shows
+/// only public keys.
 #[derive(Clone)]
 pub struct PairingFile {
-    /// What the keys wait for.
+    /// The purpose of the keys.
     pub purpose: Purpose,
     /// The keys.
     pub keys: Identity,
 }
 
-/// What keys wait for; a home waits for one thing at a time.
+/// The purpose of pending keys. A home has only one at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// To found a team.
+    /// Creating a team.
     Found,
-    /// To be admitted by an admin.
+    /// Admission by an admin.
     Pair(Place),
 }
 
-/// The place that an admin may give to the keys.
+/// The membership that an admin may grant to the keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// The relay's connect URL.
@@ -43,14 +44,15 @@ pub struct Place {
     pub team: Hash,
     /// The person.
     pub person: RosterPerson,
-    /// The machine's label.
+    /// The device's label.
     pub label: Label,
 }
 
 impl PairingFile {
-    /// Reads the object of `pairing.json`. Unknown members are ignored.
+    /// Parses the JSON of `pairing.json`. Unknown fields are ignored.
     ///
-    /// Errors: `invalid_request`, naming the member; also for a public half that is not its private half's.
+    /// Errors: `invalid_request`, naming the field. Also for a public key that does not match its
+    /// private key.
     pub fn read(value: &Value) -> Result<Self, Failure> {
         if value.get("v").and_then(Value::as_str) != Some(Version::TEXT) {
             return Err(Failure::invalid("v"));
@@ -74,7 +76,7 @@ impl PairingFile {
         Ok(Self { purpose, keys: Identity { signing, enc } })
     }
 
-    /// The object of `pairing.json`, private keys included: for the pairing's own file only.
+    /// Serializes the pairing, including private keys. Use only to write `pairing.json`.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let seed = self.keys.signing.seed();
@@ -99,18 +101,18 @@ impl PairingFile {
         value
     }
 
-    /// The machine that these keys would be.
+    /// Returns the device id of these keys.
     #[must_use]
     pub fn machine(&self) -> &MachineId {
         self.keys.machine()
     }
 
-    /// The same keys as those of a machine in a team.
+    /// Converts the keys to a member device's identity.
     pub(crate) fn identity(&self) -> IdentityFile {
         IdentityFile { identity: self.keys.clone(), retained: Vec::new(), pending: None }
     }
 
-    /// The place the keys wait for, when it is an admin's to give.
+    /// Returns the requested membership, if the keys are for admission by an admin.
     pub(crate) fn place(&self) -> Option<&Place> {
         match &self.purpose {
             Purpose::Pair(place) => Some(place),

@@ -1,8 +1,8 @@
 //! Layer 1: the verified devices and persons of the realm, and this home's own identity.
 //! Spec: §4, §5 "Realm and anchor", §9 `RealmView`
 //!
-//! [`Realm`] answers the questions that teams and directories share. Only code that changes or
-//! follows a roster uses [`Realm::team`]. Owns `realm`, `home` and `supervisor`.
+//! [`Realm`] provides the queries that teams and directories have in common. Only code that changes
+//! or follows a roster uses [`Realm::team`]. Owns `realm`, `home` and `supervisor`.
 
 mod directory;
 mod history;
@@ -40,17 +40,17 @@ use team::Team;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Device {
     pub(crate) machine: MachineId,
-    /// The key to seal to.
+    /// The device's public encryption key.
     pub(crate) enc: EncKey,
     /// The device's owner.
     pub(crate) person: PersonId,
-    /// Its name among the person's devices.
+    /// The device's name among its person's devices.
     pub(crate) label: Label,
     /// Its role. In a directory realm every device is a member.
     pub(crate) role: Role,
 }
 
-/// The realm.
+/// The verified state of this home's team or key directory.
 #[derive(Debug, Default)]
 pub(crate) struct Realm {
     authority: Authority,
@@ -70,7 +70,7 @@ enum Authority {
     Directory(Box<Directory>),
 }
 
-/// The realm for a verifier, whichever its kind.
+/// A verifier's view of either kind of realm.
 #[derive(Debug)]
 pub(crate) enum AnyView<'r> {
     /// A team.
@@ -99,7 +99,7 @@ pub(crate) struct Profile {
     pub(crate) org: Option<PeerText>,
 }
 
-/// The last time that a device's encryption key was replaced.
+/// The latest replacement of a device's encryption key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rekeyed {
     pub(crate) at: Ms,
@@ -108,17 +108,17 @@ pub(crate) struct Rekeyed {
 }
 
 impl Realm {
-    /// The realm as stored; a chain that no longer verifies is a damaged store.
+    /// Loads the stored realm. A roster that no longer verifies counts as database corruption.
     pub(crate) fn load(view: &View<'_>) -> Result<Self, StoreError> {
         Ok(Team::load(view)?.map(Self::of).unwrap_or_default())
     }
 
-    /// The realm of a team.
+    /// Builds the realm of a team.
     fn of(team: Team) -> Self {
         Self { devices: team.devices(), authority: Authority::Team(Box::new(team)) }
     }
 
-    /// Reads the stored part again, after a failed write.
+    /// Reloads the stored state after a failed write.
     pub(crate) fn reload(&mut self, view: &View<'_>, now: Ms) -> Result<(), StoreError> {
         match &mut self.authority {
             Authority::None => *self = Self::load(view)?,
@@ -141,7 +141,7 @@ impl Realm {
         Ok(())
     }
 
-    /// Which kind of realm it is; none before this home is in one.
+    /// Returns the kind of realm, or `None` if this home is in none.
     pub(crate) fn kind(&self) -> Option<RealmKind> {
         match &self.authority {
             Authority::None => None,
@@ -150,7 +150,7 @@ impl Realm {
         }
     }
 
-    /// The realm for a verifier.
+    /// Returns the realm's view for a verifier.
     pub(crate) fn view(&self) -> Option<AnyView<'_>> {
         match &self.authority {
             Authority::None => None,
@@ -159,7 +159,7 @@ impl Realm {
         }
     }
 
-    /// The realm's id.
+    /// Returns the realm's id.
     pub(crate) fn id(&self) -> Option<&Hash> {
         match &self.authority {
             Authority::None => None,
@@ -177,17 +177,17 @@ impl Realm {
         }
     }
 
-    /// A current device. Cost: one look into a map.
+    /// Returns a current device. Cost: one map lookup.
     pub(crate) fn device(&self, machine: &MachineId) -> Option<&Device> {
         self.devices.get(machine)
     }
 
-    /// The current devices, in the order of their ids.
+    /// Returns the current devices, ordered by id.
     pub(crate) fn devices(&self) -> impl Iterator<Item = &Device> {
         self.devices.values()
     }
 
-    /// The current devices of a person. Cost: one walk over all devices.
+    /// Returns a person's current devices. Cost: one scan of all devices.
     pub(crate) fn devices_of<'r>(&'r self, person: &PersonId) -> impl Iterator<Item = &'r Device> {
         self.devices().filter(move |device| device.person == *person)
     }
@@ -197,7 +197,7 @@ impl Realm {
         self.devices_of(person).next().is_some()
     }
 
-    /// The persons with a current device, in the order of their ids.
+    /// Returns the persons with a current device, ordered by id.
     pub(crate) fn persons(&self) -> BTreeSet<&PersonId> {
         self.devices().map(|device| &device.person).collect()
     }
@@ -210,7 +210,8 @@ impl Realm {
         }
     }
 
-    /// Whether a person has left for good: no device in a team, or erased in a directory.
+    /// Whether a person has left permanently: they have no device in a team, or were erased from a
+    /// directory.
     pub(crate) fn is_gone(&self, person: &PersonId) -> bool {
         match &self.authority {
             Authority::None | Authority::Team(_) => !self.has(person),
@@ -235,7 +236,7 @@ impl Realm {
         }
     }
 
-    /// The persons of the realm that are known here, in the order of their ids.
+    /// Returns the realm's locally known persons, ordered by id.
     pub(crate) fn people(&self) -> BTreeSet<PersonId> {
         match &self.authority {
             Authority::None | Authority::Team(_) => self.persons().into_iter().cloned().collect(),
@@ -254,7 +255,7 @@ impl Realm {
         }
     }
 
-    /// Whether a device was current once and can never be again.
+    /// Whether a device was permanently removed.
     pub(crate) fn was_removed(&self, machine: &MachineId) -> bool {
         match &self.authority {
             Authority::None => false,
@@ -263,7 +264,8 @@ impl Realm {
         }
     }
 
-    /// Whether nothing goes to a device any more that mail was sealed to, by what is known of its person.
+    /// Whether a device that mail was sealed to can no longer receive it, according to its person's
+    /// known record.
     pub(crate) fn has_lost(&self, machine: &MachineId) -> bool {
         self.device(machine).is_none()
             && match &self.authority {
@@ -273,7 +275,7 @@ impl Realm {
             }
     }
 
-    /// The current device that took the place of a removed one.
+    /// Returns the current device that replaced a removed one.
     pub(crate) fn successor(&self, machine: &MachineId) -> Option<MachineId> {
         match &self.authority {
             Authority::None | Authority::Team(_) => None,
@@ -290,7 +292,8 @@ impl Realm {
         }
     }
 
-    /// Whether sends wait until this machine has seen what others have.
+    /// Whether sending is paused until this device has the roster entries that other members have
+    /// seen.
     pub(crate) fn sends_paused(&self) -> bool {
         match &self.authority {
             Authority::None => false,
@@ -313,7 +316,7 @@ impl Realm {
         }
     }
 
-    /// Whether two persons are of one organisation. In a team that is no question.
+    /// Returns whether two persons belong to the same organisation. `None` in a team.
     pub(crate) fn org_tie(&self, own: &PersonId, person: &PersonId) -> Option<OrgTie> {
         let Authority::Directory(directory) = &self.authority else { return None };
         Some(match (directory.org(own), directory.org(person)) {
@@ -341,17 +344,19 @@ impl Realm {
         shown.unwrap_or_else(|| one_line(person.as_str(), WHO_UNITS))
     }
 
-    /// When a current device's encryption key was last replaced, and by whom; none when it has its first one.
+    /// Returns when and by whom a current device's encryption key was last replaced, or `None` if
+    /// it still has its first key.
     pub(crate) fn rekeyed(&self, machine: &MachineId) -> Option<Rekeyed> {
         match &self.authority {
             Authority::None => None,
             Authority::Team(team) => team.rekeyed(machine),
-            // Nobody but the device itself replaces its key there.
+            // In a directory, only the device itself replaces its key.
             Authority::Directory(_) => None,
         }
     }
 
-    /// When a current device's encryption key was published. Cost: for its first one, that of [`stays`](Self::stays).
+    /// Returns when a current device's encryption key was published. Cost: that of
+    /// [`stays`](Self::stays) for a first key.
     pub(crate) fn key_since(&self, machine: &MachineId) -> Option<Ms> {
         if let Authority::Directory(directory) = &self.authority {
             return directory.key_since(self.device(machine)?);
@@ -371,7 +376,8 @@ impl Realm {
         }
     }
 
-    /// Every device that ever was in the realm, as far as this machine knows, by its id. Cost: one walk over the history.
+    /// Returns every known current or former device of the realm, by id. Cost: one scan of the
+    /// history.
     pub(crate) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
         match &self.authority {
             Authority::None => BTreeMap::new(),
@@ -380,12 +386,14 @@ impl Realm {
         }
     }
 
-    /// The devices that a person has and had, by their ids. Cost: that of [`stays`](Self::stays).
+    /// Returns a person's current and former devices, ordered by id. Cost: that of
+    /// [`stays`](Self::stays).
     pub(crate) fn stays_of(&self, person: &PersonId) -> Vec<DeviceSpan> {
         self.stays().into_values().filter(|stay| stay.person == *person).collect()
     }
 
-    /// The label of a device; of one that left, the last it had. Cost: of one that left, that of [`stays`](Self::stays).
+    /// Returns a device's label, or a former device's last label. Cost: that of
+    /// [`stays`](Self::stays) for a former device.
     pub(crate) fn label_of(&self, machine: &MachineId) -> Option<Label> {
         match self.device(machine) {
             Some(device) => Some(device.label.clone()),
@@ -393,7 +401,7 @@ impl Realm {
         }
     }
 
-    /// Returns the newest position in the history of the own person's devices.
+    /// Returns the newest position in the device history of this home's person.
     pub(crate) fn last_place(&self) -> Option<u64> {
         match &self.authority {
             Authority::None => None,
@@ -402,7 +410,7 @@ impl Realm {
         }
     }
 
-    /// The place in that history where the device `own` came in.
+    /// Returns the position in that history at which the device `own` was admitted.
     pub(crate) fn admitted(&self, own: &MachineId) -> Option<u64> {
         match &self.authority {
             Authority::None => None,
@@ -431,5 +439,5 @@ pub(crate) fn nobody() -> Halt {
     Halt::refused(Code::NotFound, "unknown person")
 }
 
-/// The most of a name in a sentence, UTF-16 units.
+/// The maximum length of a name in a sentence, in UTF-16 units.
 const WHO_UNITS: usize = 80;

@@ -1,4 +1,4 @@
-//! The engine from outside: daemons and a relay on one clock, rule by rule.
+//! Black-box tests of the engine's rules, with daemons and a relay on one simulated clock.
 
 mod ancestry;
 mod appends;

@@ -1,4 +1,4 @@
-//! Layer 3: the connection to the relay, and the path of an envelope to it.
+//! Layer 3: the relay connection, and the sending of envelopes over it.
 //!
 //! Owns `link`, `outbox` and `budgets`. [`outbound`] seals and stores, [`outbox`] sends and retries.
 

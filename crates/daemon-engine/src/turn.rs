@@ -1,4 +1,4 @@
-//! Layer 0: the turn that every function is lent, and the engine's inputs and effects.
+//! Layer 0: the turn context that every function receives, and the engine's inputs and effects.
 //!
 //! Owns the open calls, the clock check and the store's health. Uses only the store and the configuration.
 

@@ -1,8 +1,8 @@
 //! Resolves addresses to agent sessions, and predicts when a session will see a message.
 //! Spec: §3 "Resolution", §8.2 "expect", §6.5
 //!
-//! Own sessions come from the store, and others from their device's latest presence, online or not.
-//! Both are described as presence describes them.
+//! This device's sessions come from the database. Other sessions come from their device's latest
+//! presence, whether or not it is online. Both use the presence format.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, MachineId, PersonId, SessionAddress, SessionName};
@@ -28,33 +28,34 @@ pub(crate) struct Known<'e> {
     pub(crate) device: &'e Device,
     pub(crate) session: PresenceSession,
     pub(crate) features: Vec<String>,
-    /// Whether it is a session of this machine.
+    /// Whether the session runs on this device.
     pub(crate) own: bool,
-    /// Whether its machine is connected; this machine always is.
+    /// Whether the session's device is connected. Always true for this device.
     pub(crate) online: bool,
 }
 
-/// Where an address leads.
+/// A resolved address.
 #[derive(Clone, Debug)]
 pub(crate) struct Found<'e> {
     pub(crate) target: Recipient,
-    /// The session, when a presence lists it. A machine answers for the others itself.
+    /// The session, if a presence lists it. Otherwise the target device decides whether the session
+    /// exists.
     pub(crate) known: Option<Known<'e>>,
 }
 
 impl Known<'_> {
-    /// Its full address.
+    /// Returns the session's full address.
     pub(crate) fn address(&self) -> SessionAddress {
         SessionAddress::new(&self.device.person, &self.session.agent, &self.device.label)
     }
 
-    /// Whether it is a person's terminal, which takes no tasks.
+    /// Whether the session is a person's terminal, which accepts no tasks.
     pub(crate) fn is_terminal(&self) -> bool {
         self.session.client.as_str() == "cli"
     }
 
-    /// Whether a message of this person that asks for a wake would wake it. `chain` names the
-    /// persons who passed a request on: trust does not cover a third one.
+    /// Whether a wake request from this device's person would wake the session. `chain` lists the
+    /// persons who forwarded the request: trust does not extend to a third person.
     pub(crate) fn wakes(
         &self,
         engine: &DaemonEngine,
@@ -73,7 +74,8 @@ impl Known<'_> {
         Ok(trusts && chain.iter().all(|person| *person == own || person == theirs))
     }
 
-    /// When it will likely see a message that `wakes` it or not: the first rule that fits.
+    /// Predicts when the session will see a message, given whether the message `wakes` it. The
+    /// first matching rule applies.
     pub(crate) fn expect(&self, wakes: bool) -> Expect {
         if !self.online {
             Expect::Offline
@@ -92,7 +94,7 @@ impl Known<'_> {
 }
 
 impl DaemonEngine {
-    /// Whether a machine is connected, as far as is known here.
+    /// Whether a device is connected, as far as this daemon knows.
     pub(crate) fn is_online(&self, machine: &MachineId) -> bool {
         if self.is_me(machine) {
             self.link.is_ready() || self.is_personal()
@@ -102,7 +104,7 @@ impl DaemonEngine {
     }
 }
 
-/// Every session known here: own ones first, in presence order, then the others by machine.
+/// Returns all known sessions: this device's first, in presence order, then the others by device.
 pub(crate) fn all<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
@@ -114,7 +116,7 @@ pub(crate) fn all<'e>(
     Ok(known)
 }
 
-/// The sessions of a person that have this name.
+/// Returns a person's sessions that have this name.
 fn named<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
@@ -129,7 +131,7 @@ fn named<'e>(
     Ok(known)
 }
 
-/// The terminals of this device's person, on all their devices.
+/// Returns the terminals of this device's person, on all their devices.
 pub(crate) fn own_terminals(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -158,7 +160,8 @@ fn own(
     rows.into_iter().map(seen).collect()
 }
 
-/// The sessions of a stored presence, while its machine is a member of that person.
+/// Returns the sessions in a stored presence, if its device is still a member and belongs to that
+/// person.
 fn listed(engine: &DaemonEngine, row: PresenceRow) -> Vec<Known<'_>> {
     let Some(device) = engine.realm.device(&row.device) else { return Vec::new() };
     if device.person != row.person || engine.is_me(&row.device) {
@@ -177,7 +180,7 @@ fn listed(engine: &DaemonEngine, row: PresenceRow) -> Vec<Known<'_>> {
     row.body.sessions.into_vec().into_iter().map(seen).collect()
 }
 
-/// The one session that an address names.
+/// Resolves an address to exactly one session.
 ///
 /// Errors: `ambiguous_address`, `unknown_session`, `no_recipients`.
 pub(crate) fn resolve<'e>(
@@ -187,7 +190,7 @@ pub(crate) fn resolve<'e>(
 ) -> CallResult<Found<'e>> {
     let mut matches = named(engine, view, &address.person, &address.session)?;
     matches.retain(|known| address.label.as_ref().is_none_or(|label| known.device.label == *label));
-    // A machine that lists a name twice has one such session all the same.
+    // A name that a device lists twice counts as one session.
     matches.dedup_by_key(|known| known.device.machine);
     if matches.len() > 1 {
         let words = match &address.label {
@@ -212,9 +215,9 @@ pub(crate) fn resolve<'e>(
             let devices = engine.realm.devices_of(&address.person);
             let mut devices = devices.filter(|device| device.label == *label);
             match (devices.next(), devices.next()) {
-                // In a directory two devices of a person may have one label.
+                // In a directory, two devices of one person may share a label.
                 (Some(_), Some(_)) => Err(Halt::refused(Code::AmbiguousAddress, ONE_LABEL)),
-                // This machine knows its own sessions: it need not ask itself.
+                // This device knows all its own sessions, so an unlisted one does not exist.
                 (Some(device), _) if engine.is_me(&device.machine) => Err(unknown),
                 (Some(device), _) => {
                     let target = Recipient::of(device, Some(address.session.clone()));
@@ -228,7 +231,7 @@ pub(crate) fn resolve<'e>(
     }
 }
 
-/// The session at a known place, when a presence lists it.
+/// Returns the recipient's session, if a presence lists it.
 pub(crate) fn listed_at<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
@@ -240,7 +243,7 @@ pub(crate) fn listed_at<'e>(
     Ok(known.pop())
 }
 
-/// Classifies a session on another device, for the check of a scope.
+/// Classifies a session on another device for a scope check.
 pub(crate) fn remote(
     engine: &DaemonEngine,
     view: &View<'_>,

@@ -13,7 +13,8 @@ use crate::store::agent_history::{self, Entry, Part, Source};
 use crate::store::sessions::SessionId;
 use crate::store::{inbox, sent, tasks};
 
-/// A page of a conversation, oldest first, and whether there is more in the direction read.
+/// Returns a page of a conversation, oldest first, and whether more entries follow in the paging
+/// direction.
 pub(crate) fn page(
     view: &View<'_>,
     session: SessionId,

@@ -46,7 +46,7 @@ pub(crate) fn filter<'a>(
     }))
 }
 
-/// Mail that holds every word of `query`, newest first.
+/// Finds mail that contains every word of `query`, newest first.
 pub(crate) fn search(
     view: &View<'_>,
     query: &str,
@@ -92,7 +92,7 @@ pub(crate) fn index(tx: &mut Tx<'_>) -> Result<bool, StoreError> {
     })
 }
 
-/// The next page of everything, oldest first.
+/// Returns the next page of all mail and chat messages, oldest first.
 pub(crate) fn page(
     view: &View<'_>,
     filter: &Filter<'_>,
@@ -129,7 +129,7 @@ fn held(view: &View<'_>, names: &mut Names, place: &Cursor) -> Result<Option<Hel
     Ok(whole(view, place)?.map(Held::Mail))
 }
 
-/// One message of an agent with its content, received or else sent.
+/// Returns an agent's message with its content. Looks in received mail first, then in sent mail.
 pub(crate) fn message(view: &View<'_>, id: Ulid) -> Result<Option<HeldMail>, StoreError> {
     let at = |table| whole(view, &Cursor { at: Ms(0), id, table });
     at(Table::Inbox)?.map_or_else(|| at(Table::Sent), |mail| Ok(Some(mail)))
@@ -201,14 +201,15 @@ fn load(view: &View<'_>, place: &Cursor) -> Result<Option<(HeldMail, Option<Valu
     }
 }
 
-/// The part of a text around the first of the words, when it holds all of them.
+/// Returns the text around the first search word, if the text contains all the words.
 fn excerpt(text: &str, words: &[String]) -> Option<String> {
     let folded = text.to_lowercase();
     let first = words.first()?;
     if !words.iter().all(|word| folded.contains(word.as_str())) {
         return None;
     }
-    // Folding may change lengths: the place is counted in characters, and an excerpt need not be exact.
+    // Case folding may change lengths, so the position is counted in characters. An excerpt need
+    // not be exact.
     let before = folded.get(..folded.find(first.as_str())?)?.chars().count();
     let from = before.saturating_sub(BEFORE_CHARS);
     let cut: String = text.chars().skip(from).collect();
@@ -216,26 +217,26 @@ fn excerpt(text: &str, words: &[String]) -> Option<String> {
     Some(format!("{start}{}", utf16_cut(&cut, views::PREVIEW_UNITS)))
 }
 
-/// A place as callers carry it.
+/// Encodes a position as a cursor string for callers.
 fn cursor(place: Option<&Cursor>) -> Option<String> {
     let text = serde_json::to_vec(place?).ok()?;
     Some(b64::encode(&text))
 }
 
-/// The place that a caller brings back; none when it is none.
+/// Decodes a caller's cursor string. Returns `None` if it is invalid.
 pub(crate) fn place(cursor: &str) -> Option<Cursor> {
     json::decode(&json::parse(&b64::decode(cursor).ok()?, CURSOR_BYTES).ok()?).ok()
 }
 
-/// A place as text, with room to spare.
+/// The size limit of a cursor's JSON, with some headroom.
 const CURSOR_BYTES: usize = 128;
-/// Places that are read at once.
+/// The number of positions read per query.
 const STEP: usize = 200;
-/// Messages that one search looks at.
+/// The maximum number of messages that one search scans.
 const LOOKS: usize = 2_000;
-/// Bytes of text that one search looks at, before the message that goes past it.
+/// The maximum bytes of text that one search scans. The last message may exceed the limit.
 const LOOK_BYTES: usize = 8 << 20;
-/// Bytes of one page: an IPC line less its framing.
+/// The size limit of a page: one IPC line minus its framing.
 const PAGE_BYTES: usize = LINE_BYTES - 1_048_576;
 /// Characters that an excerpt shows before the match.
 const BEFORE_CHARS: usize = 40;

@@ -1,7 +1,9 @@
-//! Records and lists what an agent has not been told: mail, ended tasks, failed sends, chat.
+//! Records and lists an agent's news, which it has not yet been shown: mail, ended tasks, failed
+//! sends and chat messages.
 //! Spec: §11 "After-tool delivery"
 //!
-//! [`offers`] holds receipts back until the model got an entry. [`waiters`] wakes an idle agent.
+//! [`offers`] delays receipts until the model has received an entry. [`waiters`] wakes an idle
+//! agent.
 
 pub(crate) mod offers;
 pub(crate) mod waiters;
@@ -34,13 +36,14 @@ use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
 use crate::turn::ctx::Ctx;
 
-/// Records a task's new state, which its session did not cause, if the agent has to act on it.
+/// Records a task state change that the session did not cause, if the agent has to act on it.
 pub(crate) fn task_changed(cx: &mut Ctx<'_, '_>, row: &TaskRow) -> Result<(), StoreError> {
     let kind = match row.role {
         TaskRole::Requester if is_under_way(row.state) => return Ok(()),
         TaskRole::Requester => Kind::Requested,
         TaskRole::Executor if !row.state.is_terminal() => return Ok(()),
-        // A request that the agent has not seen says by itself that its task has ended.
+        // If the agent has not seen the request yet, the request itself will show that the task has
+        // ended.
         TaskRole::Executor if inbox::is_unseen(cx.tx, &row.request_id)? => return Ok(()),
         TaskRole::Executor => Kind::Executed,
     };
@@ -62,7 +65,7 @@ pub(crate) fn undelivered(cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), Sto
         Some(id) => tasks::get(cx.tx, id, role)?,
         None => None,
     };
-    // An undelivered request ends its task, and that is the news.
+    // An undelivered request ends its task, so the task's end is reported instead.
     if task.as_ref().is_some_and(|task| task.request_id == row.id) {
         return Ok(());
     }
@@ -99,7 +102,7 @@ pub(crate) fn line_refused(cx: &mut Ctx<'_, '_>, line: &LineRow) -> Result<(), S
     news::add(cx.tx, session.id, Kind::Undelivered, line.id)
 }
 
-/// The first `limit` entries of a session's news, the most urgent first.
+/// Returns the first `limit` entries of a session's news, most urgent first.
 pub(crate) fn list(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -130,7 +133,7 @@ fn items(
     audience: Audience<'_>,
     limit: usize,
 ) -> Result<Vec<NewsEntry>, StoreError> {
-    // Most calls find nothing, and need not look for terminals.
+    // Most calls find nothing, so skip the terminal lookup.
     if inbox::count_unseen(view, session, audience)? == 0 {
         return Ok(Vec::new());
     }
@@ -146,7 +149,7 @@ fn items(
     Ok(rows.iter().map(entry).collect())
 }
 
-/// The guarded person in whose peer turn the task of an entry runs.
+/// Returns the guarded person in whose peer turn the entry's task runs.
 fn peer_of(entry: &NewsEntry) -> Option<&PersonId> {
     match entry {
         NewsEntry::Task { task, consent: ConsentClass::Guarded, .. }
@@ -166,7 +169,8 @@ fn is_for(audience: Audience<'_>, entry: &NewsEntry) -> bool {
     }
 }
 
-/// A row as clients see it; none when what it names is gone, or no longer needs the agent.
+/// Converts a row to a news entry. Returns `None` if its subject was deleted or no longer needs the
+/// agent.
 fn entry(
     engine: &DaemonEngine,
     view: &View<'_>,

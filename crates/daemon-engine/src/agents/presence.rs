@@ -25,14 +25,14 @@ use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, presence};
 use crate::turn::ctx::Ctx;
 
-/// When the next presence is due.
+/// The schedule for publishing presence.
 #[derive(Debug, Default)]
 pub(crate) struct Presence {
-    /// A session changed since the last one, or the link is new.
+    /// Whether a session has changed since the last presence, or the relay connection is new.
     changed: bool,
     last_sent: Option<Mono>,
     linked: bool,
-    /// Whether the host reports a visible window of the person. False after a start.
+    /// Whether the host reports that the person has a visible window. False at startup.
     attached: bool,
 }
 
@@ -42,24 +42,25 @@ impl Presence {
         self.changed = true;
     }
 
-    /// Records whether the host shows a window of the person.
+    /// Records whether the person has a visible window in the host.
     pub(crate) fn attach(&mut self, attached: bool) {
         self.changed |= self.attached != attached;
         self.attached = attached;
     }
 
-    /// The link is ready: the relay may know nothing of this machine.
+    /// Schedules a presence for a new relay connection, because the relay may have none for this
+    /// device.
     pub(crate) fn linked(&mut self) {
         self.linked = true;
         self.changed = true;
     }
 
-    /// The link is gone.
+    /// Records that the relay connection was lost.
     pub(crate) fn unlinked(&mut self) {
         self.linked = false;
     }
 
-    /// When the next one is due, while the link is ready.
+    /// Returns when the next presence is due, or `None` while disconnected.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         if !self.linked {
             return None;
@@ -77,14 +78,15 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// Sends a presence, if anything may be sent. Its number is stored before it goes.
+/// Sends a presence, if sending is allowed. Stores its sequence number first.
 pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.link.takes_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
     engine.presence.changed = false;
     engine.presence.last_sent = Some(cx.mono());
-    // A store that was rolled back must not fall silent behind its own past: the clock lifts the number over it.
+    // The wall clock is a lower limit for the number, so that peers do not ignore presence as stale
+    // after a database rollback.
     let seq = kv::number(cx.tx, kv::PRESENCE_SEQ)?.saturating_add(1).max(cx.wall().0);
     kv::set(cx.tx, kv::PRESENCE_SEQ, &seq.to_string())?;
     let mut rows = sessions::open(cx.tx)?;
@@ -128,7 +130,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     Ok(())
 }
 
-/// Whether the host reports no visible window of the person. False without a host. Spec: §6.5
+/// Whether the host reports that the person has no visible window. False without a host. Spec: §6.5
 pub(crate) fn is_away(engine: &DaemonEngine) -> bool {
     engine.has_host() && !engine.presence.attached
 }
@@ -152,7 +154,7 @@ pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> 
         agent: row.name,
         client: row.agent,
         state: if kept { Activity::Idle } else { row.state },
-        // Hooks put mail before the agent without its asking.
+        // Hooks deliver mail to the agent without the agent polling.
         tier: if row.hooks || reach.trusted { Tier::Push } else { row.tier },
         since: row.since,
         kept,
@@ -181,7 +183,8 @@ pub(crate) fn received(
     };
     let device = &envelope.from.device;
     if engine.home.machine.as_ref() == Some(device) {
-        // Our own comes back only from a copy of this home, or from before this home was restored.
+        // This device's own presence arrives only from a copy of this home, or from before this
+        // home was restored.
         let last = kv::number(cx.tx, kv::PRESENCE_SEQ)?;
         if body.seq.0 > last && engine.was_up(envelope.ts) {
             engine.link.heard_twin(cx);

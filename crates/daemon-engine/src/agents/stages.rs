@@ -19,9 +19,11 @@ use crate::store::sent::{self, StageChange};
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 
-/// Moves a sent message to a stage, unless it is there or past it, or its delivery has ended.
+/// Advances a sent message to a stage, unless it has already reached that stage or its delivery has
+/// ended.
 ///
-/// An envelope with a line has its record with the line; what has none (receipts, presence) is left alone.
+/// A chat message's envelope is tracked with the chat message. Untracked envelopes (receipts,
+/// presence) are ignored.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -39,13 +41,13 @@ pub(crate) fn advance(
     row.stage = stage;
     row.code = code;
     row.history.push(StageChange { stage, code, at });
-    // An update of a task is read by no agent: once it is stored there, nothing more comes.
+    // No agent reads a task update, so `Delivered` is its last stage.
     let is_message = row.r#type == SealedType::Message;
     let settled = stage.is_final()
         || matches!(stage, Stage::Read | Stage::Replied)
         || (stage == Stage::Delivered && !is_message);
     sent::set_stage(cx.tx, &row, settled.then_some(at))?;
-    // A cancel that fails ends its task, and that is the news.
+    // A failed cancel ends its task, so the task's end is reported instead.
     if stage.is_final() && row.r#type != SealedType::TaskCancel {
         news::undelivered(cx, &row)?;
     }
@@ -105,9 +107,9 @@ pub(crate) fn receipt(
     Ok(true)
 }
 
-/// Marks what a message answers as replied, when it comes from the machine that was written to.
+/// Marks the original message as replied, if the reply comes from the device that it was sent to.
 ///
-/// A follow-up that names its task's request is no reply. Spec: §8.4
+/// A follow-up that refers to its task's request does not count as a reply. Spec: §8.4
 pub(crate) fn replied(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -127,7 +129,7 @@ pub(crate) fn replied(
     }
 }
 
-/// How long a relay has to deliver what it holds, ms.
+/// How long the relay gets to deliver its queued envelopes, in ms.
 const LISTEN_MS: u64 = 60_000;
 /// The most rows that expire in one turn.
 const AT_ONCE: usize = 500;

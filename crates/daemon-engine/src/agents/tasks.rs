@@ -1,4 +1,4 @@
-//! Keeps the requester's and the executor's record of a task in step.
+//! Keeps the requester's and the executor's records of a task in sync.
 //! Spec: §6.1 to §6.3, §6.2
 //!
 //! Only the executor changes a task's state. Its device stores the change and the update envelopes
@@ -24,13 +24,13 @@ use serde_json::{Map, Value, json};
 use crate::store::tasks::{Contents, TaskRow};
 use crate::turn::ctx::Ctx;
 
-/// The start of a request's text. Spec: §8.2
+/// Builds a task title from the start of the request's text. Spec: §8.2
 pub(crate) fn title<'a>(texts: impl Iterator<Item = &'a str>) -> String {
     let text = texts.collect::<Vec<_>>().join("\n");
     utf16_cut(&text, TITLE_UNITS).to_owned()
 }
 
-/// The status that every record begins with.
+/// Builds the initial status of a task record.
 pub(crate) fn submitted(at: Ms) -> Value {
     json!({"state": TaskState::Submitted.as_str(), "timestamp": Timestamp::of(at).as_str()})
 }
@@ -46,7 +46,7 @@ fn status(state: TaskState, message: Option<Value>, at: Ms) -> Value {
     Value::Object(status)
 }
 
-/// The message of a status: parts that the executor's side wrote.
+/// Builds a status message from parts written on the executor's side.
 fn status_message(id: Ulid, row: &TaskRow, parts: Value) -> Value {
     json!({
         "messageId": id.as_str(), "contextId": row.context_id, "taskId": row.id.as_str(), "role": "ROLE_AGENT",
@@ -54,7 +54,7 @@ fn status_message(id: Ulid, row: &TaskRow, parts: Value) -> Value {
     })
 }
 
-/// The status that this daemon writes by itself: a state and a fixed text.
+/// Builds a status that the daemon itself reports: a state and a fixed text.
 fn own_status(cx: &mut Ctx<'_, '_>, row: &TaskRow, state: TaskState, text: &str, at: Ms) -> Value {
     let message = status_message(cx.ulid(), row, json!([{"text": text}]));
     status(state, Some(message), at)
@@ -81,13 +81,13 @@ fn length(value: &Value) -> u64 {
     value.to_string().len() as u64
 }
 
-/// The length of a title, UTF-16 units.
+/// The maximum length of a title, in UTF-16 units.
 const TITLE_UNITS: usize = 120;
 /// How far task updates may be dated ahead, in ms: the clock skew that peers accept, less a minute.
 const AHEAD_MS: u64 = CLOCK_SKEW_MS - 60_000;
-/// Most artifacts of a task.
+/// The maximum number of artifacts in a task.
 const MOST_ARTIFACTS: usize = 64;
-/// Most messages of a task, its request among them.
+/// The maximum number of messages in a task, including its request.
 const MOST_MESSAGES: usize = 100;
 /// The size limit of the executor's record. A record and one change must fit one IPC line.
 const EXECUTOR_BYTES: u64 = 3 * 1_048_576;

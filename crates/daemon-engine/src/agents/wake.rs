@@ -1,9 +1,10 @@
 //! Wakes an agent's client when mail arrives and no connection holds its session.
 //! Spec: §8.6, §12 "Wake bridge"
 //!
-//! This module decides for which mail, whom to call, how many at once, and when to retry. The call
-//! is an effect ([`Out::Wake`]), and its result an input ([`In::Woken`](crate::In::Woken)). The
-//! state is in memory; after a restart, mail waits for the client's next read.
+//! This module decides which mail triggers a wake-up, which host to call, how many calls run at
+//! once, and when to retry. The call is an effect ([`Out::Wake`]), and its result is an input
+//! ([`In::Woken`](crate::In::Woken)). The state is in memory, so after a restart mail waits for the
+//! client's next read.
 //!
 //! A command in `config.json` takes precedence over the host that the session named.
 
@@ -35,7 +36,7 @@ pub use opencode::{REGISTRATION_BYTES, Registration, wake_body, wake_path};
 /// Pending wake-ups for clients that are not connected.
 #[derive(Debug, Default)]
 pub(crate) struct Wakes {
-    /// Items of turns that are not committed yet.
+    /// Items filed in turns that are not yet committed.
     fresh: Vec<(SessionId, Ulid)>,
     lines: BTreeMap<SessionId, Line>,
     last_call: u64,
@@ -46,9 +47,9 @@ pub(crate) struct Wakes {
 struct Line {
     ids: VecDeque<Ulid>,
     call: Option<Call>,
-    /// The next call of this session is not made before.
+    /// The earliest time for this session's next call.
     rest_until: Mono,
-    /// How long the session is left alone after a call, ms.
+    /// The pause after each call for this session, in ms.
     rest_ms: u64,
 }
 
@@ -56,9 +57,9 @@ struct Line {
 struct Call {
     id: WakeId,
     ids: Vec<Ulid>,
-    /// Tries that were made.
+    /// The number of attempts so far.
     tries: usize,
-    /// When the next one is due; none while one is under way.
+    /// When the next attempt is due. `None` while one is in progress.
     again: Option<Mono>,
 }
 
@@ -69,10 +70,10 @@ impl Call {
 }
 
 impl Wakes {
-    /// When something is due.
+    /// Returns when the next call is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         if self.under_way() >= MAX_CALLS {
-            // The end of a call is an input.
+            // No timer is needed: the end of a call arrives as an input.
             return None;
         }
         self.lines.values().filter_map(Line::due).min()
@@ -91,7 +92,7 @@ impl Line {
 
     /// Drops pending wake-ups, because a client connected or none can be called. A running call
     /// ends by itself.
-    fn forget_what_waits(&mut self) {
+    fn drop_pending(&mut self) {
         self.ids.clear();
         match &mut self.call {
             Some(call) if call.is_under_way() => call.tries = usize::MAX,
@@ -99,12 +100,13 @@ impl Line {
         }
     }
 
-    /// Whether nothing is left to do, nor to remember.
+    /// Whether this state can be dropped: no items, no call and no remaining pause.
     fn is_over(&self, now: Mono) -> bool {
         self.ids.is_empty() && self.call.is_none() && self.rest_until <= now
     }
 
-    /// The ids of the call that is due, and the how-manieth try it is: those of them that still wait.
+    /// Returns the ids for the due call and its attempt number. Omits items that are no longer
+    /// waiting.
     fn next_call(
         &mut self,
         rows: &View<'_>,
@@ -147,7 +149,7 @@ pub(crate) fn arrived(
     row: &InboxRow,
     session: &SessionRow,
 ) -> Result<(), StoreError> {
-    // The person's own command runs for a session of any tier.
+    // A command that the person configured runs for a session of any tier.
     let asks = row.wake || (row.wake_hint && has_command(&engine.config, session));
     if asks
         && !engine.ipc.holds(session)
@@ -170,7 +172,7 @@ pub(crate) fn is_muted(
     Ok(policy.chat == EffectiveChat::Muted)
 }
 
-/// An attempt has ended.
+/// Handles the end of a wake attempt, and schedules a retry after a transient failure.
 pub(crate) fn ended(wakes: &mut Wakes, cx: &mut Ctx<'_, '_>, call: WakeId, end: WakeEnd) {
     let now = cx.mono();
     let lines = &mut wakes.lines;
@@ -209,7 +211,7 @@ pub(crate) fn settle(
     }
     let sessions: Vec<SessionId> = engine.wakes.lines.keys().copied().collect();
     for session in sessions {
-        // A store that cannot be read is met by the next turn.
+        // If the database cannot be read, the next turn handles the error.
         let Ok(row) = sessions::get(rows, session) else { return };
         let host = row
             .filter(|row| row.closed_at.is_none() && !engine.ipc.holds(row))
@@ -217,7 +219,7 @@ pub(crate) fn settle(
         let free = engine.wakes.under_way() < MAX_CALLS;
         let Some(line) = engine.wakes.lines.get_mut(&session) else { continue };
         let Some(host) = host else {
-            line.forget_what_waits();
+            line.drop_pending();
             continue;
         };
         if !free || line.due().is_none_or(|due| due > now.mono) {
@@ -268,13 +270,13 @@ fn host_of(config: &Config, row: &SessionRow) -> Option<WakeHost> {
     })
 }
 
-/// Calls at once. Spec: §8.6
+/// The maximum number of concurrent calls. Spec: §8.6
 const MAX_CALLS: usize = 4;
-/// Items that one call names. Spec: §8.6
+/// The maximum number of items in one call. Spec: §8.6
 const MAX_IDS: usize = 16;
-/// Items that wait for calls of one session.
+/// The maximum number of items queued for one session.
 const MAX_WAITING: usize = 1_000;
-/// Before the second, third and fourth try. Spec: §8.6
+/// The delays before the second, third and fourth attempts. Spec: §8.6
 const RETRIES_MS: [u64; 3] = [1_000, 2_000, 4_000];
 /// The pause after a command, so that a client that starts slowly is not started twice.
 const COMMAND_REST_MS: u64 = 60_000;

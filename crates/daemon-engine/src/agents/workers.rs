@@ -40,7 +40,8 @@ const CHECK_MS: u64 = 1_000;
 /// How long a keeper whose process is unknown may stay disconnected, in ms.
 const RECONNECT_MS: u64 = 3_000;
 
-/// The output that the results in one answer share, in bytes, so that the answer fits an IPC line.
+/// The total output of all results in one response, in bytes, so that the response fits an IPC
+/// line.
 const ANSWER_BYTES: usize = 1_048_576;
 
 /// A worker's last report.
@@ -51,11 +52,11 @@ pub(crate) struct Ending {
     pub(crate) cut: bool,
     /// `None` for a lost keeper.
     pub(crate) end: Option<End>,
-    /// `None` if the keeper is lost, or reports no facts.
+    /// `None` if the keeper is lost or reports no observations.
     pub(crate) observed: Option<Observed>,
 }
 
-/// The calls that wait for workers, and the schedule of the keepers' checks.
+/// The calls that wait for workers, and the schedule for checking keepers.
 #[derive(Debug)]
 pub(crate) struct Workers {
     pub(crate) waits: Waits,
@@ -67,7 +68,7 @@ pub(crate) struct Workers {
 }
 
 impl Workers {
-    /// Schedules a first check, for the workers of the previous process.
+    /// Schedules a first check, for workers left by the previous daemon process.
     pub(crate) fn new(now: Mono) -> Self {
         let waits = Waits::default();
         let absent = BTreeSet::new();
@@ -85,7 +86,7 @@ impl Workers {
     }
 }
 
-/// Checks the keepers when that is due, and answers the waits that are over.
+/// Checks the keepers if a check is due, and answers the waits that have finished.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if engine.workers.next_check.is_some_and(|at| at <= cx.mono()) {
         check_keepers(engine, cx)?;
@@ -178,7 +179,7 @@ pub(crate) fn hand_back(
         ended_at: cx.wall(),
         branch: row.branch.clone(),
     };
-    // First, so that the task can end: a running worker's task only starts a stop.
+    // Store the result first: ending the task of a running worker would only request a stop.
     row.result = Some(result.clone());
     workers::update(cx.tx, &row)?;
     workers::set_observed(cx.tx, row.session, &observed)?;
@@ -189,7 +190,8 @@ pub(crate) fn hand_back(
     }
     sessions::end(cx, &session)?;
     engine.ipc.release(&session);
-    // Nothing waits for an ended worker, or the next one of its name would get it.
+    // Reject messages that await approval for this worker, or the next worker with its name would
+    // get them.
     for waiting in held::for_session(cx.tx, session.id)? {
         held::delete(cx.tx, &waiting)?;
         notices::answered(cx, &waiting.id)?;
@@ -222,7 +224,7 @@ fn end_task(
         let value = json!({"artifactId": name, "name": name, "parts": [{"text": text}]});
         let artifact = Some(Artifact { value, append: false, last_chunk: None });
         let report = Report { artifact, ..Report::default() };
-        // If the worker has filled its task, the output is only in the result.
+        // If the task has reached its size limit, the output is stored only in the result.
         row = split_refusal(executor::report(engine, cx, row.clone(), report, DAEMON))?
             .unwrap_or(row);
     }

@@ -1,4 +1,4 @@
-//! Keeps what each agent is doing, in memory only.
+//! Tracks each agent's current activity, in memory only.
 //! Spec: §11 "Activity and approvals"
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use crate::store::sessions::SessionId;
 #[derive(Debug, Default)]
 pub(crate) struct Activities {
     sessions: BTreeMap<SessionId, Entry>,
-    /// Grows with each change, so that watchers are told.
+    /// Incremented on each change, so that watchers are notified.
     version: u64,
 }
 
@@ -37,12 +37,13 @@ pub(crate) struct ToolCall {
 }
 
 impl ToolCall {
-    /// Escapes control characters. Applying them, as for output, would let a carriage return hide a command's start.
+    /// Creates a call with control characters escaped. Interpreting them, as is done for output,
+    /// would let a carriage return hide the start of a command.
     pub(crate) fn new(tool: &str, detail: &str, digest: Option<Digest>) -> Self {
         Self { tool: tool.into(), detail: one_line(&secrets::redact(detail), 300).into(), digest }
     }
 
-    /// Returns the activity of an agent that is at this call.
+    /// Builds the activity of an agent that is making this call.
     pub(crate) fn activity(&self, state: ActivityState, since: Ms) -> Activity {
         let detail = Some(self.detail.clone()).filter(|detail| !detail.is_empty());
         Activity { state, since, tool: Some(self.tool.clone()), detail }
@@ -54,7 +55,7 @@ impl Activities {
         self.version
     }
 
-    /// Records whether a turn runs.
+    /// Records whether a turn is running.
     pub(crate) fn set_working(&mut self, session: SessionId, is_working: bool, now: Ms) {
         let old = self.sessions.get_mut(&session);
         if old.as_ref().is_none_or(|old| old.is_working != is_working) {
@@ -89,7 +90,8 @@ impl Activities {
         }
     }
 
-    /// Restarts a session's time in its state, because a prompt has interrupted that state.
+    /// Resets the start time of a session's state, because a permission prompt interrupted that
+    /// state.
     pub(crate) fn resumed(&mut self, session: SessionId, now: Ms) {
         self.sessions.entry(session).and_modify(|entry| entry.since = now);
     }

@@ -1,7 +1,8 @@
-//! Holds agents' permission prompts until they are answered, withdrawn or late, in memory only.
+//! Holds agents' permission prompts until they are answered, withdrawn or time out, in memory only.
 //! Spec: §11 "Activity and approvals"
 //!
-//! Only [`Approvals::answer`] allows anything. Every other end of a prompt is the decision `none`.
+//! Only [`Approvals::answer`] can allow a call. A prompt that ends in any other way gets the
+//! decision `none`.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,7 +20,7 @@ use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, Notification, NotificationKind, Out};
 
-/// The most prompts of one agent.
+/// The maximum number of open prompts per agent.
 pub(crate) const PER_AGENT: usize = 16;
 /// How long a prompt waits before the person is notified, in ms.
 pub(crate) const NOTIFY_MS: u64 = 6_000;
@@ -33,11 +34,11 @@ pub(crate) struct Approvals {
     open: Vec<Prompt>,
     ended: VecDeque<Ulid>,
     workers: BTreeMap<SessionId, History>,
-    /// Grows with each change, so that watchers are told.
+    /// Incremented on each change, so that watchers are notified.
     version: u64,
 }
 
-/// A prompt that waits.
+/// A pending permission prompt.
 #[derive(Debug)]
 pub(crate) struct Prompt {
     pub(crate) session: SessionId,
@@ -45,7 +46,7 @@ pub(crate) struct Prompt {
     pub(crate) call: ToolCall,
     pub(crate) dialog: Dialog,
     pub(crate) is_workers: bool,
-    /// The hook that waits, and until when. `None` if the prompt is only reported.
+    /// The waiting hook and its deadline. `None` if the prompt is only reported.
     pub(crate) waiter: Option<(Reply, Mono)>,
     pub(crate) notify_at: Option<Mono>,
 }
@@ -55,7 +56,7 @@ pub(crate) struct Prompt {
 pub(crate) struct History {
     pub(crate) denied: Sample,
     pub(crate) unanswered: Sample,
-    /// When the last one that waited went unanswered.
+    /// When a prompt last timed out unanswered.
     pub(crate) timed_out_at: Option<Ms>,
 }
 
@@ -64,7 +65,7 @@ impl Prompt {
         format!("{} {}", self.call.tool.as_untrusted(), self.call.detail.as_untrusted())
     }
 
-    /// Lets its hook go. The prompt is then only reported.
+    /// Answers the waiting hook. The prompt is then only reported.
     fn release(&mut self, cx: &mut Ctx<'_, '_>, decision: &Decision) {
         if let Some((reply, _)) = self.waiter.take() {
             reply.result(cx, decision);
@@ -151,12 +152,12 @@ impl Approvals {
         self.workers.remove(&session).unwrap_or_default()
     }
 
-    /// Lets go of the hooks that waited only because the person was away.
+    /// Releases the hooks that waited only because the person was away.
     pub(crate) fn returned(&mut self, cx: &mut Ctx<'_, '_>) {
         self.give_up(cx, |prompt| !prompt.is_workers && prompt.dialog != Dialog::Meanwhile);
     }
 
-    /// Ends the waits that are over, and notifies the person of each long wait once.
+    /// Ends the waits that have timed out, and notifies the person once about each long wait.
     pub(crate) fn run_due(&mut self, cx: &mut Ctx<'_, '_>, notify: &Notify) {
         let now = cx.mono();
         self.give_up(cx, |prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now));
@@ -174,7 +175,7 @@ impl Approvals {
         }
     }
 
-    /// Stops waiting for some prompts. Those that a terminal shows stay listed.
+    /// Stops waiting for the matching prompts. Prompts shown in a terminal stay listed.
     fn give_up(&mut self, cx: &mut Ctx<'_, '_>, is_late: impl Fn(&Prompt) -> bool) {
         for prompt in
             self.open.iter_mut().filter(|prompt| prompt.waiter.is_some() && is_late(prompt))
@@ -190,7 +191,7 @@ impl Approvals {
         self.take(|prompt| prompt.waiter.is_none() && prompt.dialog == Dialog::Never);
     }
 
-    /// Drops the prompts whose hook has gone, and returns their sessions.
+    /// Drops the prompts whose hook has disconnected, and returns their sessions.
     pub(crate) fn closed(&mut self, conn: ConnId) -> Vec<SessionId> {
         let gone = self.take(|prompt| prompt.is_waited_for_by(|reply| reply.conn == conn));
         gone.iter().map(|prompt| prompt.session).collect()

@@ -1,10 +1,11 @@
 //! Loop protection: limits the agent messages in one chain without human input.
 //! Spec: §8.3 "Loop guard"
 //!
-//! The loop guard counts pairs, and a ring of agents has many pairs. Here each message is traced to
-//! a root by `replyTo`, task, delegation and context. An agent's messages to anyone but the sender
-//! it answers share one root until a person acts, so a ring through other devices is limited too.
-//! Nothing of this is on the wire. See `docs/decisions/0012-a-causal-budget.md`.
+//! The loop guard counts per pair, and a ring of agents has many pairs. This module instead traces
+//! each message to a root through `replyTo`, task, delegation and context. All of an agent's
+//! messages, except replies to the sender, share one root until a person acts, so a ring through
+//! other devices is limited too. None of this is sent on the wire. See
+//! `docs/decisions/0012-a-causal-budget.md`.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
@@ -26,26 +27,27 @@ use crate::turn::ctx::{CallResult, Ctx};
 /// The links from an outgoing message to earlier ones.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CausalLinks<'a> {
-    /// The task that it goes on with, or on whose behalf it asks for another.
+    /// The task that the message continues, or on whose behalf it requests another task.
     pub(crate) task: Option<&'a TaskRow>,
-    /// The item, or the sent message, that it answers.
+    /// The inbox item or sent message that the message replies to.
     pub(crate) reply_to: Option<&'a Ulid>,
-    /// The context that its sender named.
+    /// The context id that the sender specified.
     pub(crate) context: Option<&'a str>,
 }
 
-/// Where a message that is about to be sent belongs.
+/// An outgoing message's position in a message chain.
 #[derive(Clone, Debug)]
 pub(crate) struct CausalPosition {
-    /// Its root; none when it is one.
+    /// The chain's root. `None` if the message is itself the root.
     root: Option<Ulid>,
-    /// The session that sends it, when it opens what the session does of its own accord.
+    /// The sending session and its run, if this message sets the root for that session's
+    /// own-initiative messages.
     opens: Option<(SessionId, Run)>,
-    /// Whether an agent sends it, and not a person at a terminal.
+    /// Whether the sender is an agent rather than a person at a terminal.
     counts: bool,
 }
 
-/// Finds where a message belongs, and whether there is room for it.
+/// Finds a message's chain, and checks that the chain is within its limit.
 ///
 /// Errors: `loop_guard`, naming the root.
 pub(crate) fn place(
@@ -61,7 +63,7 @@ pub(crate) fn place(
     let run = causal_budget::run(cx.tx, session.id)?;
     let known = named(cx.tx, ties)?.filter(|trace| trace.at > run.since);
     let own = match &known {
-        // A delegation carries its chain, which ends by itself.
+        // A delegation carries its own chain, which has its own limit.
         Some(trace) if ties.task.is_none() => forwards(cx.tx, &trace.root, to)?,
         Some(_) => false,
         None => true,
@@ -103,7 +105,7 @@ impl CausalPosition {
         Err(Refusal::new(Code::LoopGuard, words).into())
     }
 
-    /// Remembers the message as envelope `id`.
+    /// Records the message under envelope `id`.
     pub(crate) fn write(
         &self,
         cx: &mut Ctx<'_, '_>,
@@ -186,7 +188,7 @@ pub(crate) fn person_spoke(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The newest trace that a message to be sent names.
+/// Returns the newest trace that an outgoing message refers to.
 fn named(view: &View<'_>, ties: &CausalLinks<'_>) -> Result<Option<Trace>, StoreError> {
     if let Some(task) = ties.task
         && let Some(trace) = causal_budget::get(view, &task.request_id)?
@@ -247,7 +249,7 @@ fn behind(
     }
 }
 
-/// Whether a daemon generated this context id. A name like `main` covers many conversations.
+/// Returns the context id if a daemon generated it. A name like `main` covers many conversations.
 fn daemon_named(context: &str) -> Option<&str> {
     Ulid::parse(context).ok().map(|_| context)
 }

@@ -1,8 +1,8 @@
-//! Tells watching connections that something has changed, so that they read again what they show.
+//! Notifies watching connections of a change, so that they refresh their display.
 //! Spec: §8.2 "Events"
 //!
-//! A connection is told once and then has to ask again. A slow reader therefore gets no backlog, and no handler has to
-//! know what is on a screen.
+//! A connection is notified once and must then watch again. A slow reader therefore gets no
+//! backlog, and no handler needs to know what a client displays.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::turn::input::{ConnId, Out};
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     watchers: BTreeSet<ConnId>,
-    /// What the watchers have seen.
+    /// The state that the watchers last saw.
     seen: Option<Volatile>,
 }
 
@@ -27,7 +27,7 @@ pub(crate) struct Volatile {
     pub(crate) is_damaged: bool,
     /// How many agents can be woken.
     pub(crate) waiters: usize,
-    /// Grows when an agent's activity or its prompts change.
+    /// Increases when an agent's activity or its prompts change.
     pub(crate) activity: u64,
 }
 
@@ -42,12 +42,12 @@ impl Changes {
         self.watchers.remove(&conn);
     }
 
-    /// Whether any connection waits.
+    /// Whether any connection is watching.
     pub(crate) fn is_watched(&self) -> bool {
         !self.watchers.is_empty()
     }
 
-    /// Tells every watcher, if the turn wrote rows or `now` differs from what they have seen.
+    /// Notifies every watcher if the turn wrote rows or `now` differs from the state they last saw.
     pub(crate) fn settle(&mut self, wrote: bool, now: Volatile, out: &mut Effects<Out>) {
         // The first watcher reads after this turn, so it sees `now`.
         if wrote || self.seen.as_ref().is_some_and(|seen| *seen != now) {

@@ -1,4 +1,4 @@
-//! Remembers which warnings each agent has had, and which it has yet to be told, in memory only.
+//! Tracks the collision warnings that each agent has received or has pending, in memory only.
 //! Spec: §11 "Collisions"
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use crate::store::sessions::SessionId;
 
 /// How long an agent may repeat a change after its warning.
 const PASS_MS: u64 = 600_000;
-/// The most collisions that wait for one agent, and that one refusal lists.
+/// The maximum number of collisions queued for one agent, or listed in one refusal.
 pub(crate) const MOST_TOLD: usize = 16;
 
 /// The warnings of each running agent.
@@ -20,15 +20,16 @@ pub(crate) struct Warnings(BTreeMap<SessionId, Warned>);
 
 #[derive(Debug, Default)]
 struct Warned {
-    /// The changes that it was warned about in its own worktree, and when each pass expires.
+    /// The changes in its own worktree that the agent was warned about, and until when each may be
+    /// repeated.
     passes: BTreeMap<Change, Mono>,
-    /// The changes that it was told about because of another worktree.
+    /// The changes that the agent was warned about because of another worktree.
     elsewhere: BTreeSet<Change>,
     untold: Vec<Collision>,
 }
 
 impl Warnings {
-    /// Whether a session needs a warning that a change meets an edit.
+    /// Whether a session must be warned that a change collides with an edit.
     pub(crate) fn is_due(
         &self,
         session: SessionId,
@@ -42,10 +43,10 @@ impl Warnings {
         })
     }
 
-    /// Records that warning.
+    /// Records that a session was warned about a change.
     pub(crate) fn given(&mut self, session: SessionId, change: &Change, edit: &Edit, now: Mono) {
         let warned = self.0.entry(session).or_default();
-        // Forgetting costs one repeated warning for each change.
+        // Clearing costs at most one repeated warning per change.
         if warned.passes.len() + warned.elsewhere.len() >= 2 * MOST_EDITS {
             warned.passes.clear();
             warned.elsewhere.clear();
@@ -57,7 +58,7 @@ impl Warnings {
         }
     }
 
-    /// Keeps a collision for the session's next hook.
+    /// Queues a collision for the session's next hook.
     pub(crate) fn queue(&mut self, session: SessionId, collision: Collision) {
         let untold = &mut self.0.entry(session).or_default().untold;
         untold.extend((untold.len() < MOST_TOLD).then_some(collision));

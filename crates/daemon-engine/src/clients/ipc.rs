@@ -23,7 +23,7 @@ use crate::turn::calls::{CallKey, Calls, Duty};
 use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Tier};
 
-/// The connections.
+/// The open IPC connections.
 #[derive(Debug, Default)]
 pub(crate) struct Ipc {
     connections: BTreeMap<ConnId, Connection>,
@@ -33,20 +33,20 @@ pub(crate) struct Ipc {
     hosts: BTreeSet<ProcessId>,
 }
 
-/// Programs that run agents which are remembered.
+/// The maximum number of harness processes that are remembered.
 const HOSTS: usize = 1_024;
 
 #[derive(Debug)]
 struct Connection {
     tier: Tier,
     lineage: Lineage,
-    /// By the hash of the key.
+    /// The sessions that the connection holds, by key hash.
     held: BTreeMap<String, Held>,
     /// The subscription to notifications, if any.
     notices: Option<Following>,
-    /// Whether it subscribes to conversation changes.
+    /// Whether the connection subscribes to conversation changes.
     conv: bool,
-    /// Whether it hears of what the person's agents exchange.
+    /// Whether the connection subscribes to the traffic of the person's agents.
     agents: bool,
 }
 
@@ -57,7 +57,7 @@ type Lines = bool;
 #[derive(Clone, Copy, Debug)]
 struct Following {
     lines: Lines,
-    /// When the host's grant that allowed it ends.
+    /// When the host's grant for this subscription expires.
     until: Option<Now>,
 }
 
@@ -66,11 +66,13 @@ struct Held {
     key: SessionKey,
     session: SessionId,
     subscribed: bool,
-    /// Whether the session's tickets are over: the key is remembered, and gives nothing.
+    /// Whether the session's tickets have expired. The key is then remembered, but grants no
+    /// access.
     has_lapsed: bool,
 }
 
-/// The address of an answer. A waiting call keeps it; the answer to a closed connection is dropped.
+/// The destination of a response. A waiting call keeps it. A response to a closed connection is
+/// dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) conn: ConnId,
@@ -85,7 +87,7 @@ impl Reply {
         Self { _duty: calls.open((conn, id.clone())), conn, id, method }
     }
 
-    /// Whether it answers this call.
+    /// Whether this reply belongs to the given call.
     pub(crate) fn is_for(&self, (conn, id): &CallKey) -> bool {
         self.conn == *conn && self.id == *id
     }
@@ -107,12 +109,12 @@ impl Reply {
 }
 
 impl Ipc {
-    /// The socket a connection came through; none when it is gone.
+    /// Returns the tier of the socket that a connection uses, or `None` if it has closed.
     pub(crate) fn tier(&self, conn: ConnId) -> Option<Tier> {
         self.connections.get(&conn).map(|connection| connection.tier)
     }
 
-    /// The session that `conn` registered under a key.
+    /// Returns the session that `conn` registered under a key.
     pub(crate) fn session(&self, conn: ConnId, key_hash: &str) -> Option<SessionId> {
         Some(self.connections.get(&conn)?.held.get(key_hash)?.session)
     }
@@ -132,9 +134,10 @@ impl Ipc {
         }
     }
 
-    /// Makes a session's key this connection's.
+    /// Binds a session's key to this connection.
     pub(crate) fn hold(&mut self, conn: ConnId, key: SessionKey, row: &SessionRow) {
-        // On the other socket a person's own program may speak for a session too.
+        // Only on the agent socket: on the admin socket, a person's own program may also act for a
+        // session.
         let agent =
             self.connections.get(&conn).filter(|it| it.tier == Tier::Agent && !row.is_cli());
         if let Some(host) = agent.and_then(|connection| connection.lineage.host) {
@@ -195,14 +198,15 @@ impl Ipc {
         self.hosts.contains(process)
     }
 
-    /// Whether the client was seen to be the person, at a terminal.
+    /// Whether the client was identified as the person at a terminal.
     pub(crate) fn is_typed(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(&conn);
         connection.is_some_and(|it| it.tier == Tier::Admin && it.lineage.is_typed)
             && !self.is_in_agents_shell(conn)
     }
 
-    /// Whether nothing shows an agent behind the client, and it has a terminal or visible parents (R30).
+    /// Whether the client shows no sign of an agent, and has a terminal or visible parent processes
+    /// (R30).
     pub(crate) fn is_positively_person(&self, conn: ConnId) -> bool {
         let is_seen = |it: &Connection| it.lineage.has_terminal || it.lineage.host.is_some();
         self.connections.get(&conn).is_some_and(|it| it.tier == Tier::Admin && is_seen(it))
@@ -235,7 +239,7 @@ impl Ipc {
         }
     }
 
-    /// Sends notices to `conn` from now on, until `until` where there is one.
+    /// Subscribes `conn` to notifications, until `until` if given.
     pub(crate) fn follow_notices(&mut self, conn: ConnId, lines: Lines, until: Option<Now>) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.notices = Some(Following { lines, until });
@@ -263,7 +267,7 @@ impl Ipc {
         self.connections.iter().filter(|(_, connection)| connection.conv).map(|(conn, _)| *conn)
     }
 
-    /// From now on a connection hears of what the person's agents exchange.
+    /// Subscribes `conn` to the traffic of the person's agents.
     pub(crate) fn follow_agents(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.agents = true;
@@ -351,7 +355,8 @@ pub(crate) fn closed(
     Ok(())
 }
 
-/// The answer to a request whose write failed: nothing of it happened.
+/// Builds the `internal` response for a request whose write failed, and which therefore had no
+/// effect.
 pub(crate) fn internal(conn: ConnId, id: &RequestId) -> Out {
     let line = error_line(Some(id), Refusal::code(Code::Internal).into());
     Out::IpcSend { conn, line, answers: true }

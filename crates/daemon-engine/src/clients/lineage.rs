@@ -1,7 +1,7 @@
 //! Finds how sessions are related in a tree of workers, and checks their scopes.
 //! Spec: §11 "Workers"
 //!
-//! Scopes keep honest agents in order. They are not a sandbox.
+//! Scopes restrain cooperative agents. They are not a sandbox.
 
 use messaging_core::code::Code;
 use messaging_ipc::error::{Reason, Refusal};
@@ -85,7 +85,7 @@ pub(crate) fn excluding(
 }
 
 /// Checks that a session may start an exchange. Both local ends must allow it, unless an ancestor
-/// writes down. Replies are always allowed, and are not checked here.
+/// writes to its descendant. Replies are always allowed, and are not checked here.
 ///
 /// Errors: `forbidden`, naming the scope.
 pub(crate) fn check_send(

@@ -1,8 +1,8 @@
 //! Registers agent sessions, names them, and keeps or ends those without a connection.
 //! Spec: §8.2 "Sessions"
 //!
-//! A session is a row with the hash of its key, never the key. [`ipc`](crate::clients::ipc) knows
-//! which connection holds it.
+//! A session's row stores the hash of its key, never the key. [`ipc`](crate::clients::ipc) tracks
+//! which connection holds the session.
 
 pub(crate) mod mailbox;
 mod names;
@@ -46,18 +46,18 @@ pub(crate) struct Wish {
     /// The session's owner under a supervising host. The name then comes from the ticket and gets
     /// no suffix.
     pub(crate) tenure: Option<Tenure>,
-    /// Without one, a known key keeps its folder.
+    /// The working folder. If `None`, a known key keeps its folder.
     pub(crate) folder: Option<String>,
-    /// Without them, a known key keeps its channels.
+    /// The session's channels. If `None`, a known key keeps its channels.
     pub(crate) channels: Option<Vec<ChannelName>>,
-    /// Without it, an open session stays as it is.
+    /// Whether the session has hooks. If `None`, an open session keeps its setting.
     pub(crate) hooks: Option<bool>,
-    /// Where a new session belongs, if its client runs below a worker.
+    /// A new session's position in the worker tree, if its client runs below a worker.
     pub(crate) tree: Tree,
 }
 
 impl Wish {
-    /// An idle session that says nothing about itself.
+    /// Creates the request for an idle session with no optional properties.
     fn bare(key_hash: String, agent: ClientKind, name: SessionName) -> Self {
         Self {
             key_hash,
@@ -79,17 +79,17 @@ impl Wish {
     }
 }
 
-/// The session that a registration gave.
+/// The result of a registration.
 #[derive(Debug)]
 pub(crate) struct Registered {
     pub(crate) row: SessionRow,
-    /// Whether it took a kept session's name and inbox.
+    /// Whether the session took over a kept session's name and inbox.
     pub(crate) taken_over: bool,
-    /// Whether anything about it is new.
+    /// Whether the session is new or has changed.
     pub(crate) changed: bool,
 }
 
-/// The hash under which a key is stored.
+/// Returns the hash under which a key is stored.
 pub(crate) fn key_hash(key: &SessionKey) -> CallResult<String> {
     Ok(jcs::canonical(&Value::from(key.as_str()))?.hash().as_str().to_owned())
 }
@@ -150,12 +150,12 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
     }
     if let Some(old) = &predecessor {
         forget_conversation(cx, old)?;
-        // First the name becomes free: it is unique among sessions that have not ended.
+        // Free the name first: it must be unique among sessions that have not ended.
         close(cx, old)?;
     }
     let mut row = row_of(wish, name, now);
     match known {
-        // The key of a session that ended comes back: it is the same session again.
+        // The key of an ended session reopens that same session.
         Some(ended) => {
             row.id = ended.id;
             sessions::update(cx.tx, &row)?;
@@ -235,7 +235,8 @@ pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<Ses
 
 /// Registers a guest. A known key resumes its guest, and no guest takes over another session.
 ///
-/// Errors: `forbidden` for the key of a session that is no guest; `rate_limited` past 1,000 guests.
+/// Errors: `forbidden` for the key of a session that is not a guest; `rate_limited` past 1,000
+/// guests.
 pub(crate) fn register_guest(
     cx: &mut Ctx<'_, '_>,
     key_hash: String,
@@ -323,7 +324,8 @@ pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, Store
     Ok(true)
 }
 
-/// Makes news again of what a session's conversation may not have seen, or saw only a pointer to.
+/// Returns to the news any entries that a session's conversation may have missed, or saw only as a
+/// pointer.
 fn forget_conversation(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     offers::retract(cx, row.id, Selection::default())?;
     inbox::forget_pointers(cx.tx, row.id)
@@ -360,21 +362,21 @@ fn close(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     sessions::update(cx.tx, &ended)
 }
 
-/// Marks every live session as kept at a start, because no connection holds a key yet.
+/// Marks every live session as kept at startup, because no connection holds a key yet.
 pub(crate) fn keep_all(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     sessions::keep_live(cx.tx, cx.now.wall)?;
     Ok(())
 }
 
-/// Ends sessions whose day is over, and keeps live ones that no connection holds, because their goodbye could not be written,
-/// and those whose tickets are over.
+/// Ends sessions that have been kept for a day. Marks a live session as kept if its tickets have
+/// expired, or if no connection holds it because its disconnect could not be stored.
 pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     let mut changed = false;
     crate::store::edits::sweep(cx.tx)?;
     for row in sessions::open(cx.tx)? {
         match row.kept_at {
-            // The clock was ahead when it was kept: its day begins now.
+            // The clock was ahead when the session became kept, so restart its day now.
             Some(kept_at) if kept_at > now => {
                 sessions::update(cx.tx, &SessionRow { kept_at: Some(now), since: now, ..row })?;
             }
@@ -399,7 +401,7 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
     engine.turns.prune(cx.tx)
 }
 
-/// Guests, which do not count as sessions.
+/// The maximum number of guests. Guests do not count toward the session limit.
 const MAX_GUESTS: u64 = 1_000;
-/// How long a session is kept, ms.
+/// How long a disconnected session is kept, in ms.
 const KEPT_MS: u64 = 24 * 60 * 60 * 1000;

@@ -21,7 +21,7 @@ use crate::store::tasks::TaskRow;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
 
-/// An item was filed for a session.
+/// Notifies subscribers of a new item in a session's inbox.
 pub(crate) fn inbox(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &InboxRow) -> Result<(), StoreError> {
     agent(ipc, cx, &row.session_name);
     let item = views::item(row);
@@ -29,7 +29,7 @@ pub(crate) fn inbox(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &InboxRow) -> Result<(
     Ok(())
 }
 
-/// A message that a session sent reached its present stage.
+/// Notifies subscribers that a session's sent message reached a new stage.
 pub(crate) fn delivery(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     let at = row.history.last().map_or(Ms(0), |step| step.at);
@@ -43,7 +43,8 @@ pub(crate) fn delivery(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result
     Ok(())
 }
 
-/// A task came to be or changed; `caller` is the session whose own call did it.
+/// Notifies subscribers that a task was created or changed. `caller` is the session whose call
+/// caused it.
 pub(crate) fn task(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -73,7 +74,7 @@ pub(crate) fn task(
     Ok(())
 }
 
-/// Tells the subscribers to agents' traffic that an agent sent or received something.
+/// Notifies the subscribers to agents' traffic that an agent sent or received something.
 pub(crate) fn agent(ipc: &Ipc, cx: &mut Ctx<'_, '_>, agent: &SessionName) {
     for conn in ipc.agent_followers() {
         let line = Event::Agent { agent: agent.clone() }.line();
@@ -81,7 +82,7 @@ pub(crate) fn agent(ipc: &Ipc, cx: &mut Ctx<'_, '_>, agent: &SessionName) {
     }
 }
 
-/// Something changed in a conversation of the person.
+/// Notifies subscribers of a change in one of the person's conversations.
 pub(crate) fn conv(ipc: &Ipc, cx: &mut Ctx<'_, '_>, event: &Event) {
     for conn in ipc.conv_followers() {
         cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });

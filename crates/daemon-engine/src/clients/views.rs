@@ -16,7 +16,8 @@ use serde_json::Value;
 use crate::store::inbox::{InboxRow, ItemKind};
 use crate::store::sent::SentRow;
 
-/// The other end of a message: fully qualified, and without an address when the person wrote it.
+/// Builds a fully qualified reference to a message's peer. It has no address if the peer is a
+/// person rather than an agent.
 pub(crate) fn peer(
     person: &PersonId,
     device: MachineId,
@@ -32,7 +33,7 @@ pub(crate) fn peer(
     }
 }
 
-/// Every step of a delivery.
+/// Returns all delivery stages of a sent message.
 pub(crate) fn history(row: &SentRow) -> Vec<StageAt> {
     let step = |step: &crate::store::sent::StageChange| StageAt {
         stage: step.stage,
@@ -46,12 +47,12 @@ fn object(message: &Value) -> A2aObject {
     A2aObject::new(message.as_object().cloned().unwrap_or_default())
 }
 
-/// Returns the texts of an A2A message, a line between two.
+/// Returns the text parts of an A2A message, joined by newlines.
 pub(crate) fn text(message: &Value) -> String {
     object(message).text()
 }
 
-/// Returns everything of an A2A message that a reader can get.
+/// Returns all readable content of an A2A message.
 pub(crate) fn readable(message: &Value) -> String {
     object(message).readable()
 }
@@ -61,12 +62,12 @@ pub(crate) fn warnings(message: &Value) -> Vec<Flag> {
     prefilter::warnings(&readable(message))
 }
 
-/// The start of an A2A message's text. Spec: §8.2
+/// Returns the start of an A2A message's text. Spec: §8.2
 pub(crate) fn preview(message: &Value) -> String {
     utf16_cut(&text(message), PREVIEW_UNITS).to_owned()
 }
 
-/// An item of an inbox.
+/// Converts an inbox row to an IPC item.
 pub(crate) fn item(row: &InboxRow) -> InboxItem {
     InboxItem {
         id: row.id,
@@ -95,7 +96,7 @@ pub(crate) fn item(row: &InboxRow) -> InboxItem {
             _ => None,
         },
         wake: row.wake,
-        // A summary that a later release wrote differently is left out.
+        // A summary that a newer version wrote in another format is omitted.
         chain: row.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok()),
         relation: row.relation,
         steer_key: row.steer_key.clone(),
@@ -107,5 +108,5 @@ pub(crate) fn item(row: &InboxRow) -> InboxItem {
     }
 }
 
-/// The length of a preview, UTF-16 units.
+/// The maximum length of a preview, in UTF-16 units.
 pub(crate) const PREVIEW_UNITS: usize = 280;

@@ -1,4 +1,4 @@
-//! The bytes of `config.json` as JSON, however an editor saved them.
+//! Parses `config.json`, in any of the encodings that editors commonly use.
 //! Spec: §8.5
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ pub enum FileError {
     NotJson(usize, usize),
     /// This key, as a dotted path, occurs twice. It comes from the person's own file.
     Duplicate(String),
-    /// Another rule, in words.
+    /// A violation of another rule, with its message.
     Rule(Failure),
 }
 
@@ -52,7 +52,7 @@ impl<'de> Deserialize<'de> for Duplicate {
     }
 }
 
-/// Scalars have no keys.
+/// Implements the visitor methods for scalars, which have no keys.
 macro_rules! scalars {
     ($($visit:ident($($kind:ty)?)),*) => {
         $(fn $visit<E>(self $(, _: $kind)?) -> Result<Self, E> { Ok(self) })*

@@ -14,7 +14,7 @@ pub struct Judge {
     pub timeout_seconds: u16,
 }
 
-/// `judge` as it is written.
+/// The raw, unvalidated `judge` setting.
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use super::settings::KEYS;
 use crate::events::ConfigKey;
 
-/// The known key that a path of declared names points at or into.
+/// Returns the known key that a deserialization error's path refers to.
 pub(super) fn of(path: &str) -> &'static str {
     let bare = path.split('[').next().unwrap_or_default();
     KEYS.iter()
@@ -15,7 +15,7 @@ pub(super) fn of(path: &str) -> &'static str {
         .unwrap_or("a key has the wrong type")
 }
 
-/// The keys that are none of ours.
+/// Returns the keys that this version does not know.
 pub(super) fn unknown(members: &Map<String, Value>) -> Vec<ConfigKey> {
     let mut unknown = Vec::new();
     name_unknown(members, "", &mut unknown);
@@ -25,7 +25,8 @@ pub(super) fn unknown(members: &Map<String, Value>) -> Vec<ConfigKey> {
 fn name_unknown(members: &Map<String, Value>, prefix: &str, unknown: &mut Vec<ConfigKey>) {
     for (name, value) in members {
         let path = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
-        // `"log.level"` is one name with a dot in it: nothing reads it, though it looks like a path of ours.
+        // `"log.level"` here is a single key containing a dot. It looks like a known path, but is
+        // never read.
         if name.contains('.') {
             unknown.push(ConfigKey(path));
             continue;

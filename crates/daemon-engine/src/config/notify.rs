@@ -1,4 +1,4 @@
-//! `notify`: how the person is told that something waits for them.
+//! `notify`: how the person is notified that something needs their attention.
 //! Spec: §8.5
 
 use serde::Deserialize;
@@ -16,7 +16,7 @@ pub struct Notify {
 }
 
 impl Notify {
-    /// Whether notifications go anywhere.
+    /// Whether any notification method is enabled.
     pub(crate) fn is_on(&self) -> bool {
         self.desktop || self.command.is_some()
     }

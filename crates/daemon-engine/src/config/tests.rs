@@ -1,4 +1,4 @@
-//! Settings: what is read, what is refused by which name, and what a write leaves alone.
+//! Tests which settings are accepted, which key each error names, and what a write preserves.
 
 use messaging_core::keys::SigningKey;
 use serde_json::json;
@@ -202,7 +202,7 @@ fn settings_that_exclude_each_other_are_refused_together() {
         assert!(read(alone).unwrap_err().at.starts_with("deployment: "));
     }
     assert_eq!(read(json!({"deployment": "toast"})).unwrap_err().at, "deployment");
-    // Without a host a group may use the agents' socket, whatever the realm.
+    // Without a host, a group may use the agent socket in any realm.
     read(json!({"realm": realm(), "label": "desk", "ipc": {"agentGroup": 5}})).unwrap();
 }
 

@@ -1,4 +1,4 @@
-//! `wake.hosts`: the commands that a person named to wake clients.
+//! `wake.hosts`: the commands that the person configured to wake clients.
 //! Spec: §8.6, §8.5
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use messaging_core::json;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// The commands that wake clients, by session.
+/// Parses the wake commands, keyed by session name.
 pub(super) fn read(
     hosts: Option<&Map<String, Value>>,
 ) -> Result<BTreeMap<SessionName, WakeCommand>, Failure> {
@@ -38,7 +38,7 @@ pub(super) fn read(
     Ok(commands)
 }
 
-/// Whether the words are an absolute program and its arguments, within the limits.
+/// Whether `argv` is an absolute program path and its arguments, within the limits.
 pub(super) fn is_command(argv: &[String]) -> bool {
     argv.first().is_some_and(|program| is_absolute(program))
         && argv.len() <= WORDS
@@ -53,7 +53,8 @@ fn fits(word: &str) -> bool {
     word.len() <= WORD_BYTES && !word.contains('\0')
 }
 
-/// A command that a person named. An unknown member is refused: a word that is silently left out would change what is run.
+/// A raw `wake.hosts` entry. Unknown fields are rejected, because silently ignoring one would
+/// change what is run.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawHost {
@@ -62,19 +63,21 @@ struct RawHost {
     folder: Option<String>,
 }
 
-/// Sessions that a command may be named for.
+/// The maximum number of `wake.hosts` entries.
 const HOSTS: usize = 64;
-/// Words of one command.
+/// The maximum length of a command's `argv`.
 const WORDS: usize = 64;
-/// Bytes of one word.
+/// The maximum size of one argument, in bytes.
 const WORD_BYTES: usize = 4_096;
 
-/// A program that wakes the client of a session: named by the machine's person, never by a peer or a client.
+/// A program that wakes a session's client. Only the device's person configures it, never a peer or
+/// a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WakeCommand {
-    /// The program, an absolute path, and its arguments. No shell reads them.
+    /// The program's absolute path and its arguments. They are not passed through a shell.
     pub argv: Vec<String>,
-    /// The folder it runs in, an absolute path. Left out, the session's folder, else the user's home.
+    /// The working directory, as an absolute path. Defaults to the session's folder, then to the
+    /// user's home.
     pub folder: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The values with which the engine starts, and the reasons why it does not.
+//! The engine's startup parameters and errors.
 //! Spec: §8.1
 
 use messaging_store::StoreError;
@@ -13,17 +13,17 @@ use crate::realm::host::Host;
 pub struct Boot {
     /// The configuration.
     pub config: Config,
-    /// Keys of the configuration that this release does not know.
+    /// Configuration keys that this version does not know.
     pub unknown_keys: Vec<ConfigKey>,
-    /// The private keys, when `identity.json` is there.
+    /// The private keys, if `identity.json` exists.
     pub identity: Option<IdentityFile>,
-    /// Keys that wait for a place, when `pairing.json` is there.
+    /// Keys that await admission to the team, if `pairing.json` exists.
     pub pairing: Option<PairingFile>,
-    /// The host that runs the daemon in the person's place, when one does.
+    /// The host that runs the daemon on the person's behalf, if any.
     pub host: Option<Host>,
-    /// This process.
+    /// The process id.
     pub pid: u32,
-    /// This release.
+    /// The program's version.
     pub version: &'static str,
 }
 
@@ -32,9 +32,9 @@ pub struct Boot {
 pub enum StartError {
     /// The store cannot be read, or holds a roster that does not verify.
     Store(StoreError),
-    /// `identity.json` holds the keys of another machine than the store's.
+    /// The keys in `identity.json` belong to a different device than the database does.
     OtherMachine,
-    /// `config.json` names another key directory than the store's realm.
+    /// The key directory in `config.json` differs from the database's realm.
     OtherRealm,
 }
 

@@ -20,7 +20,7 @@ use crate::store::sessions::{self as rows, SessionId, SessionRow};
 use crate::store::{edits, reminders, workers};
 use crate::turn::ctx::{CallResult, Ctx};
 
-/// Finds the running agent that a hook speaks for.
+/// Finds the running agent that a hook belongs to.
 ///
 /// Errors: `not_found`; `forbidden` under a supervising host.
 pub(super) fn agent_of(
@@ -34,7 +34,8 @@ pub(super) fn agent_of(
     found.filter(is_agent).ok_or_else(|| not_found("no running agent has that session key"))
 }
 
-/// Records a hook's event, withdraws the prompts that it has overtaken, and returns the work that a tool may overwrite.
+/// Records a hook's event, withdraws the prompts that the event makes obsolete, and returns the
+/// edits that a tool may overwrite.
 pub(super) fn report(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -82,7 +83,7 @@ fn activity(engine: &DaemonEngine, session: SessionId) -> Option<Activity> {
     engine.approvals.activity(session).or_else(|| engine.activities.of(session))
 }
 
-/// Lists the activity of the caller's descendants, or for the person of every agent.
+/// Lists the activity of the caller's descendants, or of every agent if the caller is the person.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -101,7 +102,8 @@ pub(super) fn list(
     Ok(Answer::Now(found))
 }
 
-/// Lists what a console shows beside the agents.
+/// Lists the details that a console shows with the agents: activity, panes, turns, overlaps,
+/// questions and workers.
 pub(super) fn attention(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,4 @@
-//! `team.*` that admits a machine without a ticket, and that cuts a machine's key off.
+//! The `team.*` methods that admit a device without a ticket, or revoke a device's encryption key.
 //! Spec: §4 "Encryption-key rotation", §8.2 "Admitting a machine without a ticket", "Founding keys"
 
 use messaging_core::code::Code;
@@ -17,7 +17,7 @@ use crate::membership::flows::{self, AppendPurpose};
 use crate::pairing::Place;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Makes the keys that a team will be founded with, or gives those that wait.
+/// Generates the keys for creating a team, or returns the pending ones.
 pub(super) fn prepare(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -27,7 +27,8 @@ pub(super) fn prepare(
     Ok(now_or_later(flows::prepare(engine, cx, call.reply.clone())?))
 }
 
-/// Makes the keys that an admin may admit, or gives those that wait for the same place.
+/// Generates keys for an admin to admit, or returns those already pending for the same relay, team,
+/// person and label.
 pub(super) fn pair(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -39,7 +40,7 @@ pub(super) fn pair(
     Ok(now_or_later(flows::pair(engine, cx, call.reply.clone(), place)?))
 }
 
-/// Does the same for a relay that is known by its key.
+/// Like `pair`, for a relay with a pinned key.
 pub(super) fn pair_pinned(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -51,7 +52,7 @@ pub(super) fn pair_pinned(
     Ok(now_or_later(flows::pair(engine, cx, call.reply.clone(), place)?))
 }
 
-/// Takes the place of the keys that wait, once an admin has given it.
+/// Completes the join with the pending keys, once an admin has admitted them.
 pub(super) fn claim(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -62,7 +63,7 @@ pub(super) fn claim(
     Ok(Answer::Later)
 }
 
-/// Drops the keys that wait.
+/// Discards the pending keys.
 pub(super) fn pair_cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -93,7 +94,7 @@ pub(super) fn add(
     Ok(Answer::Later)
 }
 
-/// What the roster would refuse, in words for the admin.
+/// Checks that the roster would accept the new member, so that the admin gets a readable error.
 fn check_new(roster: &Roster, new: &RosterMember) -> CallResult<()> {
     let is_taken = |held: &RosterMember| held.person == new.person && held.label == new.label;
     let words = if roster.was_removed(&new.machine) {
@@ -108,7 +109,8 @@ fn check_new(roster: &Roster, new: &RosterMember) -> CallResult<()> {
     Err(Halt::refused(Code::Forbidden, words))
 }
 
-/// Replaces a machine's encryption key by one whose private half nobody has, until that machine publishes its own.
+/// Replaces a device's encryption key with one whose private half is discarded, until that device
+/// publishes its own.
 pub(super) fn rekey(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -121,7 +123,7 @@ pub(super) fn rekey(
     }
     admin(engine)?;
     member(&engine.realm, &machine)?;
-    // The private half ends here.
+    // The private half is dropped here.
     let enc = *Identity::generate(cx.rng).enc.public();
     let errand =
         AppendPurpose::Rekey { reply: call.reply.clone(), result: Prepared { machine, enc } };

@@ -1,4 +1,4 @@
-//! `agents.*`: what the person's own agents exchanged, for the person to look at.
+//! `agents.*`: lets the person inspect the messages of their own agents.
 //! Spec: §8.2 "Your agents"
 
 use std::cmp::Reverse;
@@ -22,7 +22,7 @@ use crate::store::sessions::{self, SessionRow};
 use crate::store::{groups, inbox, notes, workers};
 use crate::turn::ctx::{Ctx, Halt};
 
-/// Every session of this machine but the guests, the most recently busy first.
+/// Lists this device's sessions except guests, most recently active first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -66,7 +66,7 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
     })
 }
 
-/// With whom one agent dealt, or a page of what it dealt with one of them.
+/// Lists an agent's conversations, or returns a page of one of them.
 pub(super) fn read(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -101,7 +101,7 @@ pub(super) fn read(
     Ok(Answer::Now(AgentRead::Entries { conversation, entries, more }))
 }
 
-/// One message of an agent, whole. Its stage does not change.
+/// Returns one of an agent's messages in full, without changing its stage.
 pub(super) fn message(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -22,10 +22,10 @@ use crate::store::sessions::SessionId;
 use crate::store::{kv, workers};
 use crate::turn::ctx::{Ctx, Halt};
 
-/// The most bytes of inputs in one list, which must fit an IPC line.
+/// The maximum total size of the prompts in one list, in bytes, so that the list fits an IPC line.
 const LISTED_BYTES: usize = 2 << 20;
 
-/// Lists a prompt, and answers when the person does or the wait is over.
+/// Registers a permission prompt, and responds when the person answers or the wait times out.
 pub(super) fn ask(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -97,7 +97,7 @@ fn is_away(view: &View<'_>) -> Result<bool, StoreError> {
     Ok(kv::get(view, kv::AWAY)?.is_some())
 }
 
-/// Lists the prompts that wait.
+/// Lists the pending prompts.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,5 @@
-//! `channel.*`: founding, changing and leaving channels, by the names that this machine holds them under.
+//! `channel.*`: creates, changes and leaves channels, identified by their local names on this
+//! device.
 //! Spec: §6.8, §8.2 "Chats"
 
 use messaging_core::ids::{ChannelName, PersonId};
@@ -15,7 +16,7 @@ use crate::people::chats;
 use crate::store::rooms::RoomKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Founds a channel.
+/// Creates a channel.
 pub(super) fn create(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -63,7 +64,8 @@ pub(super) fn leave(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Whether what is held of a channel's members, and of others, is new enough to tell them something.
+/// Checks that the cached keys of a channel's members, and of `others`, are fresh enough to send to
+/// them.
 fn check(
     engine: &mut DaemonEngine,
     cx: &Ctx<'_, '_>,

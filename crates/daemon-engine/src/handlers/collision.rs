@@ -20,7 +20,7 @@ use crate::store::edits;
 use crate::store::sessions::{self, SessionId};
 use crate::turn::ctx::Ctx;
 
-/// Lists the edits that a change may meet, and that the session has not been warned about.
+/// Lists the edits that a change may collide with, and that the session has not been warned about.
 fn unwarned(
     warnings: &Warnings,
     cx: &Ctx<'_, '_>,
@@ -32,7 +32,7 @@ fn unwarned(
     Ok(found)
 }
 
-/// Lists the changes that need a look at git.
+/// Lists the overlapping changes that must be checked against git.
 pub(super) fn overlaps(
     warnings: &Warnings,
     cx: &Ctx<'_, '_>,
@@ -40,7 +40,7 @@ pub(super) fn overlaps(
     changes: Vec<Change>,
 ) -> Result<Vec<Overlap>, StoreError> {
     let mut found = Vec::new();
-    // Each git command can meet every edit.
+    // Limit the total, because each git command can overlap every edit.
     let mut room = 4 * MOST_EDITS;
     for change in BTreeSet::from_iter(changes) {
         let mut edits = unwarned(warnings, cx, session, &change)?;
@@ -51,7 +51,8 @@ pub(super) fn overlaps(
     Ok(found)
 }
 
-/// Deletes the edits that have ended, gives the caller its passes, and decides who is told what.
+/// Deletes the edits that have ended, records the caller's warnings so that it may retry, and
+/// queues or returns each collision.
 pub(super) fn confirm(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,5 @@
-//! `contact.request*`: the person asks somebody of another organisation whether they may write to them. A team is one organisation.
+//! `contact.request*`: the person asks someone in another organisation for permission to write to
+//! them. A team counts as one organisation.
 //! Spec: §6.9 "Message requests", §8.2
 
 use messaging_core::code::Code;
@@ -15,7 +16,8 @@ use crate::people::notices;
 use crate::store::suggestions;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Asks whoever has this very address. What an agent suggested is followed with it.
+/// Sends a contact request to the person with exactly this email address. Also resolves the agent's
+/// suggestion, if one is given.
 pub(super) fn request(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -28,7 +30,7 @@ pub(super) fn request(
     {
         return Err(not_found("no pending suggestion has that id"));
     }
-    // Before the directory hears of whom the person means.
+    // Check before the directory learns whom the person is looking for.
     call.refuse_secrets(cx)?;
     let mut found = reachable(engine, &params.email)?;
     let Some(person) = found.pop() else { return Err(not_found(NOBODY)) };
@@ -47,7 +49,7 @@ pub(super) fn request(
     Ok(Answer::Now(ContactRequested { id, conversation: Room::Dm(person.clone()), person }))
 }
 
-/// Whether the same call would find one person. Nobody hears of it but the directory.
+/// Returns whether the request would find exactly one person. Only the directory sees the lookup.
 pub(super) fn request_preview(
     engine: &mut DaemonEngine,
     _: &mut Ctx<'_, '_>,
@@ -73,7 +75,8 @@ fn check(engine: &DaemonEngine, email: &Email) -> CallResult<()> {
     Ok(())
 }
 
-/// Who has this address and a device that can be written to. Somebody who may not be found is like nobody.
+/// Returns the persons who have this address and a reachable device. A person who is not
+/// discoverable is treated as nonexistent.
 fn reachable(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
     let own = engine.ready()?.me.person.clone();
     let mut found = key_directory::addressed(engine, email.as_core())?;

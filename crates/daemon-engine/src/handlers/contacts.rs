@@ -26,7 +26,7 @@ use crate::store::sessions;
 use crate::turn::ctx::{CallResult, Ctx};
 use crate::turn::input::Tier as Socket;
 
-/// Everyone this machine knows: agents' sessions, and what the other persons among them accept.
+/// Lists the known agent sessions, and what each other person accepts.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -67,7 +67,8 @@ pub(super) fn list(
     Ok(Answer::Now(Contacts { entries, conversations, reach }))
 }
 
-/// As many entries as one line has room for, from the first on: what others publish must not make the answer too long.
+/// Returns the leading entries that fit one IPC line, so that data published by others cannot make
+/// the response too long.
 fn fitting(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry> {
     let mut room = ENTRY_BYTES;
     entries
@@ -80,7 +81,8 @@ fn fitting(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry>
         .collect()
 }
 
-/// Shows the person where this device's sessions work, whatever is shared with others.
+/// Adds the folder and branch of this device's sessions for the person, regardless of what is
+/// shared with others.
 fn add_folders(view: &View<'_>, entries: &mut [DirectoryEntry]) -> Result<(), StoreError> {
     for entry in entries.iter_mut().filter(|entry| entry.own.is_some()) {
         if let Some(row) = sessions::by_name(view, &entry.agent)?.filter(|row| row.folder.is_some())
@@ -128,8 +130,9 @@ fn entry(realm: &Realm, known: &Known<'_>, wakes: bool) -> DirectoryEntry {
     }
 }
 
-/// What a person says this one may send them; without a card, what somebody who stands so to them may by default. Whom they
-/// granted something is not known here: outside of their organisation everybody counts as a stranger.
+/// Returns what a person's card allows this person to send, or without a card the default for their
+/// relation. Their grants are not known here, so everyone outside their organisation counts as a
+/// stranger.
 pub(super) fn reach(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -151,11 +154,11 @@ pub(super) fn reach(
     Ok(Reach { person: person.clone(), can, source, at, devices_changed_at, org })
 }
 
-/// Conversations of one answer.
+/// The maximum number of conversations in one response.
 const MAX_CONVERSATIONS: usize = 200;
-/// Entries of one answer.
+/// The maximum number of entries in one response.
 const MAX_ENTRIES: usize = 2_000;
-/// Bytes of the entries of one answer: a line less what stands around them.
+/// The maximum size of a response's entries, in bytes: one IPC line minus room for the rest.
 const ENTRY_BYTES: usize = LINE_BYTES - 1_048_576;
-/// How long a change of somebody's devices is shown, ms.
+/// How long a change to a person's devices is shown, in ms.
 const CHANGE_SHOWN_MS: u64 = 7 * 24 * 60 * 60 * 1000;

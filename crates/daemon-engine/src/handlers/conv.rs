@@ -1,4 +1,4 @@
-//! `conv.*`: the person's conversations, page by page and as they change.
+//! `conv.*`: reads the person's conversations by page, and subscribes to their changes.
 //! Spec: §8.2 "Chats", "Resuming", §6.8
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
@@ -24,7 +24,7 @@ use crate::store::rooms::{self, RoomKey};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::Out;
 
-/// One page of a conversation, oldest first. Nothing is marked, and nobody hears of it.
+/// Returns one page of a conversation, oldest first. Marks nothing as read and sends no receipt.
 pub(super) fn read(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -37,7 +37,7 @@ pub(super) fn read(
     }
 }
 
-/// One chat message, by its id.
+/// Returns one chat message by its id.
 pub(super) fn line(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -50,7 +50,7 @@ pub(super) fn line(
     Ok(Answer::Now(chats::line(row, room)))
 }
 
-/// What the session exchanged with another agent.
+/// Returns a page of the session's exchange with another agent.
 fn with_agent(
     cx: &Ctx<'_, '_>,
     call: &Call,
@@ -62,7 +62,7 @@ fn with_agent(
         (Some(PageCursor::Entry(place)), _) => Part::Before(place.at, &place.id),
         (None, Some(PageCursor::Entry(place))) => Part::After(place.at, &place.id),
         (None, None) => Part::Latest,
-        // The parameters' own rules refuse these before.
+        // Parameter validation has already rejected these cases.
         _ => return Err(field("before", "an entry's time and id")),
     };
     let limit = params.limit.map_or(ENTRIES, |limit| limit.as_usize());
@@ -71,7 +71,7 @@ fn with_agent(
     Ok(Answer::Now(ConvPage::Agent { conversation, entries, more }))
 }
 
-/// The lines of a direct conversation or a channel.
+/// Returns a page of a direct conversation or a channel.
 fn lines_of(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -89,7 +89,7 @@ fn lines_of(
         _ => Paging::Before(u64::MAX),
     };
     let limit = params.limit.map_or(LINES, |limit| limit.as_usize());
-    // One more tells whether there is more.
+    // One extra row shows whether there is another page.
     let asked = u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1);
     let rows = lines::page(cx.tx, &key, thread.as_ref(), paging, asked)?;
     let mut shown: Vec<_> = rows.into_iter().map(|row| chats::line(row, room.clone())).collect();
@@ -97,7 +97,7 @@ fn lines_of(
     let mut shown = shown.into_iter();
     let (lines, more) = match paging {
         Paging::After(_) => fitting(shown.by_ref(), limit),
-        // The nearest to the cursor stay.
+        // Keep the messages nearest to the cursor.
         Paging::Before(_) => {
             let (mut lines, more) = fitting(shown.by_ref().rev(), limit);
             lines.reverse();
@@ -107,7 +107,8 @@ fn lines_of(
     Ok(Answer::Now(ConvPage::Lines { conversation: room.clone(), lines, more }))
 }
 
-/// The first `limit` lines, fewer when one answer has no room for them, and whether some were left out.
+/// Returns the first `limit` messages, or fewer if they do not fit one response, and whether any
+/// were omitted.
 pub(super) fn fitting(
     lines: impl Iterator<Item = ChatLine>,
     limit: usize,
@@ -129,7 +130,7 @@ fn no_thread() -> Halt {
     super::not_found("this conversation has no such thread")
 }
 
-/// The conversations, newest first.
+/// Lists the conversations, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -143,7 +144,8 @@ pub(super) fn list(
     Ok(Answer::Now(Conversations { conversations }))
 }
 
-/// What the host itself may know of a conversation. Spec: §8.11 "Host-scope grants"
+/// Reduces a conversation to the fields that the host itself may see. Spec: §8.11 "Host-scope
+/// grants"
 fn counts(view: ConversationView) -> ConversationView {
     ConversationView {
         conversation: view.conversation,
@@ -160,7 +162,7 @@ fn counts(view: ConversationView) -> ConversationView {
     }
 }
 
-/// Moves a conversation's cursor forward, and never past the newest number here.
+/// Advances a conversation's read cursor, at most to the newest local sequence number.
 pub(super) fn mark_read(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -178,7 +180,7 @@ pub(super) fn mark_read(
     Ok(Answer::Now(ReadState { read_up_to, unread }))
 }
 
-/// Sends this connection what changed since a number, then every change.
+/// Replays the changes since a sequence number to this connection, then sends every new change.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -198,7 +200,7 @@ pub(super) fn subscribe(
     Ok(Answer::Now(ConvSubscribed { seq, gap }))
 }
 
-/// What changed after a number; none when events alone cannot tell it.
+/// Returns the events after a sequence number, or `None` if they cannot all be replayed.
 fn missed(cx: &Ctx<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Event>>, StoreError> {
     if since > newest || since < kv::number(cx.tx, kv::CHAT_DELETED_SEQ)? {
         return Ok(None);
@@ -215,7 +217,7 @@ fn missed(cx: &Ctx<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Event>
     Ok(Some(events))
 }
 
-/// The thread that a line of a conversation is in, for a line that joins it.
+/// Returns the thread of a chat message, so that a new message can join it.
 ///
 /// Errors: `not_found`.
 pub(super) fn thread(
@@ -229,11 +231,11 @@ pub(super) fn thread(
     }
 }
 
-/// Lines of a page, when the call does not say.
+/// The default page size for chat messages.
 const LINES: usize = 50;
-/// Entries of a page, when the call does not say.
+/// The default page size for an agent conversation.
 const ENTRIES: usize = 30;
-/// Lines that one subscription is told of again.
+/// The maximum number of chat messages replayed to a new subscription.
 const REPLAYED: u32 = 500;
-/// Bytes of the lines of one answer.
+/// The maximum size of the chat messages in one response, in bytes.
 const PAGE_BYTES: usize = LINE_BYTES - 65_536;

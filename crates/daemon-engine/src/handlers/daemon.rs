@@ -14,7 +14,7 @@ use crate::membership::key_directory;
 use crate::process::{lifecycle, snapshot as copies, status};
 use crate::turn::ctx::Ctx;
 
-/// What the daemon is and how it stands.
+/// Returns the daemon's status.
 pub(super) fn status(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -25,7 +25,7 @@ pub(super) fn status(
     Ok(Answer::Now(DaemonStatus { twin_since, ..status::daemon(engine, cx.wall()) }))
 }
 
-/// The same in short, from memory alone.
+/// Returns a short status, without reading the database.
 pub(super) fn health(
     engine: &mut DaemonEngine,
     _: &mut Ctx<'_, '_>,
@@ -47,7 +47,7 @@ pub(super) fn stop(
     Ok(Answer::Now(Stopping { ok: True, pid }))
 }
 
-/// Takes a copy of the home, or lets it go.
+/// Takes a snapshot of the home, or releases it.
 pub(super) fn snapshot(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -63,7 +63,8 @@ pub(super) fn snapshot(
     Ok(Answer::Later)
 }
 
-/// The machine woke: what waited for time is done now, and nobody needs to wake it.
+/// Handles a resume from sleep: runs the work that was waiting on timers, and disarms the wake
+/// ticket.
 pub(super) fn woke(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

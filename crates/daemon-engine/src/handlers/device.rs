@@ -24,7 +24,7 @@ pub(super) use link::{approve, approve_preview, link};
 pub(super) use login::{login, login_cancel, login_status};
 pub(super) use remove::{remove, remove_preview};
 
-/// This device in its realm.
+/// Returns this device's status in its realm.
 pub(super) fn status(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -34,7 +34,7 @@ pub(super) fn status(
     Ok(Answer::Now(status::device(engine, cx.wall())))
 }
 
-/// Binds this device with a token of the account service, or has it vouched for again.
+/// Binds this device with a token from the account service, or has the service vouch for it again.
 pub(super) fn bind(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -49,7 +49,7 @@ pub(super) fn bind(
     Ok(Answer::Later)
 }
 
-/// This person's devices: current ones first, then removed ones, newest first.
+/// Lists this person's devices: current ones first, then removed ones, newest first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -71,7 +71,7 @@ pub(super) fn list(
     Ok(Answer::Now(Devices { devices }))
 }
 
-/// A device as its person sees it.
+/// Converts a device to the view that its person sees.
 pub(super) fn view(engine: &DaemonEngine, stay: &DeviceSpan) -> DeviceView {
     let own = engine.is_me(&stay.machine);
     let current = stay.removed.is_none();
@@ -91,7 +91,7 @@ pub(super) fn view(engine: &DaemonEngine, stay: &DeviceSpan) -> DeviceView {
     }
 }
 
-/// Refuses what a person does at a device of their own.
+/// Refuses a manual device operation if a host runs this device.
 fn refuse_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
         return Err(Halt::refused(Code::InvalidState, "only this device's host can bind it"));
@@ -99,7 +99,7 @@ fn refuse_host(engine: &DaemonEngine) -> CallResult<()> {
     Ok(())
 }
 
-/// What a device is that no host runs.
+/// Converts the kind of a device that runs without a host.
 const fn kind(of: OwnKind) -> DeviceKind {
     match of {
         OwnKind::Laptop => DeviceKind::Laptop,

@@ -1,4 +1,4 @@
-//! `directory.*`: how this home comes into a key directory, and how its person leaves one for good.
+//! `directory.*`: joins this home to a key directory, or permanently erases its person from one.
 //! Spec: §15.8, §15.10 "Erasure", §15.9
 
 mod erase;
@@ -24,7 +24,7 @@ pub(super) fn find(
     Ok(Answer::Later)
 }
 
-/// Pins the directory that was shown: this home is in that realm from then on.
+/// Pins the directory that was shown, which puts this home in that realm.
 pub(super) fn join(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

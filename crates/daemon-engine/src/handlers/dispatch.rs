@@ -1,4 +1,4 @@
-//! One request from its name to its handler, in the one order of §8.2.
+//! Routes a request to its handler, applying the checks in the order of §8.2.
 //! Spec: §8.2 "Strict params", "Two sockets"
 
 use messaging_core::code::Code;
@@ -30,9 +30,10 @@ use crate::store::sessions::{self as rows, SessionRow};
 use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
 use crate::turn::input::{ConnId, Tier};
 
-/// Answers one request, now or later. Step 5, the host's grant, is asked between the tier and the parameters.
+/// Answers one request, now or later. The host's grant (step 5) is checked after the tier and
+/// before the parameters.
 ///
-/// Errors: a failed read or write, which undoes whatever the call did.
+/// Errors: a failed database read or write, which undoes all the call's changes.
 pub(crate) fn dispatch(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -63,7 +64,7 @@ pub(crate) fn dispatch(
     }
 }
 
-/// Makes a call again that waited for a person to be read.
+/// Retries a call that was parked while a person was looked up in the directory.
 pub(crate) fn again(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -76,7 +77,7 @@ pub(crate) fn again(
     route(engine, cx, method, reply, access, params.as_ref())
 }
 
-/// Steps 2 to 4: what is refused before the parameters are read.
+/// Runs steps 2 to 4: the checks that precede parameter parsing.
 fn admit(
     engine: &DaemonEngine,
     conn: ConnId,
@@ -87,7 +88,7 @@ fn admit(
         return Err(Refusal::new(Code::Forbidden, AGENT_METHODS_ONLY));
     }
     let method = method.ok_or(Refusal::UnknownMethod)?;
-    // Under a host it is the host's grant that says whether the person wants it.
+    // Under a host, the host's grant decides whether the person authorized the call.
     let is_granted = engine.supervisor.is_some();
     if !method.is_open_to_agents_shell() && !is_granted && engine.ipc.is_agents_command(conn) {
         return Err(Reason::AgentsShell.refusal(Code::Forbidden));
@@ -119,7 +120,7 @@ macro_rules! routes {
 }
 for_each_method!(routes);
 
-/// All that can be called with a guest's key.
+/// The only methods that a guest's key can call.
 const GUEST_METHODS: [Method; 8] = [
     Method::MsgSend,
     Method::EventsSubscribe,
@@ -183,7 +184,7 @@ fn run<C: Typed>(
     Ok(())
 }
 
-/// Steps 6 to 10: parameters, realm, key, identity.
+/// Runs steps 6 to 10: the checks of parameters, realm, key and identity.
 fn prepare<C: Typed>(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -216,7 +217,7 @@ fn prepare<C: Typed>(
         return Err(Halt::refused(Code::Forbidden, "a guest can only send and receive mail"));
     }
     if C::METHOD == Method::IdentityRotateEnc {
-        // Of a home whose keys are missing the alarm says more than that it has no identity.
+        // If the home's keys are missing, the alarm is more informative than a no-identity error.
         rotation::refuse_alarmed(engine)?;
     }
     let must_be_member = match row.caller {
@@ -230,7 +231,7 @@ fn prepare<C: Typed>(
     Ok((params, session))
 }
 
-/// The open session whose key this connection registered.
+/// Returns the open session whose key this connection registered.
 fn held(ipc: &Ipc, cx: &Ctx<'_, '_>, conn: ConnId, key: &SessionKey) -> CallResult<SessionRow> {
     let hash = sessions::key_hash(key)?;
     let id = ipc.session(conn, &hash).ok_or_else(no_session)?;

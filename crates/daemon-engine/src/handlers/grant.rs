@@ -16,7 +16,7 @@ use crate::people::consent::{grants, views};
 use crate::store::{channels, grants as rows};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// The grants, newest first, and what lapsed.
+/// Lists the grants, newest first, and the lapsed ones that need review.
 pub(super) fn list(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -36,7 +36,8 @@ pub(super) fn list(
     Ok(Answer::Now(Grants { grants, review }))
 }
 
-/// Signs the whole grant for a subject: a level that is left out is the default, none at all a clear.
+/// Signs a complete grant for a subject. An omitted level gets its default, and omitting all levels
+/// clears the grant.
 pub(super) fn set(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -49,7 +50,7 @@ pub(super) fn set(
     Ok(Answer::Now(GrantSet { grant: views::grant(cx.tx, &grant)? }))
 }
 
-/// Says in one sentence what the same call would mean, after the same checks.
+/// Runs the same checks as `set`, and describes its effect in one sentence.
 pub(super) fn set_preview(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -62,7 +63,7 @@ pub(super) fn set_preview(
     Ok(Answer::Now(GrantPreview { sentence }))
 }
 
-/// What a call says, its trust as the end it means.
+/// Reads the subject and levels from a call, converting trust to its expiry time.
 fn said(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -84,7 +85,8 @@ fn said(
     Ok((subject, levels))
 }
 
-/// Whether what is said can be said about a subject, in words for who said it. The grant's own rules say the same.
+/// Checks that the levels are valid for the subject. Repeats the grant's own rules, to give the
+/// caller a readable error.
 fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> CallResult<()> {
     match subject {
         Subject::Channel(_) if levels.chat.is_some() => Err(field(
@@ -123,7 +125,7 @@ fn until(params: &SetGrant, now: Ms) -> CallResult<Option<Ms>> {
     Ok(until)
 }
 
-/// The subject that a call names; a channel by its local name.
+/// Resolves a call's subject. A channel is identified by its local name.
 fn subject(view: &View<'_>, named: Named) -> CallResult<Subject> {
     match (named.person, named.channel) {
         (Some(person), _) => Ok(Subject::Person(person)),
@@ -133,7 +135,7 @@ fn subject(view: &View<'_>, named: Named) -> CallResult<Subject> {
                 .map(|row| Subject::Channel(row.record.id))
                 .ok_or_else(unknown)
         }
-        // The parameters were checked: a subject is one of the two.
+        // Parameter validation guarantees a person or a channel.
         (None, None) => Err(field("subject", "a person or a channel")),
     }
 }

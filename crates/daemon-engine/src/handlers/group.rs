@@ -1,4 +1,5 @@
-//! `group.*`. A group widens no scope: each message of a broadcast is checked as any other.
+//! `group.*`. A group does not widen any scope: each message of a broadcast is checked like any
+//! other.
 //! Spec: §11 "Groups, notes and peek"
 
 use messaging_core::code::Code;
@@ -16,7 +17,7 @@ use crate::engine::DaemonEngine;
 use crate::store::{groups, sessions};
 use crate::turn::ctx::{CallResult, Ctx};
 
-/// Adds or removes members, all of them or none, and lists the groups.
+/// Atomically adds or removes members, and lists the groups.
 pub(super) fn change(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -13,7 +13,7 @@ use crate::turn::ctx::Ctx;
 
 pub(super) use replace::{replace, replace_preview};
 
-/// Replaces this machine's encryption key now.
+/// Rotates this device's encryption key now.
 pub(super) fn rotate_enc(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -18,7 +18,7 @@ use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// One page, newest first.
+/// Returns one page of the inbox, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -28,7 +28,7 @@ pub(super) fn list(
     let session = call.session()?.id;
     let limit = params.limit.as_usize();
     let before = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
-    // One more than asked for says whether there are more.
+    // One extra row shows whether there is another page.
     let mut rows = inbox::page(cx.tx, session, params.unread_only, before, limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
@@ -39,7 +39,7 @@ pub(super) fn list(
     }))
 }
 
-/// Looks at an item; nothing changes and nobody hears of it.
+/// Returns an item without changing its stage or sending a receipt.
 pub(super) fn get(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -51,7 +51,8 @@ pub(super) fn get(
     Ok(Answer::Now(InboxEntry { item: views::item(&row), message }))
 }
 
-/// Takes items to a stage. One unknown id, and nothing changes; a stage that was reached already is no news.
+/// Advances items to a stage. If any id is unknown, nothing changes. Items that have already
+/// reached the stage are skipped.
 pub(super) fn ack(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -69,7 +70,7 @@ pub(super) fn ack(
     };
     let mut acked = Vec::new();
     for row in rows {
-        // An id that was named twice has moved by now, and does not move again.
+        // Reload the row, so that an id listed twice advances only once.
         let row = own(cx.tx, session, &row.id)?.unwrap_or(row);
         if receipts::advance(engine, cx, session, &row, stage)? {
             acked.push(row.id);
@@ -78,7 +79,7 @@ pub(super) fn ack(
     Ok(Answer::Now(Acked { acked }))
 }
 
-/// An item of this session's inbox.
+/// Loads an item if it is in this session's inbox.
 pub(super) fn own(
     view: &View<'_>,
     session: &SessionRow,
@@ -87,7 +88,7 @@ pub(super) fn own(
     Ok(inbox::by_id(view, id)?.filter(|row| row.session == session.id))
 }
 
-/// The A2A message of an item, with its provenance.
+/// Loads an item's A2A message, with its provenance.
 pub(super) fn message(view: &View<'_>, row: &InboxRow) -> CallResult<A2aObject> {
     match inbox::message(view, row.seq)? {
         Some(Value::Object(members)) => Ok(A2aObject::new(members)),

@@ -15,7 +15,8 @@ use crate::store::{sent, sent_text};
 use crate::transport::{outbox, receipts};
 use crate::turn::ctx::{Ctx, Halt};
 
-/// Reads one item: a received one is read from now on, a sent one tells how far it got.
+/// Reads one item. A received item is marked as read, and a sent one is returned with its delivery
+/// stage.
 pub(super) fn read(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

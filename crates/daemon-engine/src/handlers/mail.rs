@@ -1,4 +1,5 @@
-//! `mail.*`: the person's correspondence as a whole. These methods are this implementation's own.
+//! `mail.*`: searches and exports all of the person's messages. These methods are specific to this
+//! implementation.
 //! Spec: §8.2
 
 use messaging_ipc::params::archive::{ExportMail, SearchMail};
@@ -10,7 +11,7 @@ use crate::engine::DaemonEngine;
 use crate::store::archive::Cursor;
 use crate::turn::ctx::{CallResult, Ctx};
 
-/// Finds mail that agents of this machine got or sent.
+/// Finds mail that this device's agents received or sent.
 pub(super) fn search(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -21,7 +22,7 @@ pub(super) fn search(
     if params.query.as_str().trim().is_empty() {
         return Err(field("query", "expected at least one word"));
     }
-    // A channel holds lines, which `search` finds.
+    // A channel contains only chat messages, which `search` finds.
     let filter = archive::filter(cx.tx, params.with.as_ref(), params.since)?;
     let Some(filter) = filter.filter(|filter| filter.channel.is_none()) else {
         return Ok(Answer::Now(MailHits { hits: Vec::new(), cursor: None }));
@@ -31,7 +32,7 @@ pub(super) fn search(
     Ok(Answer::Now(hits))
 }
 
-/// Reads everything, mail and lines, page by page.
+/// Exports all mail and chat messages, page by page.
 pub(super) fn export(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,5 @@
-//! `msg.send`: mail, a task request, or more about a task, from a session to an agent; or a line to a person or a channel.
+//! `msg.send`: sends mail, a task request or a task follow-up from a session to an agent, or a chat
+//! message to a person or a channel.
 //! Spec: §8.2 "msg.send", §3, §6.1
 
 mod answered;
@@ -76,7 +77,7 @@ pub(super) fn send(
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
     let about = about(cx, session, &params, kind)?;
     let answered = Answered::find(cx, session, params.reply_to.as_ref())?;
-    // A guest's mail only comes in.
+    // A guest's mail never leaves this device, so it is not scanned for secrets.
     if !session.is_guest {
         call.refuse_secrets(cx)?;
     }
@@ -85,7 +86,8 @@ pub(super) fn send(
     if let Some(first) = repeat.first(cx)? {
         return Ok(Answer::Now(first));
     }
-    // After the repeats: the task may have ended since the first call, whose answer was lost.
+    // Checked after idempotency: the task may have ended since the first call, whose response was
+    // lost.
     about.check_open()?;
     let addressee = match &about {
         About::Task(task) => &task.peer_person,
@@ -132,7 +134,7 @@ pub(super) fn send(
         reminders::set_asks(cx.tx, &row.id)?;
     }
     crate::clients::subscriptions::agent(&engine.ipc, cx, &session.name);
-    // An agent is always there: the address names one.
+    // The recipient always has an agent, because the address names one.
     let agent = to.agent.as_ref().unwrap_or(&address.session);
     let address = SessionAddress::new(&to.person, agent, &to.label);
     let waits = !row.stage.is_final() && ask_judge(engine, cx, &letter, row.id, &address)?;
@@ -156,7 +158,7 @@ pub(super) fn send(
     Ok(Answer::Now(result))
 }
 
-/// Readies a recipient on this device: creates `me/cli` before its first use, and renews the wake
+/// Prepares a recipient on this device. Creates `me/cli` before its first use, and resets the wake
 /// budget for a message that the person typed, because only agents can form a loop.
 fn prepare_own(
     engine: &mut DaemonEngine,
@@ -186,7 +188,7 @@ fn prepare_own(
 
 const LOCAL_ONLY: &str = "a guest can write only to sessions of this device";
 
-/// Refuses a guest's chat message, task, or mail to another person, before anybody is looked up at the relay.
+/// Refuses a guest's chat message, task, or mail to another person, before any lookup at the relay.
 fn check_guest(engine: &DaemonEngine, params: &Send) -> CallResult<()> {
     match &params.to {
         Target::Agent(address) if address.person != engine.ready()?.me.person => {
@@ -230,25 +232,27 @@ fn check_scope(
         Some(Some(local)) if !local.is_cli() => {
             lineage::check_send(cx.tx, from, Counterpart::Local(&local))
         }
-        // Its own terminal, or a session that is gone and refuses the message itself.
+        // The person's own terminal, or a session that has ended, for which delivery rejects the
+        // message.
         Some(_) => Ok(()),
         None if from.tree.scope.is_none() => Ok(()),
         None => lineage::check_send(cx.tx, from, addresses::remote(engine, cx.tx, to)?),
     }
 }
 
-/// What a message has to do with a task.
+/// A message's relation to a task.
 enum About {
-    /// It is mail.
+    /// Plain mail.
     Nothing,
-    /// It goes on with a task that its session asked for.
+    /// A follow-up to a task that the session requested.
     Task(TaskRow),
-    /// It asks for one, on behalf of another that its session executes, or of its own accord.
+    /// A task request. `parent` is the task that the session is executing, if the request is on its
+    /// behalf.
     NewTask { parent: Option<TaskRow> },
 }
 
 impl About {
-    /// Errors: `invalid_state` when the task that it goes on with, or acts on behalf of, has ended.
+    /// Errors: `invalid_state` if the followed-up task or the parent task has ended.
     fn check_open(&self) -> CallResult<()> {
         let (task, words) = match self {
             Self::Nothing | Self::NewTask { parent: None } => return Ok(()),
@@ -262,7 +266,7 @@ impl About {
     }
 }
 
-/// The rules between `kind`, `taskId` and `onBehalfOf`.
+/// Validates the combination of `kind`, `taskId` and `onBehalfOf`, and classifies the message.
 fn about(
     cx: &Ctx<'_, '_>,
     session: &SessionRow,
@@ -294,7 +298,7 @@ fn about(
     }
 }
 
-/// What a message says of its own descent.
+/// Returns the message's links to earlier messages.
 fn ties<'a>(params: &'a Send, about: &'a About) -> CausalLinks<'a> {
     CausalLinks {
         task: match about {
@@ -307,7 +311,8 @@ fn ties<'a>(params: &'a Send, about: &'a About) -> CausalLinks<'a> {
     }
 }
 
-/// Where a message goes, and when it will likely be seen there. What goes on with a task goes to its executor, known or not.
+/// Resolves a message's recipient, and predicts when the message will be seen. A follow-up goes to
+/// its task's executor, whether or not a presence lists it.
 fn resolve_recipient(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -329,7 +334,8 @@ fn resolve_recipient(
             None => addresses::resolve(engine, cx.tx, address)?,
         };
         let known = found.known.as_ref();
-        // Its machine would refuse it too, but only after the sender was told that it is on its way.
+        // The recipient's device would refuse the task too, but only after the sender was told that
+        // it was sent.
         if matches!(about, About::NewTask { .. }) && known.is_some_and(Known::is_terminal) {
             return Err(Halt::because(Code::Refused, Reason::NoTasks));
         }
@@ -353,14 +359,14 @@ fn resolve_recipient(
     Ok((to, expect))
 }
 
-/// The persons who passed a task on before it came here.
+/// Returns the persons who delegated a task before it reached this device.
 fn chain_persons(task: &TaskRow) -> Vec<PersonId> {
     let chain = task.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok());
     let addresses = chain.into_iter().flat_map(|chain| chain.addresses);
     addresses.filter_map(|address| PersonId::parse(address.person()).ok()).collect()
 }
 
-/// What a repeated call must ask for again.
+/// Returns the parameters that a retry with the same idempotency key must match.
 fn asked(params: &Send, kind: TaskOrMessage) -> Value {
     let mut asked = Map::new();
     asked.insert("to".into(), params.to.to_string().into());

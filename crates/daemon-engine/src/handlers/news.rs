@@ -41,7 +41,7 @@ pub(super) fn list(
     }))
 }
 
-/// Takes entries off the news.
+/// Removes entries from the news.
 pub(super) fn ack(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -85,7 +85,8 @@ pub(super) fn settle(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Answers when the session should be woken. Knowing its key is the permission.
+/// Responds when the session should be woken. Any caller that knows the session's key is
+/// authorized.
 pub(super) fn wait(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -99,7 +100,7 @@ pub(super) fn wait(
     Ok(Answer::Later)
 }
 
-/// Ends the session's waiter. Knowing its key is the permission.
+/// Ends the session's waiter. Any caller that knows the session's key is authorized.
 pub(super) fn dismiss(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

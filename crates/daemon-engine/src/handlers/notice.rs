@@ -1,4 +1,4 @@
-//! `notice.*`: what the person is told about, as a list and as it comes.
+//! `notice.*`: lists, streams and acknowledges the person's notifications.
 //! Spec: §8.2 "Notices"
 
 use messaging_ipc::event::Event;
@@ -13,14 +13,14 @@ use crate::store::notices as rows;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
 
-/// Sends this connection the notices that were not seen, then each new one.
+/// Sends this connection the unseen notifications, then each new one.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Subscribe,
 ) -> Handled<NoticeSubscribed> {
-    // An id that is not here was forgotten: everything since then may be new.
+    // An unknown id has been deleted, so every stored notification may be new.
     let after = match &params.after {
         Some(id) => rows::seq_of(cx.tx, id.as_str())?.unwrap_or(0),
         None => 0,
@@ -40,7 +40,7 @@ pub(super) fn subscribe(
     Ok(Answer::Now(NoticeSubscribed { replayed }))
 }
 
-/// The notices that were not seen, and the counts.
+/// Returns the unseen notifications and the counts.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -54,7 +54,7 @@ pub(super) fn list(
     Ok(Answer::Now(Notices { notices: listed, counts: notices::counts(cx.tx, cx.wall())? }))
 }
 
-/// Marks notices seen. A request that one was about still waits.
+/// Marks notifications as seen. Any request that they refer to stays pending.
 pub(super) fn ack(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -71,5 +71,5 @@ pub(super) fn ack(
     Ok(Answer::Now(NoticesAcked { acked }))
 }
 
-/// Notices that one subscription is sent again.
+/// The maximum number of notifications replayed to a new subscription.
 const REPLAYED: u32 = 500;

@@ -65,7 +65,7 @@ pub(super) fn turn(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Shows an agent's note, output and turns, and logs who looked.
+/// Returns an agent's note, output and turns, and logs the caller.
 pub(super) fn peek(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,4 @@
-//! `people.*`: the persons of the realm, their devices, and how those changed lately.
+//! `people.*`: the realm's persons, their devices, and recent device changes.
 //! Spec: §8.2 "A person's devices changed"
 
 use std::collections::BTreeSet;
@@ -25,8 +25,8 @@ use crate::realm::{DeviceSpan, Profile, last_changes, nobody};
 use crate::store::{grants, presence};
 use crate::turn::ctx::{CallResult, Ctx, Query};
 
-/// Persons whose name begins so. In a directory also by their handle and their address, beyond one's organisation by the whole
-/// address alone.
+/// Finds persons by name prefix. In a directory it also matches handles and email addresses.
+/// Outside the caller's organisation, only a full address matches.
 pub(super) fn search(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -40,7 +40,8 @@ pub(super) fn search(
     Ok(Answer::Now(people))
 }
 
-/// The search that agents may use. It finds no stranger, and never asks the directory who has an email. Spec: §11
+/// Searches contacts on behalf of an agent. Never returns a stranger, and never looks up an email
+/// address in the directory. Spec: §11
 pub(super) fn find_contacts(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -62,7 +63,8 @@ pub(super) fn find_contacts(
     Ok(Answer::Now(FoundContacts { persons, reach, more }))
 }
 
-/// Everybody who matches a query, best first. A directory is asked for `ask_for` persons; with `None` it is not asked.
+/// Returns all persons who match a query, best match first. Asks the directory for up to `ask_for`
+/// persons, or not at all if that is `None`.
 fn matching(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -83,7 +85,8 @@ fn matching(
         PeopleQuery::Email(email) => email.as_str().to_owned(),
         PeopleQuery::Name(start) => start.as_str().to_lowercase(),
     };
-    // Strangers stand behind whomever they call themselves like, and a whole handle is not lost among those that begin so.
+    // Sort strangers last, behind anyone whose name they imitate, and exact handle matches before
+    // prefix matches.
     persons.sort_by_cached_key(|it| {
         let is_called = it.handle.as_ref().is_some_and(|handle| handle.as_untrusted() == asked);
         let is_stranger = it.relation == Relation::Stranger;
@@ -93,7 +96,8 @@ fn matching(
     Ok(People { persons, more })
 }
 
-/// Persons of a team, whose names are lower case. Nobody there has an email.
+/// Finds a team's persons by name prefix. Team names are lowercase, and team members have no email
+/// address.
 fn named(realm: &Realm, query: &PeopleQuery) -> BTreeSet<PersonId> {
     let PeopleQuery::Name(start) = query else { return BTreeSet::new() };
     let start = start.as_str().to_lowercase();
@@ -102,7 +106,8 @@ fn named(realm: &Realm, query: &PeopleQuery) -> BTreeSet<PersonId> {
     persons
 }
 
-/// Persons of a directory: those whom it finds, and those who are held here and fit. Says also whether it may know more.
+/// Finds persons in a directory realm: the directory's results plus cached matches. Also returns
+/// whether the directory may have more.
 fn found(
     engine: &DaemonEngine,
     query: &PeopleQuery,
@@ -122,7 +127,8 @@ fn found(
     };
     let more = theirs.len() >= DIR_SEARCH_RESULTS;
     let start = start.to_lowercase();
-    // An address may have passed to a new account, and what is held of its former owner still names it.
+    // An address may have moved to a new account while its former owner's cached profile still
+    // lists it.
     let taken =
         BTreeSet::from_iter(theirs.iter().filter_map(|person| engine.realm.profile(person).email));
     let mut persons = engine.realm.people();
@@ -140,7 +146,8 @@ fn found(
     Ok((persons, more))
 }
 
-/// Whether a person's handle, name, a word of it, or address begins so. Spec: §15.10 "Resolution"
+/// Whether a person's handle, name, any word of the name, or email address starts with
+/// `start`. Spec: §15.10 "Resolution"
 fn begins(profile: &Profile, start: &str) -> bool {
     let Profile { name, handle, email, org: _ } = profile;
     let begins = |text: &PeerText| text.as_untrusted().to_lowercase().starts_with(start);
@@ -151,7 +158,7 @@ fn begins(profile: &Profile, start: &str) -> bool {
     [name, handle, email].into_iter().flatten().any(begins) || name.as_ref().is_some_and(word)
 }
 
-/// One person, who is read first when nothing is known of them.
+/// Returns one person, fetching them from the directory first if they are unknown.
 pub(super) fn get(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -162,7 +169,7 @@ pub(super) fn get(
     let found = params.person;
     key_directory::meet(engine, &found)?;
     let mut stays = engine.realm.stays_of(&found);
-    // Whoever has no device left can still be looked at: there are lines of theirs.
+    // A person with no devices left can still be shown, because their chat messages remain.
     if stays.is_empty() && !engine.realm.knows(&found) {
         return Err(nobody());
     }
@@ -192,7 +199,7 @@ pub(super) fn get(
     Ok(Answer::Now(detail))
 }
 
-/// The grant about a person that counts.
+/// Returns the grant in effect for a person.
 fn granted(
     realm: &Realm,
     cx: &Ctx<'_, '_>,
@@ -228,7 +235,7 @@ fn person(
     })
 }
 
-/// How a person's devices changed lately, newest first, as the realm's history tells it.
+/// Lists a person's recent device changes from the realm's history, newest first.
 fn changes(stays: &[DeviceSpan], now: Ms) -> Vec<DeviceChangeView> {
     let view = |stay: &DeviceSpan, change, at| DeviceChangeView {
         change,
@@ -252,16 +259,16 @@ fn changes(stays: &[DeviceSpan], now: Ms) -> Vec<DeviceChangeView> {
         }
     }
     changes.retain(|change| now.since(change.at) < CHANGES_SHOWN_MS);
-    // Of one moment, what was removed is the later.
+    // At equal timestamps, a removal counts as later than an addition.
     changes.sort_by_key(|change| (change.at, change.change != ChangeKind::Added));
     changes.reverse();
     changes.truncate(MAX_CHANGES);
     changes
 }
 
-/// How long a change is shown, ms.
+/// How long a device change is shown, in ms.
 const CHANGES_SHOWN_MS: u64 = 7 * 24 * 60 * 60 * 1000;
-/// How long a presence says something about now, ms.
+/// How long a presence counts as current, in ms.
 const ONLINE_MS: u64 = 150_000;
-/// Most changes of one answer.
+/// The maximum number of device changes in one response.
 const MAX_CHANGES: usize = 10;

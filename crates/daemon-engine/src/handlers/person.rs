@@ -1,4 +1,4 @@
-//! `person.*`: what the person says, and whether a window of theirs is open.
+//! `person.*`: sends the person's chat messages, and records whether they have a window open.
 //! Spec: §8.2 "Chats", §6.8
 
 use messaging_ipc::params::conv::PersonSend;
@@ -18,7 +18,7 @@ use crate::membership::key_directory;
 use crate::people::chats::{self, Draft};
 use crate::turn::ctx::Ctx;
 
-/// Writes the person's own line.
+/// Sends a chat message written by the person.
 pub(super) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -55,7 +55,7 @@ pub(super) fn send(
     Ok(Answer::Now(result))
 }
 
-/// Whether a window of the person is visible: it matters under a host only, and changes nothing elsewhere.
+/// Records whether the person has a visible window. Has no effect without a host.
 pub(super) fn attached(
     engine: &mut DaemonEngine,
     _: &mut Ctx<'_, '_>,

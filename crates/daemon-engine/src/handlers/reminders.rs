@@ -1,4 +1,5 @@
-//! `news.endTurn`: reminds an agent of what it has not answered, and then tells the requester.
+//! `news.endTurn`: reminds an agent of unanswered items, and notifies the sender once the reminders
+//! are used up.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::consent::ConsentClass;
@@ -20,7 +21,8 @@ use crate::store::{reminders, workers};
 use crate::turn::ctx::Ctx;
 use crate::turn::ctx::split_refusal;
 
-/// Lists the items that are due a reminder, and reports those that have had theirs.
+/// Lists the items that are due a reminder, and reports those whose reminders are used up to their
+/// senders.
 pub(super) fn end_turn(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -39,7 +41,8 @@ pub(super) fn end_turn(
         let is_required =
             item.require_reply == Some(true) && item.consent != Some(ConsentClass::Guarded);
         let is_due = count < if is_required { REQUIRED_REMINDERS } else { 1 };
-        // By consent and not by person: a guest has this device's person too.
+        // Check the consent class rather than the person, because a guest also has this device's
+        // person.
         let text = params.text.as_deref().filter(|_| item.consent == Some(ConsentClass::Own));
         let said = joined(&before, &output::clean(text.unwrap_or_default()));
         ended.remind.extend(is_due.then_some(item));
@@ -57,7 +60,7 @@ pub(super) fn end_turn(
         };
         match task {
             Some(task) => stall(engine, cx, task, parts(UNREPORTED, &said))?,
-            // A refusal, such as for a sender who has left, leaves nobody to tell.
+            // Ignore a refusal, such as for a sender who has left: there is nobody to notify.
             None => {
                 let reply = parts(UNANSWERED, &said);
                 split_refusal(automatic::reply(engine, cx, (session, &params.key), &row, reply))?
@@ -68,14 +71,15 @@ pub(super) fn end_turn(
     Ok(Answer::Now(ended))
 }
 
-/// Makes a task `input_required`. It is never completed, because nobody saw that the work was done.
+/// Moves a task to `input_required`. Never completes it, because nothing confirms that the work was
+/// done.
 fn stall(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     mut task: TaskRow,
     parts: Value,
 ) -> Result<(), StoreError> {
-    // A task that waits for input already can get there again only through `working`.
+    // A task that is already `input_required` can re-enter that state only through `working`.
     let resumed =
         (!task.state.may_become(TaskState::InputRequired)).then_some((TaskState::Working, None));
     for state in resumed.into_iter().chain([(TaskState::InputRequired, Some(parts))]) {
@@ -102,7 +106,7 @@ fn joined(before: &str, after: &str) -> String {
     format!("{before}\n\n{after}").trim().to_owned()
 }
 
-/// The reminders of a reply that an own or trusted sender requires.
+/// The number of reminders when the agent's own person or a trusted sender requires a reply.
 const REQUIRED_REMINDERS: u64 = 3;
 const UNANSWERED: &str = "[automatic] The agent ended its turn without sending a reply.";
 const UNREPORTED: &str = "[automatic] The agent ended its turn without reporting a result.";

@@ -1,4 +1,4 @@
-//! Calls that may be made again: the first result of a key is the result of every repeat.
+//! Makes calls idempotent: every retry with the same key returns the first call's result.
 //! Spec: §8.2 "clientId", §6.1, §6.8
 
 use messaging_core::jcs;
@@ -13,18 +13,18 @@ use super::field;
 use crate::store::idempotency::{self, Used};
 use crate::turn::ctx::{CallResult, Ctx};
 
-/// A call with its key, when it has one.
+/// A call and its optional idempotency key.
 pub(super) struct Repeat<'a> {
-    /// Whose keys they are: a session's, or the person's.
+    /// The key's namespace: a session's or the person's.
     pub(super) scope: &'a str,
-    /// The key, and the parameter that it stands in.
+    /// The idempotency key. The next field names the parameter that carried it.
     pub(super) key: Option<&'a Printable<1, 128>>,
     pub(super) parameter: &'static str,
     hash: String,
 }
 
 impl<'a> Repeat<'a> {
-    /// `asked` is what a repeated call must ask for again.
+    /// `asked` holds the parameters that a retry must match.
     pub(super) fn new(
         scope: &'a str,
         key: Option<&'a Printable<1, 128>>,
@@ -35,9 +35,9 @@ impl<'a> Repeat<'a> {
         Ok(Self { scope, key, parameter, hash })
     }
 
-    /// The result of the first call with this key.
+    /// Returns the result of the first call with this key, if any.
     ///
-    /// Errors: `invalid_request` when it asked for something else.
+    /// Errors: `invalid_request` if the first call had different parameters.
     pub(super) fn first<T: DeserializeOwned>(&self, cx: &Ctx<'_, '_>) -> CallResult<Option<T>> {
         let Some(key) = self.key else { return Ok(None) };
         match idempotency::get(cx.tx, self.scope, key.as_str(), cx.wall())? {
@@ -50,7 +50,7 @@ impl<'a> Repeat<'a> {
         }
     }
 
-    /// Keeps the result for repeats.
+    /// Stores the result for retries.
     pub(super) fn remember(
         self,
         cx: &mut Ctx<'_, '_>,

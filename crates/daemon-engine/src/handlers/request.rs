@@ -12,7 +12,8 @@ use crate::people::consent::{answers, views};
 use crate::store::{contacts, held, suggestions};
 use crate::turn::ctx::Ctx;
 
-/// What waits for the person: asks oldest first, then who wants to write to them, then suggestions.
+/// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
+/// requests, then suggestions.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -38,7 +39,7 @@ pub(super) fn list(
     Ok(Answer::Now(Requests { requests }))
 }
 
-/// Returns the whole of a message or task that waits.
+/// Returns the full text of a message or task that awaits approval.
 pub(super) fn get(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -55,7 +56,7 @@ pub(super) fn get(
     }))
 }
 
-/// Carries the person's answer out.
+/// Applies the person's answer.
 pub(super) fn answer(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -66,7 +67,7 @@ pub(super) fn answer(
     Ok(Answer::Now(Answered { answered }))
 }
 
-/// Says in one sentence what the same call would mean.
+/// Describes the effect of an answer in one sentence, without applying it.
 pub(super) fn answer_preview(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -41,7 +41,7 @@ fn scopes(view: &View<'_>, reach: Reach, caller: SessionId) -> Result<Scopes, St
     Ok(Scopes { scopes })
 }
 
-/// Changes allow lists, all of them or none.
+/// Changes allow lists atomically.
 pub(super) fn allow(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -81,7 +81,8 @@ pub(super) fn allow(
     Ok(Answer::Now(scopes(cx.tx, reach, caller.id)?))
 }
 
-/// Adds the second session of each pair to the list of the first, unless its scope has that session.
+/// Adds the second session of each pair to the allow list of the first, unless the first's scope
+/// already includes it.
 fn add(tx: &mut Tx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallResult<()> {
     let mut new = Vec::new();
     for (session, other) in entries {

@@ -1,4 +1,5 @@
-//! The scan of what a call is about to send: a credential in it is told by field and kind, and never by its value.
+//! Scans a call's outgoing content for credentials. A finding is reported by field and kind, never
+//! by value.
 //! Spec: §8.7, §8.2
 
 use messaging_core::code::Failure;
@@ -23,9 +24,11 @@ const SENDING: [Method; 8] = [
     Method::ContactRequest,
 ];
 
-/// What a call's parameters hold that must not leave. The session key never does.
+/// Returns a credential found in a call's parameters. Session keys are skipped, because they are
+/// never sent.
 ///
-/// Errors: `invalid_request` for bytes that are none; the parameters' shape refuses them before.
+/// Errors: `invalid_request` for a bytes value that cannot be decoded. Parameter validation rejects
+/// those earlier.
 pub(super) fn screen(method: Method, params: Option<&Value>) -> Result<Option<Found>, Failure> {
     match params {
         Some(params) if SENDING.contains(&method) => {
@@ -36,8 +39,8 @@ pub(super) fn screen(method: Method, params: Option<&Value>) -> Result<Option<Fo
 }
 
 impl Call {
-    /// Refuses a call that would send a credential. Its handler asks after the checks of who may do what, and before
-    /// anything is looked up or stored for good.
+    /// Refuses a call that would send a credential. Handlers call this after authorization, and
+    /// before any lookup or permanent write.
     ///
     /// Errors: `secret_refused`.
     pub(super) fn refuse_secrets(&self, cx: &mut Ctx<'_, '_>) -> CallResult<()> {

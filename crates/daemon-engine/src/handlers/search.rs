@@ -1,4 +1,4 @@
-//! `search`: the lines of the person's conversations that hold every word asked for.
+//! `search`: finds the person's chat messages that contain every word of a query.
 //! Spec: §8.2 `search`, §6.8
 
 use messaging_ipc::params::conv::Search;
@@ -11,7 +11,7 @@ use crate::people::chats::{self, Names};
 use crate::store::lines::{self, Looks, Terms};
 use crate::turn::ctx::Ctx;
 
-/// Finds lines, newest first.
+/// Finds chat messages, newest first.
 pub(super) fn search(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

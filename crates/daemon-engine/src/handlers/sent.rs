@@ -1,4 +1,5 @@
-//! `sent.list`: what a session sent to agents, and what of it waits for an answer. This implementation's own.
+//! `sent.list`: lists a session's messages to agents, or only the unanswered ones. Specific to this
+//! implementation.
 //! Spec: §8.4, §15.10
 
 use messaging_core::ids::SessionAddress;
@@ -15,7 +16,7 @@ use crate::store::sent_text;
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 
-/// One page, newest first.
+/// Returns one page of sent messages, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -25,7 +26,7 @@ pub(super) fn list(
     let session = call.session()?.id;
     let limit = params.limit.as_usize();
     let before = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
-    // One more than asked for says whether there are more.
+    // One extra row shows whether there is another page.
     let mut rows = sent::page(cx.tx, session, params.unanswered, before, limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
@@ -36,7 +37,8 @@ pub(super) fn list(
     Ok(Answer::Now(SentPage { items, more }))
 }
 
-/// `outbox.status`: whether the relay has answered a message or a line, and whether it put it off.
+/// `outbox.status`: returns whether the relay has acknowledged a mail or chat message, and whether
+/// the relay deferred it.
 pub(super) fn outbox_status(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -47,7 +49,7 @@ pub(super) fn outbox_status(
     Ok(Answer::Now(OutboxState { pending, waiting: outbox::waiting(cx, &params.id)? }))
 }
 
-/// A message to an agent as its sender sees it.
+/// Converts a sent row to a list item. Returns `None` unless it was sent to an agent.
 fn item(cx: &Ctx<'_, '_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
     let Some(agent) = &row.to_agent else { return Ok(None) };
     let preview = sent_text::get(cx.tx, &row.id)?.map(|message| views::preview(&message));

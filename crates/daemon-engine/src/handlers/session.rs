@@ -23,7 +23,7 @@ use crate::store::{inbox, notes, workers};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::ProcessId;
 
-/// What a terminal's mailbox registers as.
+/// The client kind of a terminal's mailbox.
 const CLI: &str = "cli";
 
 /// Registers a session; this connection holds its key from now on.
@@ -44,7 +44,7 @@ pub(super) fn register(
         check_host(host)?;
     }
     if params.agent.as_str() == CLI && engine.ipc.is_in_agents_shell(call.conn()) {
-        // A terminal's mailbox is its person's.
+        // A terminal's mailbox belongs to the person, so an agent's shell cannot register one.
         return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
     }
     let known = rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
@@ -148,7 +148,8 @@ pub(super) fn register_guest(
     }))
 }
 
-/// Returns the place of a new session whose client descends from a worker's keeper.
+/// Returns a new session's position in the worker tree, if its client descends from a worker's
+/// keeper.
 fn below_worker(view: &View<'_>, ancestors: &[ProcessId]) -> Result<Tree, StoreError> {
     let running = workers::running(view)?;
     let worker = ancestors.iter().find_map(|id| running.iter().find(|row| row.keeper == Some(*id)));
@@ -160,8 +161,8 @@ fn below_worker(view: &View<'_>, ancestors: &[ProcessId]) -> Result<Tree, StoreE
     }))
 }
 
-/// Changes what a session shows. This counts as an act of the person, and starts a new causal
-/// budget, unless the session is a worker or runs below one.
+/// Updates a session's published state. This counts as human input and starts a new causal budget,
+/// unless the session is a worker or runs below one.
 pub(super) fn update(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -194,7 +195,8 @@ pub(super) fn update(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Says goodbye: the session is kept, a terminal's ends, and every connection loses the key.
+/// Unregisters a session, and removes its key from every connection. An agent's session is kept,
+/// and a terminal's ends.
 pub(super) fn unregister(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -210,7 +212,7 @@ pub(super) fn unregister(
     Ok(Answer::Now(Done::OK))
 }
 
-/// The rules of a host that its type does not hold.
+/// Checks the constraints on a host that its type does not enforce.
 fn check_host(host: &Host) -> CallResult<()> {
     if host.pid <= 1 {
         return Err(field("host.pid", "a process id above 1"));
@@ -226,7 +228,7 @@ fn wish(params: Register) -> CallResult<Wish> {
     let is_cli = params.agent.as_str() == CLI;
     let name = match params.name {
         Some(name) => name,
-        // Every kind of client is a session name.
+        // Every client kind is a valid session name.
         None => SessionName::parse(params.agent.as_str())?,
     };
     let features = match params.features {
@@ -260,7 +262,7 @@ fn stored_host(host: &Host) -> CallResult<Value> {
     serde_json::to_value(host).map_err(|_| Halt::refused(Code::Internal, "host"))
 }
 
-/// An empty text says nothing, and presence has no place for it.
+/// Treats an empty text as absent, because presence cannot carry one.
 fn shown<const MAX: usize>(text: Option<Str<0, MAX>>) -> Option<String> {
     text.map(Str::into_string).filter(|text| !text.is_empty())
 }

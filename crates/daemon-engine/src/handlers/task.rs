@@ -25,7 +25,8 @@ use crate::store::tasks::{self, Cursor, Filter, TaskRow};
 use crate::store::workers;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// One task of a session; of two roles, the executor's unless the other is asked for.
+/// Returns one of a session's tasks. If the session has both roles, returns the executor's record
+/// unless the call selects the other.
 pub(super) fn get(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -43,7 +44,7 @@ pub(super) fn get(
     Err(unknown())
 }
 
-/// A page of a session's tasks, most recently updated first.
+/// Returns a page of a session's tasks, most recently updated first.
 pub(super) fn list(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -61,7 +62,7 @@ pub(super) fn list(
     page(cx, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
 }
 
-/// A page of the tasks of every session, for the person.
+/// Returns a page of all sessions' tasks, for the person.
 pub(super) fn list_all(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -79,7 +80,7 @@ pub(super) fn list_all(
     page(cx, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
 }
 
-/// One task of any session, for the person.
+/// Returns one task of any session, for the person.
 pub(super) fn get_any(
     _: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -89,7 +90,8 @@ pub(super) fn get_any(
     Ok(Answer::Now(OneTask { task: view::record(cx.tx, &any(cx, &params.task_id)?)? }))
 }
 
-/// The person cancels a task of any session: as its requester, or else as its executor. Spec: §6.2
+/// Cancels any session's task for the person: as its requester if possible, otherwise as its
+/// executor. Spec: §6.2
 pub(super) fn cancel_any(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -122,7 +124,7 @@ fn page(
     limit: usize,
 ) -> Handled<TaskPage> {
     let after = after.map(place).transpose()?;
-    // One more than asked for says whether there are more.
+    // One extra row shows whether there is another page.
     let mut rows = tasks::page(cx.tx, filter, after.as_ref(), limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
@@ -137,7 +139,7 @@ fn page(
     }))
 }
 
-/// The executor reports.
+/// Applies the executor's report on a task.
 pub(super) fn update(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -170,7 +172,8 @@ pub(super) fn update(
     Ok(Answer::Now(OneTask { task: view::record(cx.tx, &row)? }))
 }
 
-/// The requester gives up. The record follows the executor's word, as ever.
+/// Cancels a task as its requester. As always, the record changes when the executor's status
+/// arrives.
 pub(super) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -185,9 +188,9 @@ pub(super) fn cancel(
     Ok(Answer::Now(Cancelled { task: view::record(cx.tx, &row)?, sent }))
 }
 
-/// The record of a task that a session executes.
+/// Loads the record of a task that `session` executes.
 ///
-/// Errors: `not_found` for a task that is not known here, `invalid_state` for one of another session.
+/// Errors: `not_found` for an unknown task, `invalid_state` for another session's task.
 fn executed(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<TaskRow> {
     match executor::of(cx, task)? {
         Some(row) if row.session == session.id => Ok(row),
@@ -199,7 +202,7 @@ fn executed(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<T
     }
 }
 
-/// The A2A artifact of a call.
+/// Builds the A2A artifact from a call's parameters.
 fn artifact(cx: &mut Ctx<'_, '_>, params: ArtifactParam) -> Value {
     let id = match &params.artifact_id {
         Some(id) => id.as_str().to_owned(),

@@ -1,4 +1,4 @@
-//! `team.*`: founding, joining and administering a team.
+//! `team.*`: creates, joins and administers a team.
 //! Spec: §4, §8.2, §8.9
 
 use messaging_core::code::Code;
@@ -30,7 +30,7 @@ use crate::turn::input::Out;
 
 pub(super) use super::admit::{add, claim, pair, pair_cancel, pair_pinned, prepare, rekey};
 
-/// Founds a team: this machine is its first admin.
+/// Creates a team with this device as its first admin.
 pub(super) fn create(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -41,7 +41,7 @@ pub(super) fn create(
     Ok(Answer::Later)
 }
 
-/// Founds a team at a relay that is known by its key.
+/// Creates a team on a relay with a pinned key.
 pub(super) fn create_pinned(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -63,7 +63,7 @@ pub(super) fn create_personal(
     Ok(Answer::Later)
 }
 
-/// Puts the team on a relay, or follows its relay to a new address.
+/// Sets the team's relay, or updates the relay's address.
 pub(super) fn set_relay(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -74,7 +74,7 @@ pub(super) fn set_relay(
     Ok(Answer::Later)
 }
 
-/// Does the same for a relay that is known by its key.
+/// Like `set_relay`, for a relay with a pinned key.
 pub(super) fn set_pinned_relay(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -85,7 +85,8 @@ pub(super) fn set_pinned_relay(
     Ok(Answer::Later)
 }
 
-/// Has the shell start, restart or stop the relay that this device hosts. The answer does not wait for that.
+/// Asks the shell to start, restart or stop the relay that this device hosts, and responds without
+/// waiting.
 pub(super) fn reload_host(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -97,7 +98,7 @@ pub(super) fn reload_host(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Joins a team by a ticket.
+/// Joins a team with an invite ticket.
 pub(super) fn join(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -110,7 +111,7 @@ pub(super) fn join(
     Ok(Answer::Later)
 }
 
-/// Opens an invite; its ticket is in the answer and nowhere else.
+/// Creates an invite. Its ticket appears only in the response.
 pub(super) fn invite(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -138,7 +139,7 @@ pub(super) fn invite(
     Ok(Answer::Later)
 }
 
-/// Takes an open invite back.
+/// Revokes an open invite.
 pub(super) fn revoke(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -154,7 +155,7 @@ pub(super) fn revoke(
     Ok(Answer::Later)
 }
 
-/// The team as this machine has verified it. Only invites that can still be used are listed.
+/// Returns the team as this device has verified it. Only invites that can still be used are listed.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -200,7 +201,7 @@ pub(super) fn list(
     Ok(Answer::Later)
 }
 
-/// Changes a machine's role.
+/// Changes a device's role.
 pub(super) fn role(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -222,7 +223,7 @@ pub(super) fn role(
     Ok(Answer::Later)
 }
 
-/// Removes a machine, for good. A member may remove itself.
+/// Permanently removes a device. A member may remove itself.
 pub(super) fn remove(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -241,7 +242,7 @@ pub(super) fn remove(
     Ok(Answer::Later)
 }
 
-/// A member as clients see it now.
+/// Returns the current IPC view of a member.
 pub(crate) fn one(engine: &DaemonEngine, machine: &MachineId) -> CallResult<Member> {
     let member = member(&engine.realm, machine)?;
     let stays = engine.realm.stays();
@@ -286,7 +287,8 @@ fn spare_last_admin(realm: &Realm, member: &RosterMember) -> CallResult<()> {
     Ok(())
 }
 
-/// A home that runs from an older copy must not admit anyone as itself; it may still remove.
+/// Refuses if this home was restored from an older backup. Such a home must not admit anyone, but
+/// may still remove members.
 pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_restored() {
         let words = "this device was restored from an older backup; replace its keys first";
@@ -295,7 +297,7 @@ pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> CallResult<(
     Ok(())
 }
 
-/// The team's roster.
+/// Returns the team's roster.
 pub(super) fn roster(realm: &Realm) -> CallResult<&Roster> {
     realm.team().ok_or_else(no_team)
 }

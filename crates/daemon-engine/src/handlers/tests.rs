@@ -1,4 +1,4 @@
-//! The methods rule by rule, over a store in memory and without a socket.
+//! Tests each rule of the IPC methods, with an in-memory database and no socket.
 
 mod contacts;
 mod dispatch;
@@ -15,15 +15,15 @@ use serde_json::{Value, json};
 use crate::tests::bench::Bench;
 use crate::turn::input::{ConnId, In, Tier};
 
-/// Opens a connection and names it.
+/// Opens a connection and returns its id.
 fn connect(bench: &mut Bench, at: usize, tier: Tier) -> u64 {
-    // Far from the numbers that `Bench::session` gives out.
+    // Far above the ids that `Bench::session` assigns.
     let conn = 1_000_000 + bench.daemons.iter().map(|daemon| daemon.log.len() as u64).sum::<u64>();
     bench.input(at, In::IpcOpened { conn: ConnId(conn), tier, lineage: crate::Lineage::default() });
     conn
 }
 
-/// Registers a session and gives the answer.
+/// Registers a session and returns the response.
 fn register(bench: &mut Bench, conn: u64, key: &str, more: Value) -> Result<Value, String> {
     let mut params = json!({"key": padded(key), "agent": "codex"});
     for (name, value) in more.as_object().unwrap() {
@@ -32,7 +32,7 @@ fn register(bench: &mut Bench, conn: u64, key: &str, more: Value) -> Result<Valu
     bench.call(0, conn, "session.register", params)
 }
 
-/// A key of the right length.
+/// Pads a key to a valid length.
 fn padded(key: &str) -> String {
     format!("{key:->22}")
 }

@@ -1,4 +1,4 @@
-//! `wake.*`: the host of this daemon is about to sleep, and leaves word how the relay may wake it.
+//! `wake.*`: before this daemon's host sleeps, tells the relay how to wake it.
 //! Spec: §8.11 "Wake tickets", §8.2
 
 use messaging_core::bounded::{List, Str};
@@ -18,7 +18,7 @@ use crate::realm::home::MemberStatus;
 use crate::store::tasks;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Leaves a ticket at the relay, with the requests whose answers may wake the host.
+/// Stores a wake ticket at the relay, with the requests whose answers may wake the host.
 pub(super) fn arm(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -48,7 +48,7 @@ pub(super) fn arm(
     Ok(Answer::Later)
 }
 
-/// Takes the ticket back.
+/// Revokes the wake ticket.
 pub(super) fn disarm(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -67,5 +67,5 @@ fn under_a_host(engine: &DaemonEngine) -> CallResult<()> {
     Err(Halt::refused(Code::InvalidState, "this daemon has no host to wake"))
 }
 
-/// Most requests whose answers wake a host.
+/// The maximum number of requests whose answers can wake a host.
 const AWAITED: usize = 500;

@@ -30,7 +30,7 @@ use crate::turn::input::Tier;
 
 pub(super) use spawn::spawn;
 
-/// The most ended workers in one list.
+/// The maximum number of ended workers in one list.
 const LISTED: usize = 100;
 
 /// The sessions that a caller may see and control.
@@ -53,7 +53,7 @@ impl Reach {
         Ok(if is_person { Self::Everything } else { Self::Below(session.id) })
     }
 
-    /// Whether it includes a session.
+    /// Whether the reach includes a session.
     pub(super) fn covers(self, view: &View<'_>, session: SessionId) -> Result<bool, StoreError> {
         match self {
             Self::Everything => Ok(true),
@@ -61,7 +61,7 @@ impl Reach {
         }
     }
 
-    /// Finds the newest worker of a name.
+    /// Finds the newest worker with this name.
     ///
     /// Errors: `not_found`, also for a worker out of reach.
     pub(super) fn worker(self, view: &View<'_>, name: &SessionName) -> CallResult<SessionId> {
@@ -117,7 +117,7 @@ pub(super) fn start(
     if row.result.is_some() {
         return Err(Halt::refused(Code::InvalidState, "the worker has ended"));
     }
-    // The daemon may kill this process's group later, so only the kernel can name it.
+    // The daemon may later kill this process's group, so the process id must come from the kernel.
     let caller = engine.ipc.lineage(call.conn());
     if row.keeper.is_some() && caller.ancestors.first().copied() != row.keeper {
         return Err(Halt::refused(Code::Forbidden, "the caller is not a child of the keeper"));
@@ -217,7 +217,7 @@ pub(super) fn list(
     Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))
 }
 
-/// Answers when the workers have ended, or the time is over.
+/// Responds when the workers have ended or the wait times out.
 pub(super) fn wait(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -235,7 +235,7 @@ pub(super) fn wait(
     Ok(Answer::Later)
 }
 
-/// Starts to stop workers, and returns them as they are.
+/// Starts stopping workers, and returns their current state.
 pub(super) fn stop(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

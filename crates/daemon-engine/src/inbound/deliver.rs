@@ -33,10 +33,10 @@ use crate::store::{contacts, held, sent, suggestions, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::Ctx;
 
-/// A refusal's code, or done.
+/// The result of storing a payload. The error is the rejection code.
 pub(super) type Filed = Result<(), Code>;
 
-/// Files one opened envelope. A refusal has written nothing.
+/// Stores one decrypted envelope. A rejection writes nothing.
 pub(super) fn file(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -69,8 +69,9 @@ fn file_kind(
     if let Payload::Message(_) = &opened.payload
         && let Some(device) = holder(cx, &envelope.id)?
     {
-        // The very item: its mark was forgotten before its time, as after a clock that went ahead and came back. Ids are
-        // random, so another machine chose this one to be mistaken for what has it.
+        // From the same device, this is a duplicate whose replay record expired early, as after the
+        // clock jumped ahead and back. Ids are random, so a different device must have chosen this
+        // id to impersonate the stored item.
         let again = device == Some(envelope.from.device);
         return Ok(if again { Ok(()) } else { Err(Code::InvalidRequest) });
     }
@@ -132,7 +133,8 @@ fn file_kind(
     }
 }
 
-/// Which machine sent what is kept under an envelope's id; none within for something of this machine's own.
+/// Returns the device that sent the item stored under an envelope id. The inner value is `None` for
+/// an item that this device created.
 fn holder(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Option<MachineId>>, StoreError> {
     if let Some(item) = inbox::by_id(cx.tx, id)? {
         return Ok(Some(Some(item.from_device)));
@@ -159,7 +161,7 @@ pub(super) struct Arrived<'a> {
 }
 
 impl Arrived<'_> {
-    /// The ask that the person is to answer, of what is for this session.
+    /// Builds the approval request for this message to `session`.
     pub(super) fn asked(&self, session: &SessionRow) -> Asked<'_> {
         Asked {
             envelope: self.envelope,
@@ -178,7 +180,7 @@ impl Arrived<'_> {
 pub(super) enum Verdict {
     /// Deliver it to the inbox.
     In(Admitted),
-    /// The person is asked first; or the judge, if it passed consent in a `class`.
+    /// Hold it for the person's approval, or for the judge if it passed consent with a `class`.
     Hold { sender: Device, session: SessionRow, class: Option<ConsentClass> },
     /// Refuse it.
     Refuse(Code),
@@ -188,7 +190,7 @@ pub(super) enum Verdict {
 pub(super) struct Admitted {
     pub(super) sender: Device,
     pub(super) session: SessionRow,
-    /// The message as it is kept.
+    /// The message in its stored form.
     pub(super) message: Value,
     text: String,
     class: ConsentClass,
@@ -225,11 +227,12 @@ pub(super) fn hold(
 pub(super) enum Tie {
     /// A follow-up to a task that this device executes for the sender.
     FollowUp,
-    /// Nothing, unless it replies to an envelope that this machine sent to the sender's machine.
+    /// No link, unless the message replies to an envelope that this device sent to the sender's
+    /// device.
     ByReply,
 }
 
-/// Consent, then policy, in the order of §8.3. Nothing is written.
+/// Checks consent, then policy, in the order of §8.3. Writes nothing.
 pub(super) fn admit(
     engine: &mut DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -254,7 +257,7 @@ pub(super) fn admit(
     };
     let is_judged = judging::of(engine, &sender.person).is_some_and(|judge| judge.enforces);
     let Some(class) = class.filter(|_| !is_judged) else {
-        // Nor has a held one been counted by the loop guard.
+        // A held message is not yet counted by the loop guard.
         return Ok(match session_for(engine, cx, letter, &sender)? {
             Ok(session) => Verdict::Hold { sender, session, class },
             Err(code) => Verdict::Refuse(code),
@@ -266,7 +269,7 @@ pub(super) fn admit(
     })
 }
 
-/// Whether a message replies to an envelope that this machine sent to the sender's machine.
+/// Whether a message replies to an envelope that this device sent to the sender's device.
 fn replies(cx: &Ctx<'_, '_>, letter: &Arrived<'_>) -> Result<bool, StoreError> {
     let Some(about) = letter.envelope.sealed().and_then(|sealed| sealed.reply_to) else {
         return Ok(false);
@@ -297,7 +300,7 @@ fn is_out_of_scope(
     Ok(lineage::excluding(cx.tx, session, from)?.is_some())
 }
 
-/// The session that a message is for.
+/// Returns the session that a message is addressed to, or the rejection code.
 pub(super) fn session_for(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -323,7 +326,8 @@ pub(super) fn session_for(
     })
 }
 
-/// The inbound policy of §8.3, for what consent delivers. Nothing is written but the loop guard's count.
+/// Applies the inbound policy of §8.3 to a message that passed consent. Changes nothing except the
+/// loop guard's count.
 pub(super) fn enter(
     engine: &mut DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -360,7 +364,8 @@ pub(super) fn enter(
             engine.loop_guard.count(&sender.machine, letter.from, letter.to, cx.mono()).is_err()
         }
     };
-    // Last before an item is made; a chain that does not hold (§6.7) has been counted.
+    // The last check before an item is created. A request whose delegation chain turns out to be
+    // invalid (§6.7) is still counted.
     if guarded && is_loop() {
         return Ok(Err(Code::LoopGuard));
     }
@@ -401,7 +406,7 @@ pub(super) fn keep(
         .transpose()?
         .flatten();
     let is_from_guest = local.as_ref().is_some_and(|from| from.is_guest);
-    // A guest has this device's person, but its text is a stranger's.
+    // A guest belongs to this device's person, but its text comes from a stranger.
     let class = if is_from_guest { ConsentClass::Guarded } else { class };
     let relation =
         local.map(|from| lineage::kinship(cx.tx, &from, &session)).transpose()?.flatten();
@@ -446,7 +451,8 @@ pub(super) fn keep(
         task_ended: None,
     };
     if is_from_guest {
-        // The stored hint would start a peer turn, which may reach everything of the sender's person: here the own.
+        // A stored hint would start a peer turn, which can access everything of the sender's
+        // person. For a guest, that is this device's own person.
         inbox::insert(cx.tx, &InboxRow { wake_hint: false, ..row.clone() }, &text)?;
     } else {
         inbox::insert(cx.tx, &row, &text)?;

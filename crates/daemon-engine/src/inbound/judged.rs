@@ -20,7 +20,8 @@ use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::Ctx;
 
-/// Stores a message that passed consent in `class`, until its verdict. Nobody is told.
+/// Stores a message that passed consent with `class`, until the judge's verdict. Sends no receipt
+/// or notification.
 ///
 /// Refuses with `rate_limited`, writing nothing, past the sender's quota.
 pub(super) fn wait(
@@ -41,7 +42,7 @@ pub(super) fn wait(
     ask(engine, cx, letter).map(Ok)
 }
 
-/// Stores the judge's question about an incoming message.
+/// Queues an incoming message for the judge.
 pub(super) fn ask(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

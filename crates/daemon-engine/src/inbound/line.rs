@@ -25,7 +25,7 @@ use crate::store::rooms::RoomKey;
 use crate::transport::receipts;
 use crate::turn::ctx::Ctx;
 
-/// Files a direct line (`conv` is none), or does what a channel operation asks.
+/// Stores a direct chat message (`conv` is `None`), or applies a channel operation.
 pub(super) fn take(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -48,7 +48,7 @@ pub(super) fn take(
     let silent = match consent::judge(engine, cx.tx, from, &what, cx.wall())? {
         Decision::Deliver { silent, .. } => silent,
         Decision::Refuse(code) => return Ok(Err(code)),
-        // Only what asks for something is held.
+        // Only requests can be held for approval, not chat messages.
         Decision::Hold => return Ok(Err(Code::Refused)),
     };
     let known = lines::get(cx.tx, &id)?;
@@ -107,7 +107,7 @@ fn line_of(
         device: sender.machine,
         label: Some(sender.label.clone()),
         agent,
-        // The first line does not name itself.
+        // A thread's first message does not refer to itself.
         thread: thread.filter(|thread| *thread != id),
         id,
         notice: false,

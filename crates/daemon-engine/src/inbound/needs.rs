@@ -21,7 +21,7 @@ pub(super) struct Needs {
 }
 
 impl Needs {
-    /// The directory was asked.
+    /// Records the outcome of a directory lookup.
     pub(super) fn ended(&mut self, need: Need, outcome: Result<(), Code>, now: Mono) {
         self.asked.retain(|_, (at, _)| now.since(*at) < REMEMBERED_MS);
         self.asked.insert(need, (now, outcome));
@@ -50,7 +50,8 @@ pub(super) fn of(
         }
         Some(_) => None,
         None => match (view.relate(&envelope.anchor), envelope.anchor) {
-            // Also of one that plainly names another history: that raises the directory's alarm.
+            // Also look up an anchor that has clearly diverged, because that raises the directory
+            // alarm.
             (
                 Relation::Ahead | Relation::Unsettled | Relation::Diverged { .. },
                 Anchor::Epoch { size, root },
@@ -60,5 +61,5 @@ pub(super) fn of(
     }
 }
 
-/// How long an answer is remembered, ms. A relay delivers again after ten seconds.
+/// How long a lookup's outcome is cached, in ms. A relay redelivers after ten seconds.
 const REMEMBERED_MS: u64 = 5_000;

@@ -16,7 +16,7 @@ use crate::judging;
 use crate::store::inbox;
 use crate::turn::ctx::Ctx;
 
-/// An ask as it was held, and how far it may be acted on.
+/// A held request that is being released, with its consent class.
 pub(crate) struct Released {
     pub(crate) envelope: Value,
     /// The decrypted payload.
@@ -24,16 +24,18 @@ pub(crate) struct Released {
     /// The payload, parsed.
     pub(crate) message: MessagePayload,
     pub(crate) class: ConsentClass,
-    /// Whether the person approved it, so that it wakes its agent.
+    /// Whether the person approved the request, in which case it wakes its agent.
     pub(crate) approved: bool,
-    /// Whether the judge has seen it already.
+    /// Whether the judge has already reviewed the request.
     pub(crate) was_judged: bool,
 }
 
-/// Delivers a request that was approved or that the judge passed, or hands an approved one to the
-/// judge. After an approval, its sender's next receipt comes when an agent gets it.
+/// Delivers a request that the person approved or the judge passed, or forwards an approved one to
+/// the judge. After an approval, the sender gets its next receipt when an agent receives the
+/// request.
 ///
-/// The policy, or an expired chain, can still refuse it; nothing is written then.
+/// The policy or an expired delegation chain can still reject the request. Nothing is written in
+/// that case.
 pub(crate) fn release(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

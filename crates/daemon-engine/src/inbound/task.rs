@@ -23,7 +23,7 @@ use crate::store::tasks::{Contents, TaskRow};
 use crate::transport::receipts;
 use crate::turn::ctx::{Ctx, split_refusal};
 
-/// A request to do a task.
+/// Handles an incoming task request.
 pub(super) fn request(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -36,7 +36,8 @@ pub(super) fn request(
     match admit(engine, cx, letter, Tie::ByReply)? {
         Verdict::In(admitted) => begin(engine, cx, letter, admitted, id, true),
         Verdict::Hold { sender, session, class } => {
-            // A chain that does not hold now is refused now: the person is asked nothing in vain.
+            // Reject an invalid chain now, so that the person is not asked to approve a request
+            // that must fail.
             match verified_chain(engine, cx, letter, &sender, id) {
                 Ok(_) => hold(engine, cx, letter, &session, class),
                 Err(code) => Ok(Err(code)),
@@ -67,7 +68,7 @@ pub(super) fn begin(
     Ok(Ok(()))
 }
 
-/// The summary of the chain that a request came with, once every grant of it holds.
+/// Verifies every grant in a request's delegation chain, and returns the chain's summary.
 fn verified_chain(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -126,7 +127,7 @@ fn record(
     (row, contents)
 }
 
-/// A further message about a task: from the machine that asked for it, and from no other.
+/// Handles a task follow-up, which is accepted only from the device that requested the task.
 pub(super) fn follow_up(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -134,7 +135,7 @@ pub(super) fn follow_up(
     id: &Ulid,
 ) -> Result<Filed, StoreError> {
     let device = &letter.envelope.from.device;
-    // A follow-up that overtakes the verdict on its request waits behind it.
+    // A follow-up that arrives before the verdict on its request waits behind the request.
     if executor::of(cx, id)?.is_none_or(|row| row.peer_device != *device)
         && judged::request_of(cx.tx, device, id)?.is_none_or(|row| row.judged_in.is_none())
     {
@@ -142,7 +143,7 @@ pub(super) fn follow_up(
     }
     match admit(engine, cx, letter, Tie::FollowUp)? {
         Verdict::In(admitted) => go_on(engine, cx, letter, admitted, id),
-        // Consent never holds an answer.
+        // Consent never holds a follow-up for approval.
         Verdict::Hold { class: None, .. } => Ok(Err(Code::Refused)),
         Verdict::Hold { session, class, .. } => hold(engine, cx, letter, &session, class),
         Verdict::Refuse(code) => Ok(Err(code)),
@@ -190,7 +191,7 @@ pub(super) fn status(
     }
 }
 
-/// The executor sends a result, or a piece of one.
+/// Applies an artifact, or a piece of one, from the executor.
 pub(super) fn artifact(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -210,7 +211,8 @@ pub(super) fn artifact(
     }
 }
 
-/// The record that an update is about: it comes from the machine that was asked, and names the request.
+/// Returns the task record for an update. The update must come from the executor's device and reply
+/// to the request.
 fn bound(
     cx: &Ctx<'_, '_>,
     envelope: &Envelope,
@@ -227,7 +229,7 @@ fn bound(
     Ok(Ok(row))
 }
 
-/// The requester wants no more of a task.
+/// Handles a cancel from the requester.
 pub(super) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -247,7 +249,7 @@ pub(super) fn cancel(
     stored(engine, cx, envelope).map(Ok)
 }
 
-/// Tells the sender that its envelope is stored here.
+/// Sends the sender a `Delivered` receipt.
 fn stored(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

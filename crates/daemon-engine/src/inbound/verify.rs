@@ -1,9 +1,9 @@
 //! Runs the receiver's checks in order. The first that fails decides the outcome.
 //! Spec: §5 "Receiver verification order"
 //!
-//! Before the signature is verified nothing is answered or marked: an unsigned frame must not make
-//! this device send, nor block the real envelope with its id. After the addressee check the sender
-//! is known, so a refused envelope is marked as seen and answered once.
+//! Nothing is answered or marked as seen before the signature is verified: an unsigned frame must
+//! not make this device send anything, or block the real envelope with the same id. After the
+//! addressee check the sender is known, so a rejected envelope is marked as seen and answered once.
 
 use messaging_core::code::Code;
 use messaging_core::envelope::{Checked, Envelope, EnvelopeType, Glance, SealedType, signed_head};
@@ -31,17 +31,18 @@ use crate::turn::ctx::Ctx;
 /// The outcome of verifying an envelope.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// Stored, answered or dropped: the relay may forget it.
+    /// The envelope was stored, answered or dropped, so it is acknowledged to the relay.
     Done,
-    /// Done with, and nothing to acknowledge.
+    /// Processing has ended without an acknowledgement.
     Unacked,
-    /// It cannot be judged before the relay has confirmed this device's clock.
+    /// The envelope cannot be verified until the relay has confirmed this device's clock.
     Mistimed,
-    /// Its sender's budget is spent, or its date is too early, until then.
+    /// The envelope must wait until `until`, because its sender's budget is exhausted or its
+    /// timestamp is in the future.
     Deferred { env: Value, budget: Budget, until: Mono },
-    /// Something of the key directory has to be known first.
+    /// A key directory lookup is needed first.
     Lacks { env: Value, need: Need },
-    /// Its sender has seen the roster up to `seq`.
+    /// The sender has seen the roster up to `seq`, which this device has not.
     Behind { env: Value, signer: MachineId, seq: u64 },
 }
 
@@ -52,7 +53,7 @@ pub(super) enum Via {
     Local,
 }
 
-/// Judges a delivery, from the frame on.
+/// Parses and verifies a delivery from the relay.
 pub(super) fn arrived(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -72,13 +73,14 @@ pub(super) fn arrived(
     }
 }
 
-/// A dropped envelope is acknowledged, but for presence, which the relay does not queue.
+/// Returns the outcome for a dropped envelope. It is acknowledged unless it is a presence, which
+/// the relay does not queue.
 fn dropped(is_presence: bool) -> Outcome {
     if is_presence { Outcome::Unacked } else { Outcome::Done }
 }
 
-/// Step 0: a type or version from a later release. Only an authenticated sender gets an answer
-/// (§5).
+/// Handles an envelope type or protocol version that is newer than this program (step 0). Only an
+/// authenticated sender gets an answer (§5).
 fn foreign(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -108,7 +110,7 @@ fn foreign(
     Ok(Outcome::Done)
 }
 
-/// Judges an envelope whose shape holds, from step 2 on.
+/// Verifies a well-formed envelope, from step 2 on.
 pub(super) fn judge(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -131,7 +133,7 @@ pub(super) fn judge(
     {
         match engine.inbound.needs.outcome(&need, cx.mono()) {
             None => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
-            // The relay delivers it again: perhaps the directory answers then.
+            // The relay will redeliver the envelope, and the directory may answer then.
             Some(Err(_)) => return Ok(Outcome::Unacked),
             // The directory answered but does not reach this tree head, so its history is unknown.
             Some(Ok(()))
@@ -154,7 +156,8 @@ pub(super) fn judge(
         if engine.clock.is_suspect() {
             return Ok(Outcome::Mistimed);
         }
-        // The sender's clock and this one may each be off the relay's by the skew.
+        // The sender's clock and this device's may each differ from the relay's by the allowed
+        // skew.
         if exp > cx.wall() && early <= CLOCK_SKEW_MS {
             let budget = Budget::of(checked.envelope());
             let until = cx.mono().plus(early);
@@ -227,8 +230,8 @@ fn is_about_task(payload: &Payload) -> bool {
     }
 }
 
-/// Handles a task update from a device that is not the task's peer. It may be the peer's
-/// replacement and a refusal is final, so its person is looked up again first. Spec: §5 "The
+/// Handles a task update from a device that is not the task's peer. The device may be the peer's
+/// replacement, and a rejection is final, so its person is looked up again first. Spec: §5 "The
 /// successor rule"
 fn no_counterpart(
     engine: &mut DaemonEngine,
@@ -240,7 +243,7 @@ fn no_counterpart(
         && engine.realm.devices_of(person).count() > 1
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
-        // Unless a change was announced after the last lookup.
+        // The record is fresh unless a change was announced after the last lookup.
         let is_fresh = directory.client.is_fresh(&person, Freshness::Usual, cx.now);
         let need = Need::Person(person);
         match engine.inbound.needs.outcome(&need, cx.mono()) {
@@ -252,9 +255,9 @@ fn no_counterpart(
     refuse(engine, cx, &checked, Code::NotFound, Count::Charged)
 }
 
-/// Step 3a: the head that a sender has seen and this machine has not, when the envelope is its sender's beyond doubt.
+/// Returns the sender's newer roster head, if the envelope is provably from that sender (step 3a).
 ///
-/// The sender itself may be one that this machine does not know yet. Spec: §5
+/// The sender may be a device that this one does not know yet. Spec: §5
 fn catch_up(
     checked: &Checked,
     view: &dyn RealmView,
@@ -292,7 +295,7 @@ fn note_twin(
     Ok(())
 }
 
-/// Step 6. Presence is for everybody.
+/// Checks that the envelope is addressed to this device (step 6). A presence has no addressee.
 fn addressee(checked: &Checked, own: &MachineId, person: &PersonId) -> Result<(), Code> {
     match checked.envelope().to() {
         Some(to) if to.device != *own || to.person != *person => Err(Code::InvalidRequest),
@@ -317,13 +320,15 @@ fn open(engine: &DaemonEngine, cx: &Ctx<'_, '_>, verified: &Verified<'_>) -> Res
     })
 }
 
-/// Whether an envelope was sealed before its sender saw this machine's latest key. Spec: §4 "Encryption-key rotation"
+/// Whether an envelope was sealed before its sender saw this device's latest key. Spec: §4
+/// "Encryption-key rotation"
 fn is_stale(engine: &DaemonEngine, checked: &Checked) -> bool {
     let own = engine.home.machine.as_ref();
     own.is_some_and(|own| engine.realm.is_before_key(&checked.envelope().anchor, own))
 }
 
-/// Over its budget an envelope waits, unless it would expire before there is room for it.
+/// Defers an envelope that exceeds its budget, or rejects it if it would expire before the budget
+/// refills.
 fn over_budget(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -348,19 +353,20 @@ fn over_budget(
     refuse(engine, cx, &checked, Code::RateLimited, count)
 }
 
-/// The budget accounting of a refusal's receipt.
+/// How a rejection receipt is charged to a budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Count {
-    /// By the envelope's own budget, now; without room there is neither an answer nor a mark, so that a sender cannot
-    /// fill the store faster than its budget allows. What ends there would end there again.
+    /// Charge the envelope's own budget now. If that is exhausted, the envelope is neither answered
+    /// nor marked as seen, so that a sender cannot fill the database faster than its budget allows.
+    /// A replay would fail the same check again.
     Charge,
-    /// It was counted.
+    /// Already charged.
     Charged,
-    /// There is no answer.
+    /// No receipt is sent.
     Silent,
 }
 
-/// Ends an envelope with a code: marked as seen, and answered when its type is.
+/// Rejects an envelope: marks it as seen, and sends a receipt if its type gets one.
 fn refuse(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -408,5 +414,5 @@ fn drop_silently(cx: &mut Ctx<'_, '_>, device: Option<MachineId>, kind: &'static
     cx.log(LogEvent::InboundDropped { device, r#type: kind, code });
 }
 
-/// Room for the relay's next redelivery.
+/// The time allowed for the relay's next redelivery, in ms.
 const REDELIVERY_MS: u64 = 60_000;

@@ -29,7 +29,8 @@ impl Waiting {
         (self.glance.device, self.glance.id)
     }
 
-    /// Which queue it belongs to by what it claims. It is judged in full when it leaves.
+    /// Returns the budget queue for the delivery, based on its unverified fields. It is fully
+    /// verified when it leaves the queue.
     fn budget(&self) -> Option<(MachineId, Budget)> {
         let device = self.glance.device?;
         let to_agent = self.env.get("to").is_some_and(|to| to.get("agent").is_some());
@@ -45,12 +46,12 @@ impl Waiting {
 
 type Key = (Option<MachineId>, Ulid);
 
-/// Where they wait.
+/// The queues of waiting deliveries.
 #[derive(Debug, Default)]
 pub(super) struct WaitingRoom {
-    /// For the roster, in order of arrival.
+    /// Deliveries waiting for the roster, in order of arrival.
     roster: VecDeque<Waiting>,
-    /// For a budget, in order of arrival, with when it has room.
+    /// Deliveries waiting for a budget, in order of arrival, with the time at which it refills.
     budgets: BTreeMap<(MachineId, Budget), Line>,
     keys: BTreeSet<Key>,
     bytes: usize,
@@ -63,7 +64,7 @@ struct Line {
 }
 
 impl WaitingRoom {
-    /// Whether this very envelope waits here already.
+    /// Whether this envelope is already queued.
     pub(super) fn holds(&self, waiting: &Waiting) -> bool {
         self.keys.contains(&waiting.key())
     }
@@ -81,14 +82,15 @@ impl WaitingRoom {
         }
     }
 
-    /// Everything that waited for the roster, in order.
+    /// Removes and returns all deliveries that waited for the roster, in order.
     pub(super) fn leave_roster(&mut self) -> VecDeque<Waiting> {
         let list = std::mem::take(&mut self.roster);
         list.iter().for_each(|waiting| self.forget(waiting));
         list
     }
 
-    /// Puts a delivery behind others of its sender that wait for the same budget; gives it back when none do.
+    /// Queues a delivery behind its sender's others that wait for the same budget. Returns it if
+    /// there are none.
     pub(super) fn queue_behind_budget(&mut self, waiting: Waiting) -> Option<Waiting> {
         match waiting.budget() {
             Some(key) if self.budgets.contains_key(&key) => {
@@ -103,7 +105,7 @@ impl WaitingRoom {
         }
     }
 
-    /// Keeps a delivery, ahead of later ones of its sender, until its budget has room.
+    /// Queues a delivery ahead of its sender's later ones, until its budget refills.
     pub(super) fn wait_for_budget(&mut self, waiting: Waiting, budget: Budget, until: Mono) {
         let Some(device) = waiting.glance.device else { return };
         if let Some(waiting) = self.admit(waiting) {
@@ -116,7 +118,7 @@ impl WaitingRoom {
         }
     }
 
-    /// The first delivery whose budget may have room by now.
+    /// Removes and returns the first delivery whose budget may have refilled.
     pub(super) fn leave_budget(&mut self, now: Mono) -> Option<Waiting> {
         let key = self.budgets.iter().find(|(_, line)| line.until <= now).map(|(key, _)| *key)?;
         let line = self.budgets.get_mut(&key)?;
@@ -130,22 +132,23 @@ impl WaitingRoom {
         waiting
     }
 
-    /// When the next budget may have room.
+    /// Returns the earliest time at which a budget may refill.
     pub(super) fn next_at(&self) -> Option<Mono> {
         self.budgets.values().map(|line| line.until).min()
     }
 
-    /// Lets everything go.
+    /// Drops all queued deliveries.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
     }
 
-    /// Counts a delivery in; none when it does not fit.
+    /// Counts a delivery against the queue's limits. Returns `None` if it does not fit.
     fn admit(&mut self, mut waiting: Waiting) -> Option<Waiting> {
         if self.keys.len() >= MOST_WAITING {
             return None;
         }
-        // Not the length of its text: a relay can send a megabyte that becomes a hundred.
+        // Use the parsed size, not the text length: one megabyte of JSON from a relay can take a
+        // hundred in memory.
         waiting.weight = json::weight(&waiting.env);
         let bytes = self.bytes.saturating_add(waiting.weight);
         if bytes > MOST_BYTES {
@@ -164,7 +167,7 @@ impl WaitingRoom {
 
 /// The approximate memory limit of the queue, in bytes.
 const MOST_BYTES: usize = 16 * 1_048_576;
-/// Most deliveries that may wait.
+/// The maximum number of queued deliveries.
 const MOST_WAITING: usize = 1_024;
 
 #[cfg(test)]
@@ -203,7 +206,7 @@ mod tests {
             }
             assert_eq!(waits(&room), most);
             assert!(room.bytes <= MOST_BYTES);
-            // What leaves makes room for what comes.
+            // Removing deliveries frees room for new ones.
             drop(room.leave_roster());
             assert_eq!(room.bytes, 0);
             room.wait_for_roster(delivery(2_000, json!("x")));

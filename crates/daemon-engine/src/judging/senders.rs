@@ -11,7 +11,8 @@ use crate::store::{news, sent};
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
 
-/// How long a call waits, in ms. After that the message is `accepted`, and a refusal is news.
+/// How long a call waits, in ms. After that the message is reported as `accepted`, and a later
+/// refusal arrives as news.
 const WAIT_MS: u64 = 5_000;
 
 /// The calls of `msg.send` whose messages wait for a verdict.
@@ -40,7 +41,7 @@ impl Senders {
         self.0.iter().map(|sender| sender.until).min()
     }
 
-    /// Answers the sender of the `judged` message, and the senders whose time is over.
+    /// Answers the sender of the `judged` message, and the senders whose wait has timed out.
     pub(super) fn answer(
         &mut self,
         cx: &mut Ctx<'_, '_>,

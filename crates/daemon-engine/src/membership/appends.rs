@@ -24,7 +24,7 @@ use crate::turn::ctx::Ctx;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct AppendTicket(u64);
 
-/// The entries that wait, the first one perhaps sent.
+/// The queue of pending entries. Only the first can be in flight.
 #[derive(Debug, Default)]
 pub(crate) struct Appends {
     queue: VecDeque<Append>,
@@ -45,31 +45,32 @@ struct Append {
 enum State {
     /// To be signed and sent.
     Waiting,
-    /// The relay has it.
+    /// Sent to the relay, and awaiting its answer.
     Sent { req: Req, hash: Hash, entry: Value },
-    /// The link went before the answer, or the head has to be fetched first.
+    /// The connection was lost before the answer, or the head must be fetched first.
     Unsettled,
 }
 
 impl Appends {
-    /// Whether a nack of `id` is about an entry.
+    /// Whether a nack with `id` refers to the entry in flight.
     pub(crate) fn names(&self, id: &Req) -> bool {
         matches!(self.queue.front(), Some(Append { state: State::Sent { req, .. }, .. }) if req == id)
     }
 
-    /// When an entry's time is over.
+    /// Returns the earliest deadline of a queued entry.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.queue.iter().map(|append| append.by).min()
     }
 
-    /// The link is gone: what was sent may or may not have arrived.
+    /// Marks the first entry as unsettled after a disconnect, because it may or may not have
+    /// arrived.
     pub(crate) fn unlinked(&mut self) {
         if let Some(append) = self.queue.front_mut() {
             append.state = State::Unsettled;
         }
     }
 
-    /// Whether an entry still waits for its end.
+    /// Whether an entry's outcome is still pending.
     pub(crate) fn has(&self, ticket: AppendTicket) -> bool {
         self.queue.iter().any(|append| append.ticket == ticket)
     }
@@ -96,7 +97,7 @@ pub(crate) fn submit(appends: &mut Appends, cx: &mut Ctx<'_, '_>, op: Op) -> App
     ticket
 }
 
-/// Sends what can be sent and ends what took too long.
+/// Fails the entries that have timed out, and sends the next one.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     let late = |append: &Append| append.by <= now;
@@ -130,7 +131,8 @@ fn send_next(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), Stor
     }
 }
 
-/// Signs an entry on the head, and judges it as the relay will: what can be known here needs no network.
+/// Signs an entry on the current head and validates it as the relay will, so that local errors need
+/// no round trip.
 fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value), Failure> {
     let ready = engine.signer()?;
     let roster = ready.realm.team().ok_or(Failure::new(Code::InvalidState, "no team"))?;
@@ -138,7 +140,8 @@ fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value
     let mut trial = roster.clone();
     let applied = trial.apply(&entry, Some(Live::append(cx.wall())));
     let applied = applied.map_err(|failure| match failure {
-        // It was signed a moment ago: either this machine's clock is behind or an earlier author's was ahead.
+        // The entry was just signed, so either this device's clock is behind or an earlier author's
+        // was ahead.
         Failure { code: Code::InvalidRequest, at: "ts" } => Failure::new(
             Code::Expired,
             "this device's clock is behind the team's newest roster entry",
@@ -148,7 +151,7 @@ fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value
     Ok((*applied.entry.hash(), entry))
 }
 
-/// The relay took the entry that was sent.
+/// Handles the relay's confirmation of the sent entry.
 pub(crate) fn accepted(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -167,7 +170,7 @@ pub(crate) fn accepted(
     };
     if *hash == ok.head.hash {
         let entry = entry.clone();
-        // `applied` below ends it.
+        // `applied` below completes the append.
         if realm::enter(engine, cx, &entry, None)? == Entered::Applied {
             return Ok(());
         }
@@ -183,7 +186,7 @@ pub(crate) fn accepted(
     Ok(())
 }
 
-/// The relay refused the entry that was sent.
+/// Handles the relay's rejection of the sent entry.
 pub(crate) fn refused(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -201,7 +204,7 @@ pub(crate) fn refused(
     end(engine, cx, Err(Failure::new(nack.code, "the relay refused the roster entry")))
 }
 
-/// An entry was applied, from whichever side it came: perhaps it is the one that was sent.
+/// Completes the pending append if the applied entry, from any source, is the one that was sent.
 pub(crate) fn applied(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -221,12 +224,13 @@ pub(crate) fn applied(
     }
 }
 
-/// The roster is up to the welcome: an entry of the last link is there by now, or it never arrived.
+/// Retries an unsettled entry once the roster has caught up with the welcome. If it had arrived on
+/// the last connection, it would be in the roster by now.
 pub(crate) fn linked(appends: &mut Appends) {
     retry(appends);
 }
 
-/// New entries were fetched: what the relay refused for its head is signed again.
+/// After a roster sync, signs again an entry that the relay rejected for a stale head.
 pub(crate) fn synced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     retry(&mut engine.appends);
     run_due(engine, cx)
@@ -251,7 +255,7 @@ fn end(
     }
 }
 
-/// How often an entry is signed again after `roster_conflict` or `internal`.
+/// How many times an entry is signed again after `roster_conflict` or `internal`.
 const RETRIES: u32 = 3;
 /// How long a caller waits for the relay.
 const ANSWER_MS: u64 = 15_000;

@@ -73,7 +73,7 @@ impl Flows {
         self.keeping.take_if(|keeping| keeping.is_for(call));
     }
 
-    /// When the flows want to be looked at.
+    /// Returns when the flows next need to run.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         if self.look {
             return Some(Mono(0));
@@ -83,7 +83,7 @@ impl Flows {
     }
 }
 
-/// Does what is due.
+/// Runs the flows' due work.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if engine.flows.look {
         engine.flows.look = false;
@@ -95,7 +95,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// A relay challenged the guest.
+/// Handles a relay's challenge on the guest connection.
 pub(crate) fn challenge(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -110,7 +110,7 @@ pub(crate) fn challenge(
     }
 }
 
-/// A relay spoke to the guest.
+/// Handles a relay frame on the guest connection.
 pub(crate) fn frame(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -125,13 +125,13 @@ pub(crate) fn frame(
     }
 }
 
-/// The guest's link is gone.
+/// Handles the loss of the guest connection.
 pub(crate) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     relocation::down(engine, cx);
     guest::down(engine, cx)
 }
 
-/// A file write has ended.
+/// Handles the result of a file write.
 pub(crate) fn saved(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -145,8 +145,8 @@ pub(crate) fn saved(
     guest::saved(engine, cx, token, ok)
 }
 
-/// A write failed: what a flow remembers may not be in the store. A guest starts again from what is, and an errand whose
-/// entry is not waiting any more is over.
+/// Resets the flows after a failed write, because their state may not be in the database. A guest
+/// restarts from the stored state, and errands whose entries are no longer queued are dropped.
 pub(crate) fn store_failed(engine: &mut DaemonEngine) {
     engine.flows.guest = None;
     engine.flows.creation = None;
@@ -156,7 +156,7 @@ pub(crate) fn store_failed(engine: &mut DaemonEngine) {
     engine.flows.look = true;
 }
 
-/// Whether this machine's new encryption key waits to be published.
+/// Whether this device's new encryption key is waiting to be published.
 pub(crate) fn rotates(flows: &Flows) -> bool {
     flows.errands.rotates()
 }

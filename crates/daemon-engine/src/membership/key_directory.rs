@@ -62,17 +62,17 @@ pub(crate) struct KeyDirectory {
     parked: parked::Waiting,
     replacing: replacing::Waiting,
     waking: waking::Waking,
-    /// The link closed while the client could not be told.
+    /// Whether the link has closed and the client has not yet been notified.
     unlinked: bool,
     /// The client's pending effects, in order. An effect that causes another step queues that
     /// step's effects last.
     wishes: VecDeque<Effect>,
-    /// They are being carried out.
+    /// Whether the effects are currently being carried out.
     acting: bool,
 }
 
 impl KeyDirectory {
-    /// The link is gone; the client hears of it with the next step.
+    /// Records a lost connection. The client is notified at its next step.
     pub(crate) fn unlinked(&mut self) {
         self.unlinked = true;
     }
@@ -87,7 +87,8 @@ impl KeyDirectory {
         self.replacing.forget(call);
     }
 
-    /// A write failed: what the client remembers may not be in the store, and it begins again from what is.
+    /// Resets this state after a failed write. The client's state may not be in the database, so it
+    /// restarts from the stored state.
     pub(crate) fn store_failed(&mut self) {
         let parked = std::mem::take(&mut self.parked);
         let unlinked = self.unlinked;
@@ -96,7 +97,7 @@ impl KeyDirectory {
     }
 }
 
-/// When the client, or what waits for it, wants to be looked at.
+/// Returns the next deadline of the client or of a call that waits for it.
 pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     let client = engine.realm.directory()?.client.deadline();
     let own = [
@@ -244,7 +245,7 @@ fn changed(
     engine.consent.mark_due();
     engine.rotation.changed();
     for device in &old {
-        // Its tasks and grants pass to its successor.
+        // The old device's tasks and grants pass to its successor.
         if let Some(new) = engine.realm.successor(&device.machine) {
             let label = engine.realm.label_of(&new);
             references::follow(cx.tx, &device.machine, &new, label.as_ref())?;
@@ -252,7 +253,7 @@ fn changed(
         on_device_removed(engine, cx, device)?;
     }
     if !old.is_empty() {
-        // It may be this device's predecessor.
+        // A removed device may be this device's predecessor, for whose removal mail was waiting.
         outbox::looked_up(&mut engine.outbox, cx)?;
     }
     chats::name(engine, cx, &person.into())?;
@@ -265,7 +266,7 @@ fn changed(
     notices::watch(engine, cx)
 }
 
-/// A read of a person has ended.
+/// Handles the end of a person's lookup.
 fn read(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -290,7 +291,7 @@ pub(crate) fn newcomer(realm: &Realm, link: &LinkRequest, now: Ms) -> CallResult
     Ok(client.preview(link, now).map_err(words::refusal)?)
 }
 
-/// Asks the directory for what an envelope needs.
+/// Starts the directory lookup that an envelope needs.
 pub(crate) fn learn(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -314,7 +315,7 @@ pub(crate) fn report_divergence(
     drive(engine, cx, |client, step| client.testify(step, size, root, envelope)).map(drop)
 }
 
-/// This device was removed.
+/// Handles this device's removal.
 fn removed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if engine.standing() == MemberStatus::Removed {
         waking::forget(cx.tx)?;
@@ -322,7 +323,7 @@ fn removed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreE
     stop_if_removed(engine, cx)
 }
 
-/// The relay challenged this device.
+/// Handles the relay's challenge.
 pub(crate) fn challenged(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -350,7 +351,7 @@ pub(crate) fn refused(
     Ok(refused.unwrap_or(false))
 }
 
-/// The relay refused the greeting.
+/// Handles the relay's rejection of the hello.
 pub(crate) fn on_hello_refused(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -359,7 +360,7 @@ pub(crate) fn on_hello_refused(
     drive(engine, cx, |client, step| client.turned_away(step, code)).map(drop)
 }
 
-/// The account service answered, or did not.
+/// Handles the account service's response, or its absence.
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -372,7 +373,7 @@ pub(crate) fn answered(
     drive(engine, cx, |client, step| client.answered(step, id, answer)).map(drop)
 }
 
-/// A file write has ended.
+/// Handles the result of a file write.
 pub(crate) fn saved(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -383,7 +384,7 @@ pub(crate) fn saved(
     keys::saved(engine, cx, token, ok)
 }
 
-/// Does what is due.
+/// Runs the due work of the client and of the waiting calls.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! The encryption key is replaced on its schedule or when asked, and a replaced one is erased when its time is over.
+//! Rotates the encryption key on schedule or on request, and erases retired keys when they expire.
 //! Spec: §4 "Encryption-key rotation", §8.9
 //!
 //! ```text
@@ -8,8 +8,9 @@
 //! retained, its time over, clock confirmed ─▶ write without it
 //! ```
 //!
-//! The keys in memory are those of the file: each step is one write, and is done when the file says so. What comes next
-//! follows from the keys and the roster alone, so that a process that dies anywhere goes on from there.
+//! The keys in memory mirror the file: each step is one write, and is complete when that write
+//! succeeds. The next step is derived only from the keys and the roster, so a process that dies at
+//! any point can resume.
 
 mod keys;
 
@@ -36,20 +37,20 @@ use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
 
-/// A rotation and how far it is; what is not here is in the keys.
+/// The in-memory state of a rotation. The rest is in the key file.
 #[derive(Debug, Default)]
 pub(crate) struct Rotation {
-    /// The write under way.
+    /// The write in progress.
     writing: Option<Writing>,
     /// The waiting callers, each with a deadline.
     waiting: Vec<(Reply, Mono)>,
-    /// The file may differ from memory, so it is rewritten first.
+    /// Whether the file may differ from memory, in which case it is rewritten first.
     doubt: bool,
-    /// The pending key may have been published without an answer.
+    /// Whether the pending key may have been published without an answer.
     unsure: bool,
-    /// Nothing is begun or tried again before.
+    /// The earliest time to start or retry a step.
     rest_until: Mono,
-    /// When to look whether something is due.
+    /// When to next check for due work.
     look_at: Mono,
 }
 
@@ -63,15 +64,15 @@ struct Writing {
 /// The purpose of a file write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
-    /// Keeps a new key before it is published.
+    /// Saves a new key before it is published.
     Begin,
     /// Makes a published key the current one.
     Promote,
     /// Drops a key that was refused.
     Undo,
-    /// Drops keys whose time is over.
+    /// Drops expired keys.
     Erase,
-    /// Rewrites the keys that memory holds.
+    /// Rewrites the keys from memory.
     Repeat,
 }
 
@@ -82,17 +83,18 @@ enum Next {
 }
 
 impl Rotation {
-    /// A home that starts with a pending key does not know what became of it.
+    /// Creates the state at startup, when it is unknown whether a pending key was published.
     pub(crate) fn new(keys: Option<&IdentityFile>) -> Self {
         Self { unsure: keys.is_some_and(|keys| keys.pending.is_some()), ..Self::default() }
     }
 
-    /// Something that decides may have changed: it is looked at in this turn.
+    /// Schedules a check in this turn, because the keys or the realm may have changed.
     pub(crate) fn changed(&mut self) {
         self.look_at = Mono(0);
     }
 
-    /// The link is gone: what was sent may or may not have arrived, and is settled on the next one.
+    /// Handles a lost connection. A sent key may or may not have arrived, which is settled on the
+    /// next connection.
     pub(crate) fn unlinked(&mut self) {
         self.changed();
         if self.unsure {
@@ -100,7 +102,7 @@ impl Rotation {
         }
     }
 
-    /// When to look again.
+    /// Returns the time of the next check.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         Some(self.look_at)
     }
@@ -119,7 +121,7 @@ impl Rotation {
     }
 }
 
-/// This home has other keys from now on: nothing of a rotation of the old ones is left to do.
+/// Abandons the rotation of the old keys, because this home's keys were replaced.
 pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let words = "this device's keys were replaced concurrently";
     tell(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
@@ -149,7 +151,7 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallRes
     Ok(())
 }
 
-/// A home with an alarm publishes no key. Spec: §8.9
+/// Refuses if the home has an alarm, because such a home must not publish a key. Spec: §8.9
 pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> CallResult<()> {
     let words = match home::alarm(engine) {
         Some(DaemonAlarm::Restored) => {
@@ -175,7 +177,8 @@ pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
     })
 }
 
-/// When the current key is due; never while the realm names another one, or with the schedule off.
+/// Returns when the current key is due for rotation. `None` if the realm lists another key or the
+/// schedule is off.
 fn due(ready: &Ready<'_>, days: u16) -> Option<Ms> {
     if days == 0 || ready.keys.identity.enc.public() != &ready.me.enc {
         return None;
@@ -184,7 +187,7 @@ fn due(ready: &Ready<'_>, days: u16) -> Option<Ms> {
     Some(rotation::due(machine, ready.realm.key_since(machine)?, days))
 }
 
-/// Does what is due.
+/// Runs the next rotation step if one is due.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     if now < engine.rotation.look_at {
@@ -224,7 +227,7 @@ fn publish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, enc: EncKey) -> Resu
     Ok(())
 }
 
-/// Fails waiting callers after the link is lost.
+/// Fails the waiting callers whose deadline has passed.
 fn refuse_late(rotation: &mut Rotation, cx: &mut Ctx<'_, '_>) {
     let now = cx.mono();
     for (reply, by) in std::mem::take(&mut rotation.waiting) {
@@ -276,7 +279,7 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
         }
         return (!rests).then(|| Next::Append(*pending.secret.public()));
     }
-    // A clock that went wrong must not erase what is still needed.
+    // A wrong clock must not erase keys that are still needed.
     if !rests
         && engine.link.confirms_clock(cx.now)
         && let Some(keys) = keys::erased(keys, named, now)
@@ -288,7 +291,7 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     let asked = !engine.rotation.waiting.is_empty();
     if (is_due && !rests || asked) && keys.retained.len() < RETAINED_KEYS {
         let secret = Identity::generate(cx.rng).enc;
-        // An admin's clock may be ahead: what is made after that rekey is later than it.
+        // An admin's clock may be ahead, so never date the new key before the admin's rekey.
         let at = ready.realm.rekeyed(&ready.me.machine).map_or(now, |rekeyed| now.max(rekeyed.at));
         let keys = keys::with_pending(keys, secret, at);
         return Some(Next::Write(Box::new(keys), Act::Begin));
@@ -296,7 +299,8 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     None
 }
 
-/// Whether an admin replaced this machine's key after a rotation began: that is not undone by finishing it.
+/// Whether an admin replaced this device's key after the rotation began. Finishing the rotation
+/// must not undo that.
 fn was_cut_off(ready: &Ready<'_>, began: Ms) -> bool {
     let me = &ready.me.machine;
     ready.realm.rekeyed(me).is_some_and(|rekeyed| rekeyed.by != *me && rekeyed.at > began)
@@ -308,7 +312,7 @@ fn write(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, keys: Box<IdentityFile
     engine.rotation.writing = Some(Writing { token, keys, act });
 }
 
-/// A file write has ended.
+/// Handles the result of a key file write.
 pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
     let Some(Writing { keys, act, .. }) =
         engine.rotation.writing.take_if(|writing| writing.token == token)
@@ -351,7 +355,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
     engine.home.keys = Some(*keys);
 }
 
-/// The append of the new key failed; a success shows in the roster.
+/// Handles a failure to publish the new key. A success is detected from the roster instead.
 pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, failure: Failure) {
     let now = cx.mono();
     engine.rotation.changed();
@@ -385,7 +389,7 @@ fn tell(rotation: &mut Rotation, cx: &mut Ctx<'_, '_>, refusal: &Refusal) {
 const ANSWER_MS: u64 = 25_000;
 /// The interval between checks of the schedule.
 const LOOK_MS: u64 = 60_000;
-/// After something that may work soon.
+/// The retry delay after a transient failure.
 const SHORT_REST_MS: u64 = 60_000;
-/// After a refusal.
+/// The retry delay after a refusal.
 const LONG_REST_MS: u64 = 3_600_000;

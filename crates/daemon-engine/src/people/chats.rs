@@ -38,7 +38,7 @@ pub(crate) use pace::Pace;
 pub(crate) use post::{Draft, machines, write};
 pub(crate) use view::{Names, addressees, conversation, conversations, find, known, line, unread};
 
-/// A line before it has its place.
+/// A chat message that has no sequence number yet.
 pub(crate) struct NewLine {
     pub(crate) id: Ulid,
     pub(crate) room: RoomKey,
@@ -50,7 +50,7 @@ pub(crate) struct NewLine {
     pub(crate) text: String,
     pub(crate) files: Vec<StoredFile>,
     pub(crate) thread: Option<Ulid>,
-    /// Whether the daemon wrote it.
+    /// Whether the daemon itself wrote the message.
     pub(crate) notice: bool,
     pub(crate) truncated: bool,
     pub(crate) state: Option<LineState>,
@@ -110,7 +110,7 @@ fn changed(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &LineRow) -> Result<(), StoreEr
     Ok(())
 }
 
-/// The event of a line's latest change; none when its channel is gone.
+/// Builds the event for a chat message's latest change. Returns `None` if its channel was deleted.
 pub(crate) fn event(
     names: &mut Names,
     cx: &Ctx<'_, '_>,
@@ -134,9 +134,10 @@ pub(crate) fn event(
     }))
 }
 
-/// Counting a person's lines costs a walk over all of them: it is done with one line in so many.
+/// The per-person limits are enforced once per this many messages, because counting scans all of a
+/// person's messages.
 const BOUND_EVERY: u64 = 16;
-/// Lines of one person that are kept.
+/// The maximum number of chat messages kept per person.
 const PERSON_LINES: u64 = 10_000;
-/// Bytes of one person's lines that are kept.
+/// The maximum total size of the chat messages kept per person, in bytes.
 const PERSON_BYTES: u64 = 16 << 20;

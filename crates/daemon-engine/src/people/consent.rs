@@ -33,10 +33,10 @@ use crate::store::grants as rows;
 /// The in-memory state of consent.
 #[derive(Debug)]
 pub(crate) struct Consent {
-    /// The grants' signers and their synchronisation must be checked.
+    /// Whether the grants' signers and their synchronisation must be checked.
     due: bool,
-    /// One of the person's devices was removed. The others may disagree, so each sends all its
-    /// grants.
+    /// Whether one of the person's devices was removed. The others may then disagree, so each sends
+    /// all its grants.
     parted: bool,
 }
 
@@ -47,12 +47,13 @@ impl Default for Consent {
 }
 
 impl Consent {
-    /// The verified view changed, or the link is up: [`signers::run_due`] looks at everything.
+    /// Schedules a full check by [`signers::run_due`], after the realm changed or the relay
+    /// connected.
     pub(crate) fn mark_due(&mut self) {
         self.due = true;
     }
 
-    /// A device of this very person left the team.
+    /// Records that one of this person's own devices left the team.
     pub(crate) fn parted(&mut self) {
         self.parted = true;
         self.due = true;
@@ -61,8 +62,8 @@ impl Consent {
 
 /// Decides whether to deliver, hold or refuse something from `from`, by the current grants.
 ///
-/// The caller has classified it. Cost: two reads, and one more for each channel with a grant; none
-/// for the own person.
+/// The caller classifies the input. Cost: two reads, plus one for each channel with a grant; none
+/// for this device's own person.
 pub(crate) fn judge(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -115,17 +116,19 @@ pub(crate) fn policy(
     Ok((relation, EffectivePolicy::of(relation, grant, &channels, now)))
 }
 
-/// Whether a grant counts: the device that signed it is a current one of the person. Spec: §6.9 "Signers"
+/// Whether a grant is in effect, which requires its signer to be a current device of the
+/// person. Spec: §6.9 "Signers"
 pub(crate) fn counts(realm: &Realm, own: &PersonId, grant: &ConsentGrant) -> bool {
     is_own(realm, own, &grant.by)
 }
 
-/// Whether a machine is a current device of the person.
+/// Whether `machine` is a current device of the person.
 fn is_own(realm: &Realm, own: &PersonId, machine: &MachineId) -> bool {
     realm.device(machine).is_some_and(|device| device.person == *own)
 }
 
-/// The persons that a task request's chain names, the root's first. Whether it holds is verified before anything is kept.
+/// Returns the persons in a task request's delegation chain, root first. The chain is verified
+/// separately, before anything is stored.
 pub(crate) fn chain_persons(payload: &MessagePayload) -> Vec<&str> {
     let Some(chain) = &payload.delegation else { return Vec::new() };
     let root = chain.first().map(|grant| grant.from.person());

@@ -33,7 +33,7 @@ use crate::turn::input::Out;
 pub(crate) use alarms::watch;
 pub(crate) use devices::{begin, tell};
 
-/// Files the notice of a line that was written for the person.
+/// Records a notification for an incoming chat message.
 pub(crate) fn line(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -54,7 +54,7 @@ pub(crate) fn line(
     file(engine, cx, row)
 }
 
-/// Files the notice of a message in one of the person's mailboxes.
+/// Records a notification for a message in one of the person's mailboxes.
 pub(crate) fn mail(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -74,12 +74,12 @@ pub(crate) fn mail(
     file(engine, cx, row)
 }
 
-/// Acknowledges the notice of a message that the person has read.
+/// Acknowledges the notification of a message that the person has read.
 pub(crate) fn mail_read(cx: &mut Ctx<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
     notices::ack(cx.tx, &format!("m_{id}"), cx.now.wall).map(drop)
 }
 
-/// Files the notice of a task that the person asked for, and that now waits for their input.
+/// Records a notification that a task requested by the person is waiting for their input.
 pub(crate) fn question(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -98,8 +98,8 @@ pub(crate) fn question(
     file(engine, cx, row)
 }
 
-/// Files the notice of something that waits for the person's answer: an ask or a suggestion of `agent`, or what a person
-/// asks themself.
+/// Records a notification for a request that awaits the person's answer: a request or suggestion
+/// from `agent`, or a person's own contact request.
 pub(crate) fn request(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -134,16 +134,16 @@ pub(crate) fn answered(cx: &mut Ctx<'_, '_>, id: &Ulid) -> Result<(), StoreError
 /// A warning for the person. Its id is `a_<source>`.
 pub(crate) struct Alert {
     pub(crate) source: String,
-    /// The person it concerns.
+    /// The person that the alert is about.
     pub(crate) person: Option<PersonId>,
-    /// Which of the person's devices it is about.
+    /// The device that the alert is about.
     pub(crate) device: Option<NoticeDevice>,
-    /// A fixed text of §8.2.
+    /// A fixed text from §8.2.
     pub(crate) text: String,
     pub(crate) at: Ms,
 }
 
-/// Files an alert.
+/// Records an alert.
 pub(crate) fn alert(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -176,7 +176,8 @@ fn file(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, row: NoticeRow) -> Result<(
     Ok(())
 }
 
-/// A notice as clients see it; the start of a message's line when they asked for lines.
+/// Converts a notification to its IPC view. Includes the start of the message if `with_lines` is
+/// set.
 pub(crate) fn view(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -232,14 +233,14 @@ fn conversation(view: &View<'_>, place: NoticeOrigin) -> Result<Option<Conversat
     })
 }
 
-/// Whether the device is current now, and how this machine removes it.
+/// Fills in whether the device is still current, and how this device can remove it.
 fn as_of_now(engine: &DaemonEngine, mut device: NoticeDevice) -> NoticeDevice {
     device.current = engine.realm.device(&device.device).is_some();
     device.remove = if device.current { remove_by(engine) } else { None };
     device
 }
 
-/// How this machine removes another one of its person, if it can.
+/// Returns how this device can remove another of its person's devices, if it can.
 fn remove_by(engine: &DaemonEngine) -> Option<RemoveBy> {
     let ready = engine.ready().ok()?;
     match engine.realm.directory() {
@@ -250,7 +251,7 @@ fn remove_by(engine: &DaemonEngine) -> Option<RemoveBy> {
     }
 }
 
-/// The person's counts.
+/// Returns the counts of the person's unread messages, requests, questions and alerts.
 pub(crate) fn counts(view: &View<'_>, now: Ms) -> Result<Counts, StoreError> {
     let [mail, questions, alerts] = notices::mail_questions_alerts(view)?;
     let unread = chats::unread(view)?;
@@ -258,5 +259,5 @@ pub(crate) fn counts(view: &View<'_>, now: Ms) -> Result<Counts, StoreError> {
     Ok(Counts { unread, requests, mail, questions, alerts })
 }
 
-/// The start of a message that a notice shows, UTF-16 units.
+/// The maximum length of the message preview in a notification, in UTF-16 units.
 const LINE_UNITS: usize = 120;

@@ -19,7 +19,7 @@ use crate::transport::link;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
 
-/// Where the process is between its start and its end.
+/// The process's lifecycle state.
 #[derive(Debug)]
 pub(crate) struct Lifecycle {
     stage: Stage,
@@ -30,7 +30,7 @@ pub(crate) struct Lifecycle {
 enum Stage {
     Starting,
     Running,
-    /// Waits, until then at most, for what the relay owes.
+    /// Waiting for the relay's outstanding acknowledgements, until `until` at the latest.
     Stopping {
         until: Mono,
     },
@@ -42,17 +42,17 @@ impl Lifecycle {
         Self { stage: Stage::Starting, unknown_keys }
     }
 
-    /// Whether a stop was asked for.
+    /// Whether a stop was requested.
     pub(crate) fn is_stopping(&self) -> bool {
         matches!(self.stage, Stage::Stopping { .. } | Stage::Stopped)
     }
 
-    /// Whether the first input is through.
+    /// Whether startup is complete and no stop was requested.
     pub(crate) fn is_running(&self) -> bool {
         self.stage == Stage::Running
     }
 
-    /// Whether a stop has waited long enough.
+    /// Whether a stop can finish, because nothing is in flight or the grace period is over.
     pub(crate) fn run_due(&self, cx: &Ctx<'_, '_>, in_flight: usize) -> bool {
         match self.stage {
             Stage::Stopping { until } => in_flight == 0 || until <= cx.mono(),
@@ -60,7 +60,7 @@ impl Lifecycle {
         }
     }
 
-    /// When a stop has waited long enough.
+    /// Returns when a stop's grace period ends.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         match self.stage {
             Stage::Stopping { until } => Some(until),
@@ -69,7 +69,8 @@ impl Lifecycle {
     }
 }
 
-/// Before anything else: leftovers of the last process are put in order, and the link begins.
+/// Runs once before any other work: cleans up after the previous process, and starts the relay
+/// connection.
 pub(crate) fn start_once(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -84,7 +85,7 @@ pub(crate) fn start_once(
     }
     cx.log(LogEvent::StoreOpened { schema: u64::from(LAYOUT.schema) });
     if engine.home.machine.is_none() {
-        // A roster whose machine was never written: a create or join that did not end. Spec: §3
+        // A roster without a stored device id comes from an unfinished create or join. Spec: §3
         roster::clear(cx.tx)?;
         kv::delete(cx.tx, kv::REALM_ID)?;
     }
@@ -107,7 +108,8 @@ pub(crate) fn start_once(
     Ok(())
 }
 
-/// Writes what joining should have written to the configuration, when the last process did not get there.
+/// Writes the membership to the configuration, if the previous process joined but stopped before
+/// writing it.
 fn restore_config(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if engine.config.relay.is_some() || engine.standing() != MemberStatus::Member {
         return Ok(());
@@ -123,14 +125,15 @@ fn restore_config(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     Ok(())
 }
 
-/// The machine woke: what waited for time is done now.
+/// Handles a resume from sleep: reconnects, and runs the work that was waiting on timers.
 pub(crate) fn woke(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     link::redial_now(engine, cx);
     engine.timers.woke(cx.mono());
     engine.presence.changed();
 }
 
-/// A stop was asked for: nothing new is begun, and what the relay owes is waited for.
+/// Begins a graceful stop: starts no new work, and waits for the relay's outstanding
+/// acknowledgements.
 pub(crate) fn stop(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.is_stopping() {
         cx.log(LogEvent::DaemonStopping {});
@@ -155,5 +158,5 @@ pub(crate) fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     cx.emit(Out::Exit);
 }
 
-/// For acks in flight at a stop.
+/// How long a stop waits for acks in flight, in ms.
 const RELAY_GRACE_MS: u64 = 2_000;

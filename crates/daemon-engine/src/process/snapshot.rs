@@ -18,11 +18,11 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::SaveTokens;
 use crate::turn::input::{Copied, Out, SaveToken};
 
-/// The copy that there is, or that is on its way.
+/// The current snapshot, complete or in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshot {
     held: Option<Held>,
-    /// The caller that waits for its deletion.
+    /// The caller waiting for the snapshot's deletion.
     leaving: Option<(SaveToken, Reply)>,
 }
 
@@ -31,7 +31,7 @@ struct Held {
     token: SaveToken,
     at: Ms,
     until: Mono,
-    /// The caller that waits for its completion.
+    /// The caller waiting for the snapshot's completion.
     asked: Option<Reply>,
 }
 
@@ -90,7 +90,7 @@ pub(crate) fn done(
     Ok(true)
 }
 
-/// The copy is whole, or could not be made.
+/// Handles the result of taking a snapshot.
 pub(crate) fn taken(
     snapshot: &mut Snapshot,
     cx: &mut Ctx<'_, '_>,
@@ -122,7 +122,7 @@ pub(crate) fn taken(
     }
 }
 
-/// Something was deleted.
+/// Handles the result of deleting a snapshot.
 pub(crate) fn saved(snapshot: &mut Snapshot, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
     let Some((_, reply)) = snapshot.leaving.take_if(|(leaving, _)| *leaving == token) else {
         return;
@@ -160,5 +160,5 @@ fn drop_it(save_tokens: &mut SaveTokens, cx: &mut Ctx<'_, '_>) -> SaveToken {
     token
 }
 
-/// How long a copy is held.
+/// How long a snapshot is held, in ms.
 const HOLD_MS: u64 = 3_600_000;

@@ -31,20 +31,20 @@ use crate::turn::ctx::Ctx;
 pub(crate) struct HealthCache {
     outbox: bool,
     inbox: bool,
-    /// The store's count of changes when those two were read.
+    /// The database's change count when the two flags above were read.
     read_at: Option<u64>,
-    /// The key directory could not be asked about this device for two hours.
+    /// Whether this device could not be checked at the key directory for two hours.
     unchecked: bool,
 }
 
 impl HealthCache {
-    /// Writes were undone, which the count of changes does not show.
+    /// Invalidates the cache after a rollback, which the change count does not reflect.
     pub(crate) fn doubt(&mut self) {
         self.read_at = None;
     }
 }
 
-/// Looks whether anything waits, once an input is through.
+/// Refreshes the cache after an input has been handled.
 pub(crate) fn refresh(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>) -> Result<(), StoreError> {
     let busy = &mut engine.health_cache;
     let directory = engine.realm.directory();
@@ -58,7 +58,7 @@ pub(crate) fn refresh(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>) -> Result<(),
     Ok(())
 }
 
-/// The daemon in full.
+/// Builds the full status report.
 pub(crate) fn daemon(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
     let me = engine.me();
     let standing = engine.standing();
@@ -93,7 +93,7 @@ pub(crate) fn daemon(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
     }
 }
 
-/// The daemon in one glance, from memory alone.
+/// Builds the short health report, without reading the database.
 pub(crate) fn health(engine: &DaemonEngine) -> DaemonHealth {
     let relay = relay_state(&engine.link);
     let connected = relay == RelayState::Connected;
@@ -114,9 +114,10 @@ pub(crate) fn health(engine: &DaemonEngine) -> DaemonHealth {
     }
 }
 
-/// How the key directory is; a team has none to fail.
+/// Returns the key directory's health. Always OK in a team, which has no directory.
 ///
-/// It is unavailable while the link to it is down, and once it could not be asked about this device for two hours.
+/// The directory is unavailable while the connection is down, or once this device could not be
+/// checked there for two hours.
 fn directory_health(engine: &DaemonEngine, connected: bool) -> DirectoryHealth {
     let Some(directory) = engine.realm.directory() else { return DirectoryHealth::Ok };
     let wants = directory.client.wants() != Visit::Nothing;
@@ -129,7 +130,8 @@ fn directory_health(engine: &DaemonEngine, connected: bool) -> DirectoryHealth {
     }
 }
 
-/// This device in its realm; in a roster realm its binding is its membership.
+/// Returns this device's status in its realm. In a roster realm, the binding reflects team
+/// membership.
 pub(crate) fn device(engine: &DaemonEngine, now: Ms) -> DeviceStatus {
     if let Some(directory) = engine.realm.directory() {
         return hosted(engine, directory, now);
@@ -138,7 +140,7 @@ pub(crate) fn device(engine: &DaemonEngine, now: Ms) -> DeviceStatus {
     let device = engine.home.machine.as_ref().or(keys);
     let me = device.and_then(|device| engine.realm.device(device));
     DeviceStatus {
-        // A home without a directory realm in its configuration is for a roster realm.
+        // A home whose configuration has no directory realm counts as a roster realm.
         kind: RealmKind::Roster,
         realm: engine.realm.id().copied(),
         device: device.copied(),
@@ -163,7 +165,7 @@ pub(crate) fn device(engine: &DaemonEngine, now: Ms) -> DeviceStatus {
     }
 }
 
-/// This device in its key directory.
+/// Returns this device's status in its key directory.
 fn hosted(engine: &DaemonEngine, realm: &Directory, now: Ms) -> DeviceStatus {
     let client = &realm.client;
     let device = engine.home.machine.as_ref().or(client.device());

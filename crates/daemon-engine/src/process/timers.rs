@@ -15,25 +15,26 @@ use crate::store::{seen, suggestions, sweep};
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 
-/// When the sweeps are due.
+/// The schedule of the periodic sweeps.
 #[derive(Debug)]
 pub(crate) struct Timers {
     minute: Mono,
     retention: Mono,
-    /// The next step of work that spans turns: marks, and deleting channels that were left.
+    /// When to run the next step of work that spans turns: deleting expired seen marks and the
+    /// messages of channels that were left.
     leavings: Option<Mono>,
-    /// A sweep was left out because the clock could not be trusted.
+    /// Whether a sweep was skipped because the clock could not be trusted.
     postponed: bool,
-    /// Rows were deleted, and the log of the store still holds them.
+    /// Whether deleted rows are still in the write-ahead log.
     swept: bool,
-    /// A reader blocked the checkpoint, so it is retried next minute.
+    /// Whether a reader blocked the checkpoint, which is then retried next minute.
     unfolded: bool,
-    /// The warning about a large log was written.
+    /// Whether the warning about a large write-ahead log was logged.
     told_large: bool,
 }
 
 impl Timers {
-    /// Both are due at the start.
+    /// Creates the timers with both sweeps due immediately.
     pub(crate) fn new(now: Mono) -> Self {
         Self {
             minute: now,
@@ -46,23 +47,23 @@ impl Timers {
         }
     }
 
-    /// When the next sweep is due.
+    /// Returns when the next sweep is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.leavings.into_iter().chain([self.minute, self.retention]).min()
     }
 
-    /// The machine woke: the minute is over.
+    /// Makes the per-minute sweep due at once, after a resume from sleep.
     pub(crate) fn woke(&mut self, now: Mono) {
         self.minute = now;
     }
 
-    /// Whether a sweep deleted rows since this was asked last.
+    /// Whether a sweep has deleted rows since the last call.
     pub(crate) fn take_swept(&mut self) -> bool {
         std::mem::take(&mut self.swept)
     }
 }
 
-/// Sweeps what is due.
+/// Runs the sweeps that are due.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     let may_expire = engine.clock.may_expire();
@@ -112,7 +113,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// Ends what has run out of time.
+/// Expires everything that has timed out.
 fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     outbox::expire(engine, cx)?;
     holds::expire(cx)?;
@@ -142,11 +143,11 @@ fn watch_log(timers: &mut Timers, cx: &mut Ctx<'_, '_>) {
 }
 
 const MINUTE_MS: u64 = 60_000;
-/// Between two steps of what takes several turns.
+/// The delay between two steps of work that spans turns, in ms.
 const STEP_MS: u64 = 1_000;
-/// Between two slices of a sweep.
+/// The delay between two slices of a sweep, in ms.
 const SLICE_MS: u64 = 50;
-/// More than it is without a reader: 64 MiB.
+/// A size that the write-ahead log exceeds only while a reader blocks checkpoints: 64 MiB.
 const LARGE_LOG: u64 = 64 << 20;
 /// The log size that indicates a stuck reader: 512 MiB.
 const VERY_LARGE_LOG: u64 = 512 << 20;

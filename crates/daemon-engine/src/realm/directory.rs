@@ -24,17 +24,18 @@ use crate::turn::ctx::Ctx;
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(crate) client: DirectoryClient,
-    /// When each device was last heard of.
+    /// When each device's last presence arrived.
     heard: BTreeMap<MachineId, Mono>,
-    /// The client was driven since it was opened: before that it knows nothing to do.
+    /// Whether the client has been driven since it was opened. Until then it has no work scheduled.
     pub(crate) begun: bool,
-    /// Records left for the store, and are not known to be on disk: after a failed write everything is read again.
+    /// Whether records were written that may not be committed yet. If so, a failed write reloads
+    /// everything.
     pub(crate) unsaved: bool,
 }
 
 /// Operations of a directory realm. They do nothing in other realms.
 impl Realm {
-    /// The realm of a directory, as stored.
+    /// Loads a directory realm from the database.
     pub(crate) fn of_directory(view: &View<'_>, pins: Pins, now: Ms) -> Result<Self, StoreError> {
         let client = DirectoryClient::open(pins, stored::kept(view)?, now)
             .map_err(|_| StoreError::Corrupt)?;
@@ -47,7 +48,7 @@ impl Realm {
         Ok(realm)
     }
 
-    /// The directory.
+    /// Returns the directory, if this is a directory realm.
     pub(crate) fn directory(&self) -> Option<&Directory> {
         match &self.authority {
             Authority::Directory(directory) => Some(directory),
@@ -55,13 +56,14 @@ impl Realm {
         }
     }
 
-    /// Whether this home's keys are being replaced, and the new ones are not known here: a file may hold them already.
+    /// Whether this home's keys are being replaced and the client does not know the new ones yet.
+    /// They may already be in the key file.
     pub(crate) fn awaits_keys(&self) -> bool {
         let standing = self.directory().map(|directory| directory.client.binding());
         matches!(standing, Some(BindingState::Replacing { has_keys: false, bound: false, .. }))
     }
 
-    /// The directory, to be driven.
+    /// Returns the directory mutably, to drive its client.
     pub(crate) fn directory_mut(&mut self) -> Option<&mut Directory> {
         match &mut self.authority {
             Authority::Directory(directory) => Some(directory),
@@ -96,9 +98,9 @@ impl Realm {
     }
 }
 
-/// The questions that every kind of realm answers.
+/// The queries that every kind of realm supports.
 impl Directory {
-    /// A presence of a device came.
+    /// Records that a device's presence arrived.
     pub(crate) fn hear(&mut self, device: MachineId, now: Mono) {
         self.heard.retain(|_, at| now.since(*at) <= ONLINE_MS);
         self.heard.insert(device, now);
@@ -133,7 +135,8 @@ impl Directory {
         self.client.alarm().is_some_and(|alarm| alarm.kind == AlarmKind::Directory)
     }
 
-    /// Whether the account service vouches for this home's device: then it may remove others of its person.
+    /// Whether the account service vouches for this home's device, which lets it remove its
+    /// person's other devices.
     pub(crate) fn is_vouched(&self) -> bool {
         matches!(self.client.binding(), BindingState::Bound(seat) if seat.vouch == Some(Vouch::Jelly))
     }
@@ -159,7 +162,7 @@ impl Directory {
         HostedPerson::parse(person.as_str()).is_ok_and(|person| self.client.is_erased(&person))
     }
 
-    /// This home's person, once a device of it was theirs.
+    /// Returns this home's person, once one of its devices has been bound.
     pub(crate) fn own(&self) -> Option<HostedPerson> {
         self.client.person().cloned()
     }
@@ -189,7 +192,7 @@ impl Directory {
         persons.filter_map(|(_, held)| held.log.ever_bound(machine)).any(|bound| !bound.current)
     }
 
-    /// The organisation that the directory verified of a person.
+    /// Returns a person's organisation, as verified by the directory.
     pub(super) fn org(&self, person: &PersonId) -> Option<String> {
         let email = self.held(person)?.log.profile()?.email.as_ref()?;
         email_org(email, self.client.pins().org_domains.iter().map(String::as_str))
@@ -208,7 +211,7 @@ impl Directory {
         }
     }
 
-    /// When the present key of a device was published.
+    /// Returns when a device's current key was published.
     pub(super) fn key_since(&self, device: &Device) -> Option<Ms> {
         self.held(&device.person)?.keys.get(&device.machine).map(|statement| statement.ts)
     }
@@ -217,13 +220,13 @@ impl Directory {
         self.verified(&HostedPerson::parse(person.as_str()).ok()?)
     }
 
-    /// The device that took a removed one's place.
+    /// Returns the device that replaced a removed one.
     pub(super) fn successor(&self, device: &MachineId) -> Option<MachineId> {
         self.client.view()?.successor(device)
     }
 }
 
-/// The current devices of a person that have a key: one without is none. Spec: §15.9
+/// Returns a person's current devices. A device without a key is omitted. Spec: §15.9
 fn devices<'a>(
     person: &'a HostedPerson,
     held: &'a VerifiedPerson,
@@ -239,10 +242,10 @@ fn devices<'a>(
     })
 }
 
-/// How long a presence says that a device is connected, ms. Spec: §15.9 "Online"
+/// How long a device counts as online after a presence, in ms. Spec: §15.9 "Online"
 pub(crate) const ONLINE_MS: u64 = 150_000;
 
-/// Something to learn.
+/// A directory lookup that an envelope needs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
     /// A person's devices: the sender is unknown here, or may have replaced another device.
@@ -261,7 +264,7 @@ pub(crate) fn note_contact(realm: &mut Realm, cx: &Ctx<'_, '_>, person: &PersonI
     }
 }
 
-/// A presence of a device came: it is connected.
+/// Marks a device as online, because its presence arrived.
 pub(crate) fn note_presence(realm: &mut Realm, cx: &Ctx<'_, '_>, device: MachineId) {
     let now = cx.mono();
     if let Some(directory) = realm.directory_mut() {

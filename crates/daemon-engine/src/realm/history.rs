@@ -18,20 +18,20 @@ pub(crate) struct DeviceSpan {
     pub(crate) kind: Option<DeviceKind>,
     pub(crate) vouch: Vouch,
     pub(crate) via: Option<Via>,
-    /// The device that approved it.
+    /// The label of the approving device.
     pub(crate) approver: Option<Label>,
-    /// When it came.
+    /// When the device was added.
     pub(crate) since: Ms,
-    /// Whether it created the realm.
+    /// Whether the device created the realm.
     pub(crate) founder: bool,
-    /// When and how it went.
+    /// When and how the device was removed.
     pub(crate) removed: Option<Removal>,
 }
 
-/// A change of the own person's devices, for a notification.
+/// A change to the devices of this home's person, for a notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Event {
-    /// Its place in the history.
+    /// The event's position in the history.
     pub(crate) place: u64,
     pub(crate) change: Change,
 }
@@ -39,15 +39,16 @@ pub(crate) struct Event {
 /// The kinds of change to a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
-    /// It was added or removed. Its current state is looked up when it is shown.
+    /// The device was added or removed. Its current state is looked up when the event is shown.
     Device(NoticeDevice),
-    /// Another one took the place of the one with this label.
+    /// The device with this label was replaced by another.
     Replaced(Label, NoticeDevice),
-    /// Its role changed.
+    /// The device's role changed.
     Role(Label, Role),
 }
 
-/// When a device of each person last came or went. That of the realm's founder did not come.
+/// Returns when each person last had a device added or removed. The device that created the realm
+/// does not count as added.
 pub(crate) fn last_changes<'s>(
     stays: impl IntoIterator<Item = &'s DeviceSpan>,
 ) -> BTreeMap<&'s PersonId, Ms> {

@@ -13,14 +13,15 @@ use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
 use crate::realm::{Device, DeviceSpan, Realm};
 
-/// The home's keys and the machine its store names.
+/// The home's keys, and the device id recorded in its database.
 #[derive(Debug, Default)]
 pub(crate) struct Home {
-    /// The private keys, when `identity.json` holds them.
+    /// The private keys, if `identity.json` contains them.
     pub(crate) keys: Option<IdentityFile>,
-    /// The machine that the store belongs to; set once its keys are stored and the realm names it.
+    /// The device that the database belongs to. Set once its keys are stored and the realm lists
+    /// it.
     pub(crate) machine: Option<MachineId>,
-    /// Keys that wait for a place in a team, when `pairing.json` holds some.
+    /// Keys that await admission to a team, if `pairing.json` contains any.
     pub(crate) pairing: Option<PairingFile>,
 }
 
@@ -29,15 +30,15 @@ pub(crate) struct Home {
 pub(crate) enum MemberStatus {
     /// In no realm yet.
     Outside,
-    /// In a realm, and its private keys are gone. It can neither send nor open anything.
+    /// In a realm, but the private keys are missing, so the device can neither send nor decrypt.
     KeysMissing,
     /// A current member.
     Member,
-    /// Its verified realm shows its removal.
+    /// Removed, according to the verified realm.
     Removed,
 }
 
-/// This machine as a current member, with its keys.
+/// This device as a current member, with its keys.
 #[derive(Clone, Copy)]
 pub(crate) struct Ready<'e> {
     pub(crate) keys: &'e IdentityFile,
@@ -45,7 +46,7 @@ pub(crate) struct Ready<'e> {
     pub(crate) realm: &'e Realm,
 }
 
-/// Questions that need both the home and the realm.
+/// Queries that need both the home and the realm.
 impl DaemonEngine {
     /// Returns this home's membership status.
     pub(crate) fn standing(&self) -> MemberStatus {
@@ -66,9 +67,10 @@ impl DaemonEngine {
         self.ready().map_err(|refusal| Failure::new(refusal.as_code(), "identity"))
     }
 
-    /// This machine as a member that can act.
+    /// Returns this device as a current member with its keys.
     ///
-    /// Errors: `no_identity` before a realm and without keys, `not_member` or `unknown_device` after a removal.
+    /// Errors: `no_identity` without a realm or without keys, `not_member` or `unknown_device`
+    /// after a removal.
     pub(crate) fn ready(&self) -> Result<Ready<'_>, Refusal> {
         let in_directory = self.realm.directory().is_some();
         let words = if in_directory { NOT_BOUND } else { "this device is not in a team" };
@@ -88,17 +90,18 @@ impl DaemonEngine {
         }
     }
 
-    /// This machine as the realm has it now, with or without its keys.
+    /// Returns this device's current entry in the realm, whether or not its keys are present.
     pub(crate) fn me(&self) -> Option<&Device> {
         self.realm.device(self.home.machine.as_ref()?)
     }
 
-    /// This machine and its person, while it is a current member.
+    /// Returns this device's id and its person, while it is a current member.
     pub(crate) fn own(&self) -> Option<(MachineId, PersonId)> {
         self.me().map(|me| (me.machine, me.person.clone()))
     }
 
-    /// A device that this home's person has or had in the directory. Cost: one walk over the logs held.
+    /// Returns a current or former device of this home's person in the directory. Cost: one scan of
+    /// the cached logs.
     pub(crate) fn own_stay(&self, device: &MachineId) -> Option<DeviceSpan> {
         let own = PersonId::from(&self.realm.directory()?.own()?);
         self.realm.stays().remove(device).filter(|stay| stay.person == own)
@@ -137,14 +140,15 @@ impl DaemonEngine {
         }
     }
 
-    /// Whether `machine` is this one.
+    /// Whether `machine` is this device.
     pub(crate) fn is_me(&self, machine: &MachineId) -> bool {
         self.home.machine.as_ref() == Some(machine)
     }
 
-    /// When it showed that this home runs from an older copy: its own rekey published a key that it does not hold.
+    /// Returns when this home was found to be restored from an older backup: its own rekey
+    /// published a key that it does not have.
     ///
-    /// A rekey by an admin is no such sign. Spec: §8.9 `restored`
+    /// A rekey by an admin does not indicate a restore. Spec: §8.9 `restored`
     pub(crate) fn restored(&self) -> Option<Ms> {
         if let Some(directory) = self.realm.directory() {
             return directory.client.restored_at();
@@ -152,17 +156,18 @@ impl DaemonEngine {
         self.foreign_key().filter(|(_, by)| self.is_me(by)).map(|(at, _)| at)
     }
 
-    /// Whether this home runs from an older copy.
+    /// Whether this home was restored from an older backup.
     pub(crate) fn is_restored(&self) -> bool {
         self.restored().is_some()
     }
 
-    /// Whether an admin replaced this machine's key, so that nothing new can be opened here.
+    /// Whether an admin replaced this device's key, so that it cannot decrypt new envelopes.
     pub(crate) fn is_cut_off(&self) -> bool {
         self.foreign_key().is_some_and(|(_, by)| !self.is_me(&by))
     }
 
-    /// When and by whom this machine's key was replaced by one that this home does not hold.
+    /// Returns when and by whom this device's key was replaced with one that this home does not
+    /// have.
     fn foreign_key(&self) -> Option<(Ms, MachineId)> {
         let me = self.me()?;
         let keys = self.home.keys.as_ref()?;
@@ -171,7 +176,7 @@ impl DaemonEngine {
     }
 }
 
-/// The alarm about this home's keys, the graver one first. Spec: §8.9
+/// Returns the most severe alarm about this home's keys. Spec: §8.9
 pub(crate) fn alarm(engine: &DaemonEngine) -> Option<DaemonAlarm> {
     if engine.standing() == MemberStatus::KeysMissing {
         Some(DaemonAlarm::KeysMissing)

@@ -19,7 +19,7 @@ use crate::turn::input::ConnId;
 pub(crate) use grants::Access;
 pub(crate) use tickets::{LAPSED, check_key, predecessor};
 
-/// The host of a daemon, as its start names it.
+/// A daemon's supervising host, as given at startup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
     /// The key that verifies its grants and tickets.
@@ -30,12 +30,12 @@ pub struct Host {
     pub kind: DeviceKind,
 }
 
-/// The host, and which connections it speaks on.
+/// The host, and the connections that its grants are bound to.
 #[derive(Debug)]
 pub(crate) struct Supervisor {
     host: Host,
-    /// Grants of host scope by their names: the connection that presented each first, and until when it may again. Memory only:
-    /// after a restart none of them counts.
+    /// Host-scope grants by id, each with the connection that first presented it and its expiry. In
+    /// memory only, so none is valid after a restart.
     bound: BTreeMap<String, (ConnId, Ms)>,
 }
 

@@ -14,7 +14,7 @@ pub(crate) struct Recipient {
 }
 
 impl Recipient {
-    /// A device, or a session on it.
+    /// Creates a recipient for a device, or for a session on it.
     pub(crate) fn of(device: &Device, agent: Option<SessionName>) -> Self {
         Self {
             person: device.person.clone(),

@@ -13,10 +13,10 @@ use messaging_store::{Store, StoreError, Tx, params};
 use crate::realm::Realm;
 use crate::store::kv;
 
-/// Tables that are made from others.
+/// The tables that are derived from other tables.
 pub const DERIVED: &[&str] = &["lines_found", "lines_terms", "inbox_found", "sent_text_found"];
 
-/// Whether what a start reads of the store can be read, and the search index matches the lines.
+/// Whether the data needed at startup is readable, and the search index matches the chat messages.
 #[must_use]
 pub fn is_whole(store: &Store) -> bool {
     let check = "INSERT INTO lines_found (lines_found, rank) VALUES ('integrity-check', 1)";
@@ -25,10 +25,10 @@ pub fn is_whole(store: &Store) -> bool {
         && store.write(|tx| tx.execute(check, ())).is_ok()
 }
 
-/// Puts what was saved in order. `machine`: whose keys the home holds. Returns how many entries of the team's history are
-/// there; the relay has the later ones.
+/// Makes the salvaged rows consistent. `machine` is the device whose keys the home has. Returns the
+/// number of roster entries kept; the relay has the later ones.
 ///
-/// Errors: the store's; then nothing was changed.
+/// Errors: those of the database, in which case nothing was changed.
 pub fn mend(store: &Store, machine: Option<&MachineId>) -> Result<u64, StoreError> {
     let (roster, entries) = longest(store)?;
     store.write(|tx| {
@@ -50,7 +50,7 @@ pub fn mend(store: &Store, machine: Option<&MachineId>) -> Result<u64, StoreErro
     })
 }
 
-/// The longest history from the beginning that verifies.
+/// Returns the longest prefix of the roster that verifies, and its length.
 fn longest(store: &Store) -> Result<(Roster, u64), StoreError> {
     let mut roster = Roster::new();
     let mut count = 0;

@@ -27,17 +27,18 @@ pub(super) struct Team {
     roster: Roster,
     /// The other members that the relay says are connected.
     online: BTreeSet<MachineId>,
-    /// Members that named a head which the relay did not provide. Sends pause until it is reached.
+    /// Members that claimed a head which the relay did not provide. Sending is paused until the
+    /// roster reaches it.
     ahead: BTreeMap<MachineId, Ahead>,
-    /// The standing alarms, as stored.
+    /// The active alarms, as stored.
     divergence: Vec<Divergence>,
 }
 
-/// A head that a member named and the relay did not provide.
+/// A head that a member claimed and the relay did not provide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Ahead {
     seq: u64,
-    /// When the relay was last asked for it in vain.
+    /// When the relay last failed to provide it.
     at: Mono,
 }
 
@@ -55,17 +56,17 @@ impl From<&Member> for Device {
 
 /// Operations of a team realm. They do nothing in other realms.
 impl Realm {
-    /// The verified roster.
+    /// Returns the verified roster.
     pub(crate) fn team(&self) -> Option<&Roster> {
         self.as_team().map(|team| &team.roster)
     }
 
-    /// The newest entry's place.
+    /// Returns the roster's head.
     pub(crate) fn head(&self) -> Option<RosterHead> {
         self.team()?.head()
     }
 
-    /// The standing divergence alarms, oldest first.
+    /// Returns the active divergence alarms, oldest first.
     pub(crate) fn divergence(&self) -> &[Divergence] {
         self.as_team().map_or(&[], |team| &team.divergence)
     }
@@ -87,7 +88,7 @@ impl Realm {
         }
     }
 
-    /// Holds sends until the chain reaches `seq` or the signer is no member any more.
+    /// Pauses sending until the roster reaches `seq` or the signer is no longer a member.
     pub(crate) fn pause_for(&mut self, signer: MachineId, seq: u64, now: Mono) {
         let Some(team) = self.as_team_mut() else { return };
         if team.roster.member(&signer).is_some() {
@@ -97,8 +98,8 @@ impl Realm {
         }
     }
 
-    /// Whether entries that this member claims were just requested in vain. This stops a member
-    /// from causing a request with every message.
+    /// Whether the entries that this member claims were recently requested without success. This
+    /// stops a member from causing a request with every message.
     pub(crate) fn just_asked_for(&self, signer: &MachineId, now: Mono) -> bool {
         let ahead = self.as_team().and_then(|team| team.ahead.get(signer));
         ahead.is_some_and(|ahead| now.since(ahead.at) < ASK_AGAIN_MS)
@@ -119,9 +120,9 @@ impl Realm {
     }
 }
 
-/// The questions that every kind of realm answers.
+/// The queries that every kind of realm supports.
 impl Team {
-    /// The team as stored; none before there is one.
+    /// Loads the stored team, or `None` if there is none.
     pub(super) fn load(view: &View<'_>) -> Result<Option<Self>, StoreError> {
         let roster = stored(view)?;
         if roster.head().is_none() {
@@ -131,8 +132,9 @@ impl Team {
         Ok(Some(Self { roster, divergence, ..Self::default() }))
     }
 
-    /// Reads the stored part again, and returns whether the roster is another. A chain with the same head is the same chain,
-    /// and is not verified again: while a disk is full, every failed call comes through here.
+    /// Reloads the stored state, and returns whether the roster changed. A chain with the same head
+    /// is the same chain, so it is not verified again: while the disk is full, every failed call
+    /// runs this.
     pub(super) fn reload(&mut self, view: &View<'_>) -> Result<bool, StoreError> {
         let held = self.roster.head().map(|head| (head.seq, head.hash));
         let other = if roster::last(view)? == held { None } else { Some(stored(view)?) };
@@ -156,7 +158,7 @@ impl Team {
         self.online.contains(machine)
     }
 
-    /// Whether a member has seen entries that this machine has not.
+    /// Whether a member has seen entries that this device has not.
     pub(super) fn is_behind(&self) -> bool {
         !self.ahead.is_empty()
     }

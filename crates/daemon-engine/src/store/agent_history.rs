@@ -1,4 +1,4 @@
-//! What a session exchanged with other agents, read over `inbox`, `sent` and `tasks`.
+//! Queries a session's exchanges with other agents, across `inbox`, `sent` and `tasks`.
 //! Spec: §8.2 "conv.read", "Your agents"
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
@@ -9,7 +9,7 @@ use messaging_store::{StoreError, View, params};
 use super::columns::Columns;
 use super::sessions::SessionId;
 
-/// Where one entry of a conversation is kept.
+/// The table that stores a conversation entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
     /// An item of the inbox.
@@ -20,29 +20,29 @@ pub(crate) enum Source {
     Task(TaskRole),
 }
 
-/// One entry of a conversation: what it is, and its place.
+/// A conversation entry's source and position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) source: Source,
-    /// The envelope; of a task, its request's.
+    /// The envelope id. For a task, its request's envelope id.
     pub(crate) id: Ulid,
-    /// The task.
+    /// The task id.
     pub(crate) task: Option<Ulid>,
     pub(crate) at: Ms,
 }
 
-/// Which part of a conversation is read.
+/// The page of a conversation to read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Part<'a> {
     /// The newest entries.
     Latest,
-    /// The newest before a place.
+    /// The newest entries before a position.
     Before(Ms, &'a Ulid),
-    /// The oldest after a place.
+    /// The oldest entries after a position.
     After(Ms, &'a Ulid),
 }
 
-/// One agent that a session dealt with.
+/// An agent that a session has exchanged messages with.
 #[derive(Clone, Debug)]
 pub(crate) struct Peer {
     pub(crate) person: PersonId,
@@ -51,15 +51,15 @@ pub(crate) struct Peer {
     pub(crate) last_at: Ms,
 }
 
-/// What a session dealt with others, in figures.
+/// Summary statistics of a session's exchanges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Figures {
     pub(crate) peers: u64,
     pub(crate) last_at: Option<Ms>,
 }
 
-/// The three sources of one conversation's entries. A request stands in it as its task only. The expressions are those of the
-/// indexes.
+/// The three queries for a conversation's entries. A task request appears only as its task. The
+/// expressions match those of the indexes.
 const ENTRIES: [&str; 3] = [
     "SELECT 'inbox' AS source, id, NULL AS task, arrived_at AS at FROM inbox
        WHERE session_id = ?1 AND from_person || '/' || from_agent = ?2 || '/' || ?3 AND kind = 'message'",
@@ -70,7 +70,8 @@ const ENTRIES: [&str; 3] = [
        WHERE session_id = ?1 AND peer_person = ?2 AND peer_agent = ?3",
 ];
 
-/// For each peer of a session: its newest item and newest sent message, its unread items and its tasks.
+/// Selects, for each peer of a session, the newest inbox item, the newest sent message, the unread
+/// items and the tasks.
 ///
 /// The recursion jumps from one peer to the next in the index, so the time does not grow with the history. `~` sorts after
 /// every name.
@@ -97,7 +98,7 @@ const DEALINGS: &str = "
   UNION ALL
   SELECT peer_person, peer_agent, updated_at, 0 FROM tasks WHERE session_id = ?1";
 
-/// Entries of a session's conversation with one agent, on any machine: in the order in which they are looked for.
+/// Returns a page of a session's conversation with one agent on any device, in paging order.
 pub(crate) fn entries(
     view: &View<'_>,
     session: SessionId,
@@ -136,7 +137,7 @@ pub(crate) fn entries(
     )
 }
 
-/// The `limit` agents that a session dealt with last, the most recent first.
+/// Returns a session's `limit` most recent peers, newest first.
 pub(crate) fn peers(
     view: &View<'_>,
     session: SessionId,
@@ -155,7 +156,7 @@ pub(crate) fn peers(
     )
 }
 
-/// With how many agents a session dealt, and when last.
+/// Returns a session's number of peers and the time of its last exchange.
 pub(crate) fn figures(view: &View<'_>, session: SessionId) -> Result<Figures, StoreError> {
     let row = view.row(
         &format!("SELECT count(DISTINCT person || '/' || agent), max(at) FROM ({DEALINGS})"),

@@ -1,4 +1,4 @@
-//! `allowed`: the local agents that a session reaches beyond its scope.
+//! `allowed`: the local agents that a session may reach beyond its scope.
 //! Spec: §11 "Workers"
 
 use messaging_core::ids::SessionName;

@@ -1,4 +1,4 @@
-//! Everything of a person's correspondence that this machine holds, read over `inbox`, `sent` and `lines` in the order of time.
+//! Queries all of the person's stored messages in time order, across `inbox`, `sent` and `lines`.
 //! Spec: §8.8
 
 use messaging_core::ids::{Label, PersonId, SessionName, Ulid};
@@ -8,39 +8,39 @@ use serde::{Deserialize, Serialize};
 
 use super::columns::Columns;
 
-/// Which table holds a message. The order decides between messages of one moment.
+/// The table that stores a message. The variant order breaks ties between equal timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Table {
-    /// It arrived.
+    /// Received mail.
     #[serde(rename = "i")]
     Inbox,
-    /// It was sent.
+    /// Sent mail.
     #[serde(rename = "s")]
     Sent,
-    /// It is a line of the transcript.
+    /// Chat messages.
     #[serde(rename = "l")]
     Lines,
 }
 
-/// Where one message stands in the order of time.
+/// A message's position in time order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Cursor {
-    /// When it arrived, was sent, or was filed.
+    /// When the message was received, sent or stored.
     pub(crate) at: Ms,
     pub(crate) id: Ulid,
     pub(crate) table: Table,
 }
 
-/// What agents wrote to each other.
+/// The tables of mail between agents.
 pub(crate) const MAIL: &[Table] = &[Table::Inbox, Table::Sent];
-/// Everything.
+/// All message tables.
 pub(crate) const ALL: &[Table] = &[Table::Inbox, Table::Sent, Table::Lines];
 
-/// Which messages are looked at.
+/// A filter on messages.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Filter<'a> {
     pub(crate) since: Ms,
-    /// The lines of this channel, and nothing else.
+    /// Selects only this channel's chat messages.
     pub(crate) channel: Option<Ulid>,
     pub(crate) person: Option<&'a PersonId>,
     pub(crate) agent: Option<&'a SessionName>,
@@ -49,7 +49,8 @@ pub(crate) struct Filter<'a> {
     pub(crate) ids: Option<&'a str>,
 }
 
-/// The places of at most `limit` messages of these tables in one direction of time, from behind `from` on, where one is named.
+/// Returns the positions of at most `limit` messages from these tables, in the given time order,
+/// starting after `from` if it is set.
 pub(crate) fn places(
     view: &View<'_>,
     tables: &[Table],
@@ -86,7 +87,7 @@ fn of_table(
         Table::Lines => ("lines", "filed_at", DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM),
     };
     let (order, beyond) = if newest_first { ("DESC", "<") } else { ("ASC", ">") };
-    // The message of the cursor itself may stand in another table, too.
+    // The cursor's own message may also be in another table.
     let same = from
         .is_some_and(|place| if newest_first { table < place.table } else { table > place.table });
     let beyond = if same { format!("{beyond}=") } else { beyond.to_owned() };
@@ -124,13 +125,14 @@ filter.ids
     )
 }
 
-/// Updates of tasks are no messages, and lines stand in the transcript.
+/// Selects agents' sent mail. Task updates are not messages, and chat messages are in the
+/// transcript.
 const SENT_BY_AGENTS: &str =
     "type = 'message' AND to_agent IS NOT NULL AND session_name IS NOT NULL AND ?8 IS NULL";
-/// With whom a line was exchanged; in a channel with nobody alone.
+/// Selects the other person of a direct message. NULL for a channel message.
 const DM_PERSON: &str = "CASE room_kind WHEN 'dm' THEN room_id END";
-/// The agent of theirs that wrote a line.
+/// Selects the other person's agent that wrote a chat message.
 const THEIR_AGENT: &str = "CASE person WHEN room_id THEN agent END";
-/// Lines of a channel that is not held any more are on their way out.
+/// Excludes the messages of deleted channels, which are still being removed.
 const OF_A_ROOM: &str = "CASE room_kind WHEN 'dm' THEN ?8 IS NULL
   ELSE (?8 IS NULL OR room_id = ?8) AND room_id IN (SELECT id FROM channels) END";

@@ -1,7 +1,8 @@
-//! `cards` and `card_asks`: what others say this person may send them, and when cards were asked for.
+//! `cards` and `card_asks`: the contact cards that state what this person may send to others, and
+//! when cards were requested.
 //! Spec: §6.9 "Cards on the daemon"
 //!
-//! A card is kept as it was signed, one for each person.
+//! Each person's card is stored exactly as signed.
 
 use messaging_core::consent::VerifiedCard;
 use messaging_core::ids::PersonId;
@@ -10,12 +11,12 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 
 use super::columns::{Columns, Read, stored};
 
-/// Who asks whom for a card.
+/// The direction of a card request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Asks {
-    /// This machine asks them.
+    /// This device requested the other person's card.
     Out,
-    /// They ask this machine.
+    /// The other person requested a card from this device.
     In,
 }
 
@@ -32,17 +33,17 @@ fn read(row: &Row<'_>) -> Read<VerifiedCard> {
     Columns::of(row).held(VerifiedCard::held)
 }
 
-/// The card of a person.
+/// Returns a person's card.
 pub(crate) fn get(view: &View<'_>, person: &PersonId) -> Result<Option<VerifiedCard>, StoreError> {
     view.row("SELECT card FROM cards WHERE person = ?1", params![person.as_str()], read)
 }
 
-/// Every card, by person.
+/// Returns all cards, ordered by person.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<VerifiedCard>, StoreError> {
     view.rows("SELECT card FROM cards ORDER BY person", (), read)
 }
 
-/// Keeps a card in the place of the one that its person sent before.
+/// Stores a card, replacing its person's previous one.
 pub(crate) fn put(tx: &mut Tx<'_>, card: &VerifiedCard, at: Ms) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO cards (person, card, seq, at) VALUES (?1, ?2, ?3, ?4)
@@ -52,13 +53,13 @@ pub(crate) fn put(tx: &mut Tx<'_>, card: &VerifiedCard, at: Ms) -> Result<(), St
     Ok(())
 }
 
-/// Drops the card of a person.
+/// Deletes a person's card.
 pub(crate) fn delete(tx: &mut Tx<'_>, person: &PersonId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM cards WHERE person = ?1", params![person.as_str()])?;
     Ok(())
 }
 
-/// When a card was asked for last, one way or the other.
+/// Returns when a card was last requested in the given direction.
 pub(crate) fn asked_at(
     view: &View<'_>,
     person: &PersonId,
@@ -71,7 +72,7 @@ pub(crate) fn asked_at(
     )
 }
 
-/// Notes that a card was asked for.
+/// Records a card request.
 pub(crate) fn asked(
     tx: &mut Tx<'_>,
     person: &PersonId,

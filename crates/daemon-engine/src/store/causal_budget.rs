@@ -1,7 +1,8 @@
-//! `ancestry` and `acts`: where each message among agents goes back to, and when a session last heard from a person.
+//! `ancestry` and `acts`: the message chain of each agent message, and when each session last had
+//! human input.
 //! Spec: §8.3 "Loop guard"
 //!
-//! The rows are this machine's own bookkeeping: nothing of them is sent, and nothing that is sent depends on them.
+//! The rows are local bookkeeping. They are never sent, and no sent data depends on them.
 
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
@@ -10,36 +11,38 @@ use messaging_store::{StoreError, Tx, View, params};
 use super::columns::{Columns, Read, stored};
 use super::sessions::SessionId;
 
-/// A message that came or went, with what it goes back to.
+/// A sent or received message's chain root and time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Trace {
-    /// The message with which everything that led to it began, as far as this machine can see.
+    /// The first message of the chain, as far as this device knows.
     pub(crate) root: Ulid,
     pub(crate) at: Ms,
 }
 
-/// A message as it is remembered.
+/// A message to record in its chain.
 pub(crate) struct NewTrace<'a> {
-    /// Its envelope.
+    /// The envelope id.
     pub(crate) id: &'a Ulid,
     pub(crate) root: &'a Ulid,
-    /// The context that a daemon named; none for a name that clients chose, which many conversations may share.
+    /// The context id, if a daemon generated it. `None` for a name chosen by a client, which many
+    /// conversations may share.
     pub(crate) context: Option<&'a str>,
-    /// Whether an agent of this machine sent it.
+    /// Whether an agent on this device sent the message.
     pub(crate) counts: bool,
     pub(crate) at: Ms,
 }
 
-/// What a session does of its own accord since a person last acted.
+/// The chain of the messages that a session has sent on its own initiative since the last human
+/// input.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Run {
     /// When a person last acted.
     pub(crate) since: Ms,
-    /// What it goes back to, once it said anything.
+    /// The chain's root, once the session has sent a message.
     pub(crate) root: Option<Ulid>,
 }
 
-/// Remembers a message. One that is known, because it went from session to session of this machine, stays as it was.
+/// Records a message. An existing row, as for mail between two local sessions, is left unchanged.
 pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewTrace<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO ancestry (id, root, context, counts, at) VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO NOTHING",
@@ -53,12 +56,12 @@ fn read(row: &messaging_store::Row<'_>) -> Read<Trace> {
     Ok(Trace { root: c.value()?, at: c.ms()? })
 }
 
-/// What a message goes back to.
+/// Returns a message's trace.
 pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<Trace>, StoreError> {
     view.row("SELECT root, at FROM ancestry WHERE id = ?1", params![id.as_str()], read)
 }
 
-/// The newest message of a context.
+/// Returns the trace of a context's newest message.
 pub(crate) fn in_context(view: &View<'_>, context: &str) -> Result<Option<Trace>, StoreError> {
     view.row(
         "SELECT root, at FROM ancestry WHERE context = ?1 ORDER BY at DESC, id DESC LIMIT 1",
@@ -67,7 +70,7 @@ pub(crate) fn in_context(view: &View<'_>, context: &str) -> Result<Option<Trace>
     )
 }
 
-/// How many messages agents of this machine sent that go back to `root`, up to `most`.
+/// Counts the messages that this device's agents sent in the chain of `root`, up to `most`.
 pub(crate) fn count(view: &View<'_>, root: &Ulid, most: u64) -> Result<u64, StoreError> {
     let row = view.row(
         "SELECT count(*) FROM (SELECT 1 FROM ancestry WHERE root = ?1 AND counts LIMIT ?2)",
@@ -77,7 +80,7 @@ pub(crate) fn count(view: &View<'_>, root: &Ulid, most: u64) -> Result<u64, Stor
     Ok(row.unwrap_or_default())
 }
 
-/// The newest item since `since` that a session was shown.
+/// Returns the trace of the newest item after `since` that a session was shown.
 pub(crate) fn last_shown(
     view: &View<'_>,
     session: SessionId,
@@ -91,7 +94,7 @@ pub(crate) fn last_shown(
     )
 }
 
-/// The agent that wrote an item of this machine's inbox.
+/// Returns the device and agent that sent an inbox item.
 pub(crate) fn author(
     view: &View<'_>,
     id: &Ulid,
@@ -106,7 +109,7 @@ pub(crate) fn author(
     )
 }
 
-/// What a session does of its own accord.
+/// Returns a session's current run.
 pub(crate) fn run(view: &View<'_>, session: SessionId) -> Result<Run, StoreError> {
     let found = view.row(
         "SELECT since, root FROM acts WHERE session_id = ?1",
@@ -119,7 +122,7 @@ pub(crate) fn run(view: &View<'_>, session: SessionId) -> Result<Run, StoreError
     Ok(found.unwrap_or_default())
 }
 
-/// Writes what a session does of its own accord.
+/// Stores a session's current run.
 pub(crate) fn set_run(tx: &mut Tx<'_>, session: SessionId, run: &Run) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO acts (session_id, since, root) VALUES (?1, ?2, ?3)
@@ -129,7 +132,7 @@ pub(crate) fn set_run(tx: &mut Tx<'_>, session: SessionId, run: &Run) -> Result<
     Ok(())
 }
 
-/// Forgets at most so many messages from before `before`, and the sessions that are gone.
+/// Deletes at most `most` messages older than `before`, and the runs of deleted sessions.
 pub(crate) fn forget(tx: &mut Tx<'_>, before: Ms, most: u32) -> Result<usize, StoreError> {
     let messages = tx.execute(
         "DELETE FROM ancestry WHERE id IN (SELECT id FROM ancestry WHERE at <= ?1 LIMIT ?2)",

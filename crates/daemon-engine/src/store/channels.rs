@@ -1,4 +1,5 @@
-//! `channels`: the channels that this machine's person is in, and the ids that they left (`channels_left`).
+//! `channels`: the channels that this device's person is in, and the ids of those they left
+//! (`channels_left`).
 //! Spec: §6.8
 
 use std::collections::BTreeSet;
@@ -10,7 +11,7 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 
 use super::columns::{Columns, Read};
 
-/// A channel, and the name that this machine holds it under.
+/// A channel and its local name.
 #[derive(Clone, Debug)]
 pub(crate) struct ChannelRow {
     pub(crate) record: ChannelRecord,
@@ -43,7 +44,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChannelRow) -> Result<(), StoreError
     Ok(())
 }
 
-/// Writes who is in a channel.
+/// Stores a channel's member list.
 pub(crate) fn set_persons(tx: &mut Tx<'_>, record: &ChannelRecord) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE channels SET persons = ?2 WHERE id = ?1",
@@ -58,12 +59,12 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The channel of an id.
+/// Returns the channel with this id.
 pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<ChannelRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM channels WHERE id = ?1"), params![id.as_str()], read)
 }
 
-/// The channel held under a name.
+/// Returns the channel with this local name.
 pub(crate) fn by_local(
     view: &View<'_>,
     name: &ChannelName,
@@ -75,37 +76,37 @@ pub(crate) fn by_local(
     )
 }
 
-/// Every channel, by its local name.
+/// Returns all channels, ordered by local name.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<ChannelRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM channels ORDER BY local_name"), (), read)
 }
 
-/// The names under which channels are held.
+/// Returns the local names of all channels.
 pub(crate) fn local_names(view: &View<'_>) -> Result<BTreeSet<ChannelName>, StoreError> {
     let names = view.rows("SELECT local_name FROM channels", (), |row| Columns::of(row).value())?;
     Ok(names.into_iter().collect())
 }
 
-/// The name that this machine holds a channel under.
+/// Returns a channel's local name.
 pub(crate) fn local_name(view: &View<'_>, id: &Ulid) -> Result<Option<ChannelName>, StoreError> {
     view.row("SELECT local_name FROM channels WHERE id = ?1", params![id.as_str()], |row| {
         Columns::of(row).value()
     })
 }
 
-/// The channels that are held.
+/// Returns the ids of all channels.
 pub(crate) fn ids(view: &View<'_>) -> Result<BTreeSet<Ulid>, StoreError> {
     let ids = view.rows("SELECT id FROM channels", (), |row| Columns::of(row).value())?;
     Ok(ids.into_iter().collect())
 }
 
-/// How many channels are held.
+/// Counts the channels.
 pub(crate) fn count(view: &View<'_>) -> Result<usize, StoreError> {
     let count = view.row("SELECT count(*) FROM channels", (), |row| row.get::<_, i64>(0))?;
     Ok(count.and_then(|count| usize::try_from(count).ok()).unwrap_or_default())
 }
 
-/// Remembers until then that this person is out of a channel.
+/// Records that this person has left a channel. The record expires at `until`.
 pub(crate) fn remember_left(tx: &mut Tx<'_>, id: &Ulid, until: Ms) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO channels_left (id, until) VALUES (?1, ?2)
@@ -115,7 +116,7 @@ pub(crate) fn remember_left(tx: &mut Tx<'_>, id: &Ulid, until: Ms) -> Result<(),
     Ok(())
 }
 
-/// Whether this person left a channel, or was removed from it, not long ago.
+/// Whether this person recently left a channel or was removed from it.
 pub(crate) fn was_left(view: &View<'_>, id: &Ulid, now: Ms) -> Result<bool, StoreError> {
     let left = view.row(
         "SELECT 1 FROM channels_left WHERE id = ?1 AND until > ?2",

@@ -1,4 +1,4 @@
-//! Reads a row's columns in the order of its statement's list, each as the value it holds.
+//! Reads a row's columns in the order of the SELECT list, converting each to its type.
 
 use std::str::FromStr;
 
@@ -14,7 +14,7 @@ use super::rooms::RoomKey;
 /// The result of reading one column.
 pub(super) type Read<T> = rusqlite::Result<T>;
 
-/// A place in a row.
+/// A cursor over a row's columns.
 pub(super) struct Columns<'r, 's> {
     row: &'r Row<'s>,
     next: usize,
@@ -36,23 +36,23 @@ impl<'r, 's> Columns<'r, 's> {
         rusqlite::Error::InvalidColumnType(at, String::new(), Type::Text)
     }
 
-    /// Text as it is.
+    /// Reads a text column.
     pub(super) fn text(&mut self) -> Read<String> {
         self.take()
     }
 
-    /// Text, or none.
+    /// Reads a nullable text column.
     pub(super) fn text_or_none(&mut self) -> Read<Option<String>> {
         self.take()
     }
 
-    /// A value with a grammar.
+    /// Reads and parses a text column.
     pub(super) fn value<T: FromStr>(&mut self) -> Read<T> {
         let text = self.take::<String>()?;
         text.parse().map_err(|_| self.damaged())
     }
 
-    /// A value with a grammar, or none.
+    /// Reads and parses a nullable text column.
     pub(super) fn value_or_none<T: FromStr>(&mut self) -> Read<Option<T>> {
         match self.take::<Option<String>>()? {
             Some(text) => text.parse().map(Some).map_err(|_| self.damaged()),
@@ -60,13 +60,13 @@ impl<'r, 's> Columns<'r, 's> {
         }
     }
 
-    /// A word of ours.
+    /// Reads an enum value stored by name.
     pub(super) fn word<T>(&mut self, read: impl FnOnce(&str) -> Option<T>) -> Read<T> {
         let text = self.take::<String>()?;
         read(&text).ok_or_else(|| self.damaged())
     }
 
-    /// A word of ours, or none.
+    /// Reads a nullable enum value stored by name.
     pub(super) fn word_or_none<T>(
         &mut self,
         read: impl FnOnce(&str) -> Option<T>,
@@ -77,20 +77,20 @@ impl<'r, 's> Columns<'r, 's> {
         }
     }
 
-    /// A room, which takes two columns.
+    /// Reads a room from two columns.
     pub(super) fn room(&mut self) -> Read<RoomKey> {
         let kind = self.take::<String>()?;
         let id = self.take::<String>()?;
         format!("{kind}:{id}").parse().map_err(|_| self.damaged())
     }
 
-    /// JSON of a known shape.
+    /// Deserializes a JSON column.
     pub(super) fn json<T: DeserializeOwned>(&mut self) -> Read<T> {
         let text = self.take::<String>()?;
         serde_json::from_str(&text).map_err(|_| self.damaged())
     }
 
-    /// JSON of a known shape, or none.
+    /// Deserializes a nullable JSON column.
     pub(super) fn json_or_none<T: DeserializeOwned>(&mut self) -> Read<Option<T>> {
         match self.take::<Option<String>>()? {
             Some(text) => serde_json::from_str(&text).map(Some).map_err(|_| self.damaged()),
@@ -98,50 +98,50 @@ impl<'r, 's> Columns<'r, 's> {
         }
     }
 
-    /// JSON of a known shape; none when it is damaged, or says so itself.
+    /// Deserializes a JSON column. Returns `None` if the JSON is damaged or `null`.
     pub(super) fn json_if_whole<T: DeserializeOwned>(&mut self) -> Read<Option<T>> {
         let text = self.take::<String>()?;
         Ok(serde_json::from_str(&text).ok().flatten())
     }
 
-    /// JSON of any shape.
+    /// Reads a column of arbitrary JSON.
     pub(super) fn any_json(&mut self) -> Read<Value> {
         self.json()
     }
 
-    /// JSON that was checked before it was kept.
+    /// Reads JSON that was verified before it was stored.
     pub(super) fn held<T>(&mut self, read: impl FnOnce(Value) -> Result<T, Failure>) -> Read<T> {
         let value = self.any_json()?;
         read(value).map_err(|_| self.damaged())
     }
 
-    /// A count; a negative number is a damaged store.
+    /// Reads a count. A negative number means that the database is damaged.
     pub(super) fn count(&mut self) -> Read<u64> {
         let number = self.take::<i64>()?;
         u64::try_from(number).map_err(|_| self.damaged())
     }
 
-    /// A row id.
+    /// Reads a row id.
     pub(super) fn row_id(&mut self) -> Read<i64> {
         self.take()
     }
 
-    /// A row id, or none.
+    /// Reads a nullable row id.
     pub(super) fn row_id_or_none(&mut self) -> Read<Option<i64>> {
         self.take()
     }
 
-    /// A switch.
+    /// Reads a boolean.
     pub(super) fn flag(&mut self) -> Read<bool> {
         self.take()
     }
 
-    /// A time.
+    /// Reads a timestamp.
     pub(super) fn ms(&mut self) -> Read<Ms> {
         self.count().map(Ms)
     }
 
-    /// A time, or none.
+    /// Reads a nullable timestamp.
     pub(super) fn ms_or_none(&mut self) -> Read<Option<Ms>> {
         match self.take::<Option<i64>>()? {
             Some(number) => {
@@ -152,7 +152,7 @@ impl<'r, 's> Columns<'r, 's> {
     }
 }
 
-/// A count as the store keeps it.
+/// Converts a count to a database integer, saturating.
 pub(super) fn stored(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }

@@ -1,4 +1,5 @@
-//! `contact_requests` and `contact_sent`: message requests that wait here for the person's answer, and those that this device sent.
+//! `contact_requests` and `contact_sent`: the message requests that await the person's answer, and
+//! those that this device sent.
 //! Spec: §6.9 "Message requests"
 
 use messaging_core::ids::{MachineId, PersonId, Ulid};
@@ -8,18 +9,18 @@ use serde_json::Value;
 
 use super::columns::{Columns, Read};
 
-/// A message request that waits. Each person has one at most.
+/// A pending message request. Each person has at most one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ContactRow {
     /// The device that sent it.
     pub(crate) device: MachineId,
-    /// Its envelope.
+    /// The envelope id.
     pub(crate) id: Ulid,
-    /// Who asks.
+    /// The requesting person.
     pub(crate) person: PersonId,
-    /// When it came.
+    /// When the request arrived.
     pub(crate) at: Ms,
-    /// When it ends.
+    /// When the request expires.
     pub(crate) exp: Ms,
 }
 
@@ -36,7 +37,7 @@ fn read(row: &Row<'_>) -> Read<ContactRow> {
     })
 }
 
-/// Holds a request, in place of one of that person which ended unanswered.
+/// Stores a request, replacing any expired one from the same person.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     row: &ContactRow,
@@ -59,13 +60,13 @@ pub(crate) fn insert(
     Ok(())
 }
 
-/// The request of envelope `id`.
+/// Returns the request with envelope `id`.
 pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<ContactRow>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM contact_requests WHERE id = ?1");
     view.row(&sql, params![id.as_str()], read)
 }
 
-/// What a person asks, unless it has ended.
+/// Returns a person's request, unless it has expired.
 pub(crate) fn of_person(
     view: &View<'_>,
     person: &PersonId,
@@ -75,20 +76,21 @@ pub(crate) fn of_person(
     view.row(&sql, params![person.as_str(), now.as_i64()], read)
 }
 
-/// What has not ended, oldest first.
+/// Returns the unexpired requests, oldest first.
 pub(crate) fn open(view: &View<'_>, now: Ms) -> Result<Vec<ContactRow>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM contact_requests WHERE exp > ?1 ORDER BY at, rowid");
     view.rows(&sql, params![now.as_i64()], read)
 }
 
-/// How many have not ended.
+/// Counts the unexpired requests.
 pub(crate) fn count(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
     let sql = "SELECT count(*) FROM contact_requests WHERE exp > ?1";
     let count = view.row(sql, params![now.as_i64()], |row| Columns::of(row).count())?;
     Ok(count.unwrap_or_default())
 }
 
-/// The envelope and the payload of a request; none when they are damaged: it can still be declined.
+/// Returns a request's envelope and payload, or `None` if they are damaged. A damaged request can
+/// still be declined.
 pub(crate) fn contents(
     view: &View<'_>,
     row: &ContactRow,
@@ -104,7 +106,7 @@ pub(crate) fn contents(
     Ok(read.and_then(|(envelope, payload)| Some((envelope?, payload?))))
 }
 
-/// Drops a request that was answered.
+/// Deletes an answered request.
 pub(crate) fn delete(tx: &mut Tx<'_>, row: &ContactRow) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM contact_requests WHERE device = ?1 AND id = ?2",
@@ -113,7 +115,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, row: &ContactRow) -> Result<(), StoreError
     Ok(())
 }
 
-/// Notes that a person was asked, with the line that says so.
+/// Records a request sent to a person, with its chat message.
 pub(crate) fn asked(
     tx: &mut Tx<'_>,
     person: &PersonId,
@@ -127,13 +129,13 @@ pub(crate) fn asked(
     Ok(())
 }
 
-/// When a person was asked last and has not written since.
+/// Returns when a person was last sent a request, if they have not written since.
 pub(crate) fn unanswered(view: &View<'_>, person: &PersonId) -> Result<Option<Ms>, StoreError> {
     let sql = "SELECT at FROM contact_sent WHERE person = ?1 AND answered_at IS NULL";
     view.row(sql, params![person.as_str()], |row| Columns::of(row).ms())
 }
 
-/// How many others were asked from `since` until now.
+/// Counts the persons other than `except` who were sent a request between `since` and `now`.
 pub(crate) fn asked_since(
     view: &View<'_>,
     except: &PersonId,
@@ -148,7 +150,7 @@ pub(crate) fn asked_since(
     Ok(count.unwrap_or_default())
 }
 
-/// Notes that a person wrote back.
+/// Records that a person replied.
 pub(crate) fn wrote(tx: &mut Tx<'_>, person: &PersonId, at: Ms) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE contact_sent SET answered_at = ?2 WHERE person = ?1 AND answered_at IS NULL",

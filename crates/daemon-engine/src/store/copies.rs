@@ -1,4 +1,5 @@
-//! `line_copies`: what became of each envelope that carries a line, or a channel's change, to one machine.
+//! `line_copies`: the delivery state of each envelope that carries a chat message or a channel
+//! change to one device.
 //! Spec: §6.8 "Delivery"
 
 use messaging_core::code::Code;
@@ -8,18 +9,18 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 
 use super::columns::{Columns, Read};
 
-/// How far a copy came. It settles once.
+/// A copy's delivery state. It settles only once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CopyState {
-    /// On its way.
+    /// In transit.
     Sent,
-    /// Waits for the recipient's person.
+    /// Waiting for the recipient's approval.
     Held,
-    /// Stored by the recipient's machine.
+    /// Stored by the recipient's device.
     Delivered,
     /// Refused, with a code.
     Rejected,
-    /// Its time ran out.
+    /// Expired before delivery.
     Expired,
 }
 
@@ -40,18 +41,18 @@ impl CopyState {
         Self::ALL.into_iter().find(|state| state.word() == word)
     }
 
-    /// Whether nothing changes it any more.
+    /// Whether the state is final.
     pub(crate) const fn is_settled(self) -> bool {
         matches!(self, Self::Delivered | Self::Rejected | Self::Expired)
     }
 
-    /// Whether the machine does not have the line and will not get it.
+    /// Whether the device does not have the message and will not get it.
     pub(crate) const fn failed(self) -> bool {
         matches!(self, Self::Rejected | Self::Expired)
     }
 }
 
-/// One copy.
+/// A chat message's copy for one device.
 #[derive(Clone, Debug)]
 pub(crate) struct CopyRow {
     pub(crate) envelope: Ulid,
@@ -96,7 +97,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &CopyRow) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The copy that an envelope carries.
+/// Returns the copy that an envelope carries.
 pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<CopyRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM line_copies WHERE envelope_id = ?1"),
@@ -105,7 +106,7 @@ pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<CopyRow>, S
     )
 }
 
-/// Writes how far a copy came.
+/// Stores a copy's delivery state.
 pub(crate) fn set_state(tx: &mut Tx<'_>, row: &CopyRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE line_copies SET state = ?2, code = ?3 WHERE envelope_id = ?1",
@@ -114,7 +115,7 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &CopyRow) -> Result<(), StoreError
     Ok(())
 }
 
-/// The copies of a line, those of one person together.
+/// Returns a chat message's copies, grouped by person.
 pub(crate) fn of_line(view: &View<'_>, line: &Ulid) -> Result<Vec<CopyRow>, StoreError> {
     view.rows(
         &format!(
@@ -125,7 +126,7 @@ pub(crate) fn of_line(view: &View<'_>, line: &Ulid) -> Result<Vec<CopyRow>, Stor
     )
 }
 
-/// The copies that wait for a machine.
+/// Returns the unsettled copies addressed to a device.
 pub(crate) fn open_to(view: &View<'_>, device: &MachineId) -> Result<Vec<CopyRow>, StoreError> {
     view.rows(
         &format!(
@@ -136,7 +137,7 @@ pub(crate) fn open_to(view: &View<'_>, device: &MachineId) -> Result<Vec<CopyRow
     )
 }
 
-/// The copies that nobody confirmed before their time ran out, at or before `before`, the oldest first.
+/// Returns the unconfirmed copies that expired at or before `before`, oldest first.
 pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: u32) -> Result<Vec<CopyRow>, StoreError> {
     view.rows(
         &format!(

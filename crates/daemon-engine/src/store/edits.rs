@@ -62,7 +62,8 @@ pub(crate) fn sweep(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     tx.execute(sql, ()).map(drop)
 }
 
-/// Lists other agents' edits that a change may meet, newest first: of its file in any worktree, or of its git command's worktree.
+/// Lists other agents' edits that a change may collide with, newest first: edits of its file in any
+/// worktree, or edits in its git command's worktree.
 pub(crate) fn met_by(
     view: &View<'_>,
     session: SessionId,

@@ -1,20 +1,21 @@
-//! `evidence`: signed envelopes that prove a fault of the relay or of a member, newest hundred.
+//! `evidence`: the newest hundred signed envelopes that prove misbehaviour by the relay or a
+//! member.
 //! Spec: §5 "Roster head check", §8.5
 
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-/// How many rows are kept beside those of the alarms, of which there are at most 16.
+/// The number of rows kept in addition to the alarms' evidence, which has at most 16 rows.
 const KEPT: u32 = 84;
 
-/// What a row proves.
+/// The kind of fault that a row proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// A member names a head that the relay did not provide.
+    /// A member claims a head that the relay did not provide.
     Ahead,
-    /// A member names another entry than this chain's.
+    /// A member claims an entry that differs from this chain's.
     Diverged,
-    /// Two valid entries of one sequence number.
+    /// Two valid entries have the same sequence number.
     Fork,
 }
 
@@ -28,7 +29,8 @@ impl Kind {
     }
 }
 
-/// Keeps a proof, and drops the oldest past a hundred. The same proof is kept once. Returns its row id.
+/// Stores a proof unless it is already stored, and returns its row id. Deletes the oldest proofs to
+/// keep at most a hundred.
 pub(crate) fn keep(tx: &mut Tx<'_>, kind: Kind, at: Ms, envelope: &str) -> Result<i64, StoreError> {
     let held = tx.row(
         "SELECT id FROM evidence WHERE kind = ?1 AND envelope = ?2",
@@ -43,7 +45,8 @@ pub(crate) fn keep(tx: &mut Tx<'_>, kind: Kind, at: Ms, envelope: &str) -> Resul
         params![kind.as_str(), at.as_i64(), envelope],
     )?;
     let id = tx.last_insert_rowid();
-    // What proves a standing alarm stays: there are few alarms, and each ends with its proof.
+    // Keep the evidence of active alarms: there are few, and an alarm ends when its evidence is
+    // deleted.
     tx.execute(
         "DELETE FROM evidence WHERE kind <> 'diverged' AND id <= (
            SELECT id FROM evidence WHERE kind <> 'diverged' ORDER BY id DESC LIMIT 1 OFFSET ?1)",
@@ -52,12 +55,12 @@ pub(crate) fn keep(tx: &mut Tx<'_>, kind: Kind, at: Ms, envelope: &str) -> Resul
     Ok(id)
 }
 
-/// The proof at `id`.
+/// Returns the proof with row id `id`.
 pub(crate) fn get(view: &View<'_>, id: i64) -> Result<Option<String>, StoreError> {
     view.row("SELECT envelope FROM evidence WHERE id = ?1", params![id], |row| row.get(0))
 }
 
-/// How many proofs of a kind are kept.
+/// Counts the stored proofs of a kind.
 #[cfg(test)]
 pub(crate) fn count(view: &View<'_>, kind: Kind) -> Result<u64, StoreError> {
     let count =

@@ -1,7 +1,8 @@
-//! `grants`, `grant_review` and `grant_peers`: what the person allows, what lapsed, and which of their devices know.
+//! `grants`, `grant_review` and `grant_peers`: the person's grants, the lapsed ones, and when each
+//! of their devices got a snapshot.
 //! Spec: §6.9
 //!
-//! A grant is kept as it was signed, one for each subject.
+//! Each subject has one grant, stored exactly as signed.
 
 use messaging_core::consent::{Levels, Subject, VerifiedGrant};
 use messaging_core::ids::{MachineId, PersonId, Ulid};
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::columns::{Columns, Read};
 
-/// Levels that lapsed with the device that signed them, and wait for the person.
+/// Levels that lapsed when their signing device was removed, and that await the person's review.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lapsed {
     pub(crate) subject: Subject,
@@ -19,7 +20,8 @@ pub(crate) struct Lapsed {
     pub(crate) at: Ms,
 }
 
-/// What a lapsed grant said, and which one it was: a later grant for the subject takes it off the list.
+/// A lapsed grant's levels, timestamp and id. A later grant for the subject removes it from the
+/// review list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LapsedLevels {
     pub(crate) ts: Ms,
@@ -32,17 +34,18 @@ fn read(row: &Row<'_>) -> Read<VerifiedGrant> {
     Columns::of(row).held(VerifiedGrant::held)
 }
 
-/// The grant about a subject.
+/// Returns the grant for a subject.
 pub(crate) fn get(view: &View<'_>, subject: &Subject) -> Result<Option<VerifiedGrant>, StoreError> {
     view.row("SELECT grant FROM grants WHERE subject = ?1", params![key(subject)], read)
 }
 
-/// Every grant, newest first.
+/// Returns all grants, newest first.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
     view.rows("SELECT grant FROM grants ORDER BY ts DESC, gid DESC", (), read)
 }
 
-/// The grants that trust somebody, or did, whose end the person was not told yet.
+/// Returns the grants with current or expired trust, about whose expiry the person has not been
+/// warned.
 pub(crate) fn trusting(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
     view.rows(
         "SELECT grant FROM grants WHERE warned IS NOT gid AND json_extract(grant, '$.trustedUntil') IS NOT NULL",
@@ -51,13 +54,14 @@ pub(crate) fn trusting(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError
     )
 }
 
-/// Notes that the person was told of the end of a grant's trust.
+/// Records that the person was warned that a grant's trust expires.
 pub(crate) fn warned(tx: &mut Tx<'_>, subject: &Subject) -> Result<(), StoreError> {
     tx.execute("UPDATE grants SET warned = gid WHERE subject = ?1", params![key(subject)])?;
     Ok(())
 }
 
-/// Notes which of the grants that a device signed are dated ahead, and takes those off the list whose time has come.
+/// Flags a device's future-dated grants. Returns the flagged grants whose time has come, and clears
+/// their flag.
 pub(crate) fn come(
     tx: &mut Tx<'_>,
     by: &MachineId,
@@ -75,7 +79,7 @@ pub(crate) fn come(
     Ok(come)
 }
 
-/// The grants of the channels that a person is in, as this machine holds them.
+/// Returns the grants for the channels that a person is in, by this device's member lists.
 pub(crate) fn of_channels(
     view: &View<'_>,
     person: &PersonId,
@@ -92,13 +96,13 @@ pub(crate) fn of_channels(
     Ok(members.map(|(_, grant)| grant).collect())
 }
 
-/// How many grants there are.
+/// Counts the grants.
 pub(crate) fn count(view: &View<'_>) -> Result<u64, StoreError> {
     let count = view.row("SELECT count(*) FROM grants", (), |row| Columns::of(row).count())?;
     Ok(count.unwrap_or_default())
 }
 
-/// Keeps a grant in the place of the one for its subject.
+/// Stores a grant, replacing the previous one for its subject.
 pub(crate) fn put(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO grants (subject, grant, ts, gid, by_device) VALUES (?1, ?2, ?3, ?4, ?5)
@@ -115,14 +119,14 @@ pub(crate) fn put(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), StoreErr
     Ok(())
 }
 
-/// Drops the grant about a subject.
+/// Deletes the grant for a subject.
 pub(crate) fn delete(tx: &mut Tx<'_>, subject: &Subject) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grants WHERE subject = ?1", params![key(subject)])?;
     Ok(())
 }
 
-/// Puts what lapsed on the review list, in the place of what lapsed before it. What said nothing stands there too: it is not
-/// shown, and keeps out what is older.
+/// Adds a lapsed grant to the review list, replacing an earlier one. A grant without levels is
+/// stored too: it is hidden, but keeps older grants from coming back.
 pub(crate) fn review(tx: &mut Tx<'_>, lapsed: &Lapsed) -> Result<(), StoreError> {
     let held = last_lapsed(tx, &lapsed.subject)?;
     if held.is_some_and(|held| (held.ts, held.id) > (lapsed.said.ts, lapsed.said.id)) {
@@ -137,7 +141,7 @@ pub(crate) fn review(tx: &mut Tx<'_>, lapsed: &Lapsed) -> Result<(), StoreError>
     Ok(())
 }
 
-/// What lapsed last about a subject, while nothing later was said.
+/// Returns a subject's last lapsed grant, unless a later grant has replaced it.
 pub(crate) fn last_lapsed(
     view: &View<'_>,
     subject: &Subject,
@@ -147,7 +151,7 @@ pub(crate) fn last_lapsed(
     })
 }
 
-/// Where the last grant about each subject stood that lapsed, what waits for nobody included.
+/// Returns each subject's last lapsed grant, including those with nothing to review.
 pub(crate) fn lapsed(view: &View<'_>) -> Result<Vec<(Subject, LapsedLevels)>, StoreError> {
     view.rows("SELECT subject, levels FROM grant_review ORDER BY subject", (), |row| {
         let mut c = Columns::of(row);
@@ -155,7 +159,7 @@ pub(crate) fn lapsed(view: &View<'_>) -> Result<Vec<(Subject, LapsedLevels)>, St
     })
 }
 
-/// The review list, newest first.
+/// Returns the review list, newest first.
 pub(crate) fn reviews(view: &View<'_>) -> Result<Vec<Lapsed>, StoreError> {
     let lapsed = view.rows(
         "SELECT subject, levels, lapsed_at FROM grant_review ORDER BY lapsed_at DESC, subject",
@@ -168,7 +172,7 @@ pub(crate) fn reviews(view: &View<'_>) -> Result<Vec<Lapsed>, StoreError> {
     Ok(lapsed.into_iter().filter(|lapsed| !lapsed.said.levels.is_empty()).collect())
 }
 
-/// Takes a subject off the review list when this grant is later than what lapsed.
+/// Removes a subject from the review list if this grant is newer than the lapsed one.
 pub(crate) fn reviewed(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
     let held = last_lapsed(tx, &grant.subject)?;
     if held.is_some_and(|held| (grant.ts, grant.id) > (held.ts, held.id)) {
@@ -177,7 +181,7 @@ pub(crate) fn reviewed(tx: &mut Tx<'_>, grant: &VerifiedGrant) -> Result<(), Sto
     Ok(())
 }
 
-/// When each of the person's devices was sent everything.
+/// Returns when each of the person's devices was last sent all grants.
 pub(crate) fn peers(view: &View<'_>) -> Result<Vec<(MachineId, Ms)>, StoreError> {
     view.rows("SELECT device, snapshot_at FROM grant_peers", (), |row| {
         let mut c = Columns::of(row);
@@ -185,7 +189,7 @@ pub(crate) fn peers(view: &View<'_>) -> Result<Vec<(MachineId, Ms)>, StoreError>
     })
 }
 
-/// Notes that a device was sent everything.
+/// Records that a device was sent all grants.
 pub(crate) fn told(tx: &mut Tx<'_>, device: &MachineId, at: Ms) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO grant_peers (device, snapshot_at) VALUES (?1, ?2)
@@ -195,7 +199,7 @@ pub(crate) fn told(tx: &mut Tx<'_>, device: &MachineId, at: Ms) -> Result<(), St
     Ok(())
 }
 
-/// Forgets which devices were sent everything: each gets it again.
+/// Clears the snapshot records, so that every device is sent all grants again.
 pub(crate) fn tell_all_again(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grant_peers", ())?;
     Ok(())

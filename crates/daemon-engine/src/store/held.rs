@@ -1,4 +1,5 @@
-//! `held`: mail and task requests that wait for the person or the judge, each with its envelope and what was sealed in it.
+//! `held`: mail and task requests that wait for the person or the judge, each with its envelope and
+//! decrypted payload.
 //! Spec: §6.9 "Holds"
 
 use messaging_core::consent::ConsentClass;
@@ -17,39 +18,40 @@ use super::sessions::SessionId;
 /// A held request, without its contents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HeldRow {
-    /// The machine that sent it.
+    /// The sending device.
     pub(crate) device: MachineId,
-    /// Its envelope.
+    /// The envelope id.
     pub(crate) id: Ulid,
-    /// The session it was for when it came.
+    /// The addressed session at the time of arrival.
     pub(crate) session: Option<SessionId>,
-    /// Who asks.
+    /// The requesting person.
     pub(crate) person: PersonId,
     pub(crate) kind: ItemKind,
-    /// The task that it asks for.
+    /// The task that the message requests or follows up.
     pub(crate) task: Option<Ulid>,
-    /// What the person is shown of it; none when that is damaged.
+    /// The summary shown to the person. `None` if it is damaged.
     pub(crate) shown: Option<Shown>,
-    /// When it came.
+    /// When the request arrived.
     pub(crate) at: Ms,
-    /// When it ends.
+    /// When the request expires.
     pub(crate) exp: Ms,
-    /// The class in which it passed consent, while it waits for the judge and not for the person.
+    /// The request's consent class. Set only while it waits for the judge rather than for the
+    /// person.
     pub(crate) judged_in: Option<ConsentClass>,
 }
 
-/// What is shown of a held request, so that a list of them opens none.
+/// A held request's summary, stored so that listing requests needs no payloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Shown {
-    /// The agent that asks.
+    /// The sending agent.
     pub(crate) from: SessionName,
-    /// The agent that is asked.
+    /// The receiving agent.
     pub(crate) to: SessionName,
-    /// Its conversation.
+    /// The context id.
     pub(crate) context: String,
     /// The start of its text.
     pub(crate) preview: String,
-    /// Its chain, which was verified.
+    /// The request's verified delegation chain.
     pub(crate) chain: Option<DelegationSummary>,
     /// The pre-filter's warnings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -80,7 +82,7 @@ fn read(row: &Row<'_>) -> Read<HeldRow> {
     })
 }
 
-/// Holds a request.
+/// Stores a held request.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     row: &HeldRow,
@@ -109,12 +111,13 @@ pub(crate) fn insert(
     Ok(())
 }
 
-/// The held request of envelope `id`, whoever sent it: ids are random, and a second one of an id is refused.
+/// Returns the held request with envelope `id`, from any sender. Ids are random, and a duplicate id
+/// is rejected.
 pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<HeldRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM held WHERE id = ?1"), params![id.as_str()], read)
 }
 
-/// The held requests of a machine that ask for one task.
+/// Returns a device's held requests for one task.
 pub(crate) fn of_task(
     view: &View<'_>,
     device: &MachineId,
@@ -127,7 +130,7 @@ pub(crate) fn of_task(
     )
 }
 
-/// Lists what is held for a session.
+/// Lists the requests held for a session.
 pub(crate) fn for_session(view: &View<'_>, session: SessionId) -> Result<Vec<HeldRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM held WHERE session_id = ?1"),
@@ -136,7 +139,7 @@ pub(crate) fn for_session(view: &View<'_>, session: SessionId) -> Result<Vec<Hel
     )
 }
 
-/// The envelope and the payload of a held request.
+/// Returns a held request's envelope and payload.
 pub(crate) fn contents(
     view: &View<'_>,
     row: &HeldRow,
@@ -151,7 +154,7 @@ pub(crate) fn contents(
     )
 }
 
-/// What waits for the person and has not ended, oldest first; of one person or of everybody.
+/// Returns the unexpired requests that await the person, oldest first, from one sender or from all.
 pub(crate) fn open(
     view: &View<'_>,
     person: Option<&PersonId>,
@@ -167,7 +170,7 @@ pub(crate) fn open(
     )
 }
 
-/// How many requests are held: of one person, and in all.
+/// Counts the requests that await the person: from one sender, and in total.
 pub(crate) fn counts(view: &View<'_>, person: &PersonId) -> Result<(u64, u64), StoreError> {
     let row = view.row(
         "SELECT count(*) FILTER (WHERE person = ?1), count(*) FROM held WHERE judged_in IS NULL",
@@ -180,7 +183,7 @@ pub(crate) fn counts(view: &View<'_>, person: &PersonId) -> Result<(u64, u64), S
     Ok(row.unwrap_or_default())
 }
 
-/// Drops a request that was answered.
+/// Deletes an answered request.
 pub(crate) fn delete(tx: &mut Tx<'_>, row: &HeldRow) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM held WHERE device = ?1 AND id = ?2",
@@ -189,7 +192,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, row: &HeldRow) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Drops what has ended unanswered; nobody is told. Returns how many.
+/// Deletes the requests that expired unanswered, without notifying anyone. Returns their number.
 pub(crate) fn expire(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute("DELETE FROM held WHERE exp <= ?1", params![now.as_i64()])
 }

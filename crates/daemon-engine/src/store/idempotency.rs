@@ -6,16 +6,16 @@ use messaging_store::{StoreError, Tx, View, params};
 
 use super::columns::Columns;
 
-/// What a key was first used for.
+/// The first use of an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Used {
-    /// The hash of what was asked.
+    /// The hash of the call's parameters.
     pub(crate) hash: String,
     /// The result, as JSON text.
     pub(crate) result: String,
 }
 
-/// What `key` was first used for, within `scope`, while that is remembered.
+/// Returns the first use of `key` within `scope`, unless it has expired.
 pub(crate) fn get(
     view: &View<'_>,
     scope: &str,
@@ -32,7 +32,7 @@ pub(crate) fn get(
     )
 }
 
-/// Remembers the first use of `key`.
+/// Records the first use of `key`.
 pub(crate) fn put(
     tx: &mut Tx<'_>,
     scope: &str,

@@ -1,4 +1,4 @@
-//! `inbox`: mail and task requests that were taken for a session of this machine.
+//! `inbox`: the mail and task requests accepted for this device's sessions.
 //! Spec: §8.2 "Inbox", §5, §8.8
 
 use messaging_core::delegation::PROVENANCE;
@@ -14,10 +14,10 @@ use serde_json::Value;
 use super::columns::{Columns, Read, stored};
 use super::sessions::SessionId;
 
-/// What an item is.
+/// The kind of an inbox item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ItemKind {
-    /// Mail, or a message that goes on with a task.
+    /// Mail, or a task follow-up.
     Message,
     /// A task request.
     Task,
@@ -56,25 +56,25 @@ pub(crate) struct InboxRow {
     pub(crate) reply_to: Option<Ulid>,
     /// The start of its text, as the peer wrote it.
     pub(crate) preview: String,
-    /// Parts that are not text.
+    /// The number of non-text parts.
     pub(crate) attachments: u64,
-    /// How the sender stands to this person: `self`, `guarded` or `trusted`.
+    /// The sender's consent class: `self`, `guarded` or `trusted`.
     pub(crate) consent: Option<String>,
-    /// Whether the session asked to be woken for it.
+    /// Whether the item wakes its session, which requires a wake hint and a push session.
     pub(crate) wake: bool,
-    /// Whether its sender asked for a wake, whatever the session's tier.
+    /// Whether the sender requested a wake, regardless of the session's tier.
     pub(crate) wake_hint: bool,
     /// The summary of a task's delegation chain, as JSON.
     pub(crate) chain: Option<Value>,
     /// `delivered`, `handed_to_agent` or `read`.
     pub(crate) stage: Stage,
-    /// What it counts against the sender's quota.
+    /// The size counted against the sender's quota.
     pub(crate) bytes: u64,
     /// When the sender wrote it.
     pub(crate) ts: Ms,
     pub(crate) arrived_at: Ms,
     pub(crate) exp: Ms,
-    /// The sender's place in the recipient's tree of workers.
+    /// The sender's position in the recipient's tree of workers.
     pub(crate) relation: Option<Kinship>,
     /// The recipient's steer key, on its parent's messages.
     pub(crate) steer_key: Option<String>,
@@ -126,7 +126,7 @@ pub(super) fn read(row: &Row<'_>) -> Read<InboxRow> {
     })
 }
 
-/// Files an item with its message (JSON text, provenance written).
+/// Stores an item and its message, which is JSON text with the provenance already set.
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
@@ -168,12 +168,12 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(
     Ok(())
 }
 
-/// The item of envelope `id`, whoever holds it.
+/// Returns the item with envelope `id`, in any session.
 pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<InboxRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM inbox WHERE id = ?1"), params![id.as_str()], read)
 }
 
-/// Whether an item of the session was not handed to anybody yet.
+/// Whether a session's item has not yet been handed to an agent.
 pub(crate) fn waits_for(
     view: &View<'_>,
     session: SessionId,
@@ -187,7 +187,7 @@ pub(crate) fn waits_for(
     Ok(row.is_some())
 }
 
-/// The message of an item.
+/// Returns an item's message.
 pub(crate) fn message(view: &View<'_>, seq: i64) -> Result<Option<Value>, StoreError> {
     view.row("SELECT message FROM inbox WHERE seq = ?1", params![seq], |row| {
         Columns::of(row).any_json()
@@ -223,13 +223,13 @@ pub(crate) fn set_stage(
     Ok(())
 }
 
-/// Items and bytes that one machine has here.
+/// Returns the number and total size of the items stored from one device.
 pub(crate) fn held_from(view: &View<'_>, device: &MachineId) -> Result<(u64, u64), StoreError> {
     let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM inbox WHERE from_device = ?1";
     Ok(view.row(sql, params![device.as_str()], items_and_bytes)?.unwrap_or_default())
 }
 
-/// The items and bytes from one sending session that a session has not read.
+/// Returns the number and total size of a session's unread items from one sending session.
 pub(crate) fn unread_from(
     view: &View<'_>,
     session: SessionId,
@@ -260,7 +260,8 @@ pub(crate) fn any_waiting(view: &View<'_>) -> Result<bool, StoreError> {
     Ok(row.is_some())
 }
 
-/// A page of a session's items, newest arrival first, and within one millisecond last stored first.
+/// Returns a page of a session's items, newest first. Items from the same millisecond are in
+/// reverse storage order.
 pub(crate) fn page(
     view: &View<'_>,
     session: SessionId,
@@ -272,7 +273,7 @@ pub(crate) fn page(
         Some((at, id)) => (at.as_i64(), Some(id.as_str())),
         None => (i64::MAX, None),
     };
-    // A cursor whose item is gone still has its time.
+    // A cursor whose item was deleted still works by its timestamp.
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND (?2 = 0 OR stage <> 'read')
@@ -284,7 +285,7 @@ pub(crate) fn page(
     )
 }
 
-/// How many of a session's items are not read.
+/// Counts a session's unread items.
 pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<u64, StoreError> {
     let row = view.row(
         "SELECT count(*) FROM inbox WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent')",
@@ -297,16 +298,17 @@ pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<u64, StoreEr
 /// Which of a session's unseen items a query covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Audience<'a> {
-    /// All of them.
+    /// All unseen items.
     All,
-    /// Those that do not run in a guarded peer turn.
+    /// The items that do not run in a guarded peer turn.
     Session,
-    /// Those that run in the guarded peer turn of this person.
+    /// The items that run in this person's guarded peer turn.
     Peer(&'a PersonId),
 }
 
 impl<'a> Audience<'a> {
-    /// Returns the audience of a peer's turn, or else of a turn of a session that has peer turns or none.
+    /// Returns the audience for a peer's turn if `peer` is set. Otherwise it depends on whether the
+    /// session has peer turns.
     pub(crate) const fn of(peer: Option<&'a PersonId>, peer_turns: bool) -> Self {
         match peer {
             Some(peer) => Self::Peer(peer),
@@ -315,7 +317,7 @@ impl<'a> Audience<'a> {
         }
     }
 
-    /// The values of `?2` and `?3` in [`AUDIENCE`].
+    /// Returns the values of `?2` and `?3` in [`AUDIENCE`].
     pub(super) fn values(self) -> (Option<bool>, Option<&'a str>) {
         match self {
             Self::All => (None, None),
@@ -325,7 +327,7 @@ impl<'a> Audience<'a> {
     }
 }
 
-/// Selects the items of session `?1` that it was not told of.
+/// Selects the items that session `?1` has not been shown.
 const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed";
 
 /// Selects the items of an [`Audience`]. A guarded sender's tasks and new mail are for a peer
@@ -334,8 +336,8 @@ pub(super) const AUDIENCE: &str =
     "(?2 IS NULL OR ?2 = (consent IS 'guarded' AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
   AND (?3 IS NULL OR from_person = ?3)";
 
-/// The first unseen items: those of `terminals` (a JSON array of `device/agent`), then those of
-/// senders who are not guarded, then the rest; each group oldest first.
+/// Returns the first unseen items: those from `terminals` (a JSON array of `device/agent`), then
+/// those from unguarded senders, then the rest. Each group is oldest first.
 pub(crate) fn unseen(
     view: &View<'_>,
     session: SessionId,
@@ -355,7 +357,7 @@ pub(crate) fn unseen(
     )
 }
 
-/// How many items are unseen.
+/// Counts the unseen items.
 pub(crate) fn count_unseen(
     view: &View<'_>,
     session: SessionId,
@@ -367,9 +369,9 @@ pub(crate) fn count_unseen(
     Ok(row?.unwrap_or_default())
 }
 
-/// The senders of unseen items that ask for a wake, earliest first: guarded ones for a peer
-/// turn, else those of own, trusted and approved mail. `None` is for a session without peer turns.
-/// An ended task wakes nobody.
+/// Returns the senders of unseen items with a wake hint, earliest first: guarded senders for a peer
+/// turn, otherwise senders of own, trusted and approved mail. Pass `None` for a session without
+/// peer turns. Items of ended tasks are skipped.
 pub(crate) fn wakers(
     view: &View<'_>,
     session: SessionId,
@@ -392,7 +394,8 @@ pub(crate) fn set_approved(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError>
     tx.execute("UPDATE inbox SET approved = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
 }
 
-/// Records in an item's provenance, and in that of the task it asks for, where the person typed it.
+/// Records where the person typed an item, in the provenance of the item and of the task that it
+/// requests.
 pub(crate) fn set_typed(tx: &mut Tx<'_>, id: &Ulid, place: TypedIn) -> Result<(), StoreError> {
     let path = format!("$.metadata.\"{PROVENANCE}\".{}", TypedIn::MEMBER);
     let place = serde_json::json!(place).to_string();
@@ -412,13 +415,13 @@ pub(crate) fn is_unseen(view: &View<'_>, id: &Ulid) -> Result<bool, StoreError> 
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
 
-/// Records whether the agent was shown a pointer to an item, which then is no news any more.
+/// Records whether the agent was shown a pointer to an item, which removes the item from the news.
 pub(crate) fn set_pointed(tx: &mut Tx<'_>, id: &Ulid, pointed: bool) -> Result<(), StoreError> {
     tx.execute("UPDATE inbox SET pointed = ?2 WHERE id = ?1", params![id.as_str(), pointed])
         .map(drop)
 }
 
-/// Makes news again of the session's items of which only a pointer was shown.
+/// Returns to the news the session's items that were shown only as a pointer.
 pub(crate) fn forget_pointers(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreError> {
     let sql =
         "UPDATE inbox SET pointed = 0 WHERE session_id = ?1 AND stage = 'delivered' AND pointed";
@@ -431,7 +434,7 @@ pub(crate) fn restore_stage(tx: &mut Tx<'_>, id: &Ulid, stage: Stage) -> Result<
     tx.execute(sql, params![id.as_str(), stage.as_str()]).map(drop)
 }
 
-/// Whether the session answered an item, or finished the task that the item asks for.
+/// Whether the session answered an item, or finished the task that the item requests.
 pub(crate) fn was_answered(view: &View<'_>, item: &InboxRow) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM sent WHERE session_id = ?1 AND reply_to = ?2
@@ -443,8 +446,9 @@ pub(crate) fn was_answered(view: &View<'_>, item: &InboxRow) -> Result<bool, Sto
     Ok(row.is_some())
 }
 
-/// Lists the oldest 20 live items of own and trusted senders that ask for a reply and have none.
-/// A task that has ended counts as the reply to its messages, and a worker that has ended can get none.
+/// Lists the oldest 20 unexpired, unanswered items from own and trusted senders that ask for a
+/// reply. An ended task counts as the reply to its messages, and an ended worker cannot receive a
+/// reply.
 pub(crate) fn unanswered(
     view: &View<'_>,
     session: SessionId,

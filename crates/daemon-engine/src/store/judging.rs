@@ -50,14 +50,14 @@ impl Verdict {
 #[derive(Clone, Debug)]
 pub(crate) struct Case {
     pub(crate) seq: i64,
-    /// The message's envelope.
+    /// The message's envelope id.
     pub(crate) id: Ulid,
     pub(crate) side: Side,
     /// The other person's device.
     pub(crate) device: MachineId,
     /// Whether the message waits for the verdict.
     pub(crate) waits: bool,
-    /// The verdict and its reason, while an earlier message of the device has none.
+    /// The verdict and its reason, kept until the device's earlier messages have verdicts too.
     pub(crate) verdict: Option<(Verdict, String)>,
 }
 
@@ -75,7 +75,7 @@ fn read(row: &Row<'_>) -> Read<Case> {
     })
 }
 
-/// Adds a case at the end. Its `seq` and `verdict` are not read.
+/// Appends a case, ignoring its `seq` and `verdict`.
 pub(crate) fn insert(tx: &mut Tx<'_>, case: &Case, question: &str) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO judging (id, side, device, waits, bytes, question) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
@@ -101,7 +101,7 @@ pub(crate) fn get(view: &View<'_>, seq: i64) -> Result<Option<Case>, StoreError>
     view.row(&format!("SELECT {COLUMNS} FROM judging WHERE seq = ?1"), params![seq], read)
 }
 
-/// Returns the line that the judge reads.
+/// Returns the JSON line for the judge's command.
 pub(crate) fn question(view: &View<'_>, seq: i64) -> Result<String, StoreError> {
     let sql = "SELECT question FROM judging WHERE seq = ?1";
     view.row(sql, params![seq], |row| Columns::of(row).text())?.ok_or(StoreError::Other)

@@ -1,4 +1,5 @@
-//! `dir_persons`, and the rows of `kv` that begin with `dir.`: what this home has verified of its key directory.
+//! `dir_persons`, and the `kv` rows that begin with `dir.`: this home's verified state of its key
+//! directory.
 //! Spec: §15.9
 
 use messaging_directory_client::{Kept, PersonRow, Record};
@@ -11,12 +12,12 @@ use super::kv;
 const HEAD: &str = "dir.head";
 /// The account service's keys.
 const ARCHIVE: &str = "dir.archive";
-/// What this device signed, and what it is about to do.
+/// This device's signed entries and pending operations.
 const OWN: &str = "dir.own";
-/// That the directory contradicted itself, and what shows it.
+/// The alarm that the directory contradicted itself, with its evidence.
 const ALARM: &str = "dir.alarm";
 
-/// Everything that is kept of the directory.
+/// Loads all stored directory state.
 pub(crate) fn kept(view: &View<'_>) -> Result<Kept, StoreError> {
     let columns = "person, log, keys, size, verified_at, tombstone";
     let persons =
@@ -40,7 +41,7 @@ pub(crate) fn kept(view: &View<'_>) -> Result<Kept, StoreError> {
     })
 }
 
-/// Keeps a record, in place of the one before.
+/// Stores a record, replacing the previous one.
 pub(crate) fn keep(tx: &mut Tx<'_>, record: &Record) -> Result<(), StoreError> {
     match record {
         Record::Head(text) => kv::set(tx, HEAD, text),

@@ -1,53 +1,54 @@
-//! `kv`: single facts of the home.
+//! `kv`: the home's key-value table.
 //! Spec: §8.8
 
 use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
 use messaging_store::{StoreError, Tx, View, params};
 use serde::{Deserialize, Serialize};
 
-/// The machine that this store belongs to, written once its keys are stored.
+/// The device that this database belongs to, written once its keys are stored.
 pub(crate) const IDENTITY_MACHINE: &str = "identity.machine";
-/// What `config.json` must say of this machine, written with [`IDENTITY_MACHINE`].
+/// The membership settings that `config.json` must contain, written with [`IDENTITY_MACHINE`].
 pub(crate) const IDENTITY_CONFIG: &str = "identity.config";
-/// The place in a team that this machine is about to take, until it has it.
+/// The team membership that this device is about to get. Deleted once it has joined.
 pub(crate) const INTENT: &str = "identity.intent";
-/// The realm that the store's roster or log is of.
+/// The id of the realm that the stored roster or log belongs to.
 pub(crate) const REALM_ID: &str = "realm.id";
 /// Set while the person is away from their agents' terminals.
 pub(crate) const AWAY: &str = "approvals.away";
-/// The last presence number used.
+/// The last presence sequence number used.
 pub(crate) const PRESENCE_SEQ: &str = "presence.seq";
-/// The standing divergence alarms, as a JSON list.
+/// The active divergence alarms, as a JSON list.
 pub(crate) const DIVERGENCE: &str = "divergence";
-/// The last number of a change of the person's conversations.
+/// The sequence number of the latest change to the person's conversations.
 pub(crate) const CHAT_SEQ: &str = "chat.seq";
-/// The number under which a channel was last deleted here.
+/// The sequence number of the latest local channel deletion.
 pub(crate) const CHAT_DELETED_SEQ: &str = "chat.deleted_seq";
-/// The number of the last card that was signed here.
+/// The sequence number of the last card that this device signed.
 pub(crate) const CARD_SEQ: &str = "card.seq";
-/// The last roster entry whose change of the person's devices was told.
+/// The last roster entry whose change to the person's devices was notified.
 pub(crate) const DEVICE_CURSOR: &str = "notice.deviceCursor";
-/// A replacement of this device's keys that ended and that nobody was told of, as JSON.
+/// A completed replacement of this device's keys that was not reported to any caller, as JSON.
 pub(crate) const REPLACED: &str = "identity.replaced";
-/// The device whose place this one took last, and when, as JSON.
+/// The device that this one last replaced, and when, as JSON.
 pub(crate) const PREDECESSOR: &str = "identity.predecessor";
-/// The wake ticket that the relay is still to be given, as JSON. No copy of the home has it.
+/// The wake ticket that has yet to be sent to the relay, as JSON. Backups of the home omit it.
 pub(crate) const WAKE_PENDING: &str = "wake.pending";
-/// What the relay has of this device's host, while it may have a wake ticket.
+/// The state of this device's wake ticket at the relay. Set while the relay may have one.
 pub(crate) const WAKE_ARMED: &str = "wake.armed";
-/// Since when this machine's keys are missing, while they are.
+/// When this device's keys were found missing. Set only while they are.
 pub(crate) const KEYS_MISSING_AT: &str = "alarm.keysMissing";
-/// Since when this home is known to run from an older copy, while it does.
+/// When this home was found to be restored from an older backup. Set only while the alarm is
+/// active.
 pub(crate) const RESTORED_AT: &str = "alarm.restored";
-/// Since when the key directory is known to have contradicted itself.
+/// When the key directory was found to have contradicted itself.
 pub(crate) const DIRECTORY_AT: &str = "alarm.directory";
-/// Since when another copy of this home is known to run, while it does.
+/// When a duplicate instance of this home was detected. Set only while it runs.
 pub(crate) const TWIN_AT: &str = "alarm.twin";
 
 /// The values that joining writes to the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IdentityConfig {
-    /// None for a personal team.
+    /// The team's relay, or `None` for a personal team.
     pub(crate) relay: Option<RelayUrl>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) relay_key: Option<Hash>,
@@ -55,7 +56,7 @@ pub(crate) struct IdentityConfig {
     pub(crate) label: Label,
 }
 
-/// The text at `key`.
+/// Returns the text at `key`.
 pub(crate) fn get(view: &View<'_>, key: &str) -> Result<Option<String>, StoreError> {
     view.row("SELECT value FROM kv WHERE key = ?1", params![key], |row| row.get(0))
 }
@@ -69,13 +70,13 @@ pub(crate) fn set(tx: &mut Tx<'_>, key: &str, value: &str) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Forgets `key`.
+/// Deletes `key`.
 pub(crate) fn delete(tx: &mut Tx<'_>, key: &str) -> Result<(), StoreError> {
     tx.execute("DELETE FROM kv WHERE key = ?1", params![key])?;
     Ok(())
 }
 
-/// The machine that this store belongs to.
+/// Returns the device that this database belongs to.
 pub(crate) fn machine(view: &View<'_>) -> Result<Option<MachineId>, StoreError> {
     match get(view, IDENTITY_MACHINE)? {
         Some(text) => text.parse().map(Some).map_err(|_| StoreError::Corrupt),
@@ -83,7 +84,7 @@ pub(crate) fn machine(view: &View<'_>) -> Result<Option<MachineId>, StoreError> 
     }
 }
 
-/// What the configuration must say of this machine.
+/// Returns the membership settings that the configuration must contain.
 pub(crate) fn identity_config(view: &View<'_>) -> Result<Option<IdentityConfig>, StoreError> {
     match get(view, IDENTITY_CONFIG)? {
         Some(text) => serde_json::from_str(&text).map(Some).map_err(|_| StoreError::Corrupt),
@@ -91,7 +92,7 @@ pub(crate) fn identity_config(view: &View<'_>) -> Result<Option<IdentityConfig>,
     }
 }
 
-/// Stores what the configuration must say of this machine.
+/// Stores the membership settings that the configuration must contain.
 pub(crate) fn set_identity_config(
     tx: &mut Tx<'_>,
     config: &IdentityConfig,
@@ -100,7 +101,7 @@ pub(crate) fn set_identity_config(
     set(tx, IDENTITY_CONFIG, &text)
 }
 
-/// The number at `key`, 0 when it was never set.
+/// Returns the number at `key`, or 0 if it is not set.
 pub(crate) fn number(view: &View<'_>, key: &str) -> Result<u64, StoreError> {
     match get(view, key)? {
         Some(text) => text.parse().map_err(|_| StoreError::Corrupt),

@@ -1,7 +1,8 @@
-//! `lines`: the transcript, one row a line, in the order in which this machine filed them.
+//! `lines`: the chat transcript, one row per message, in the order in which this device stored
+//! them.
 //! Spec: §6.8 "Transcript", "Order and read state"
 //!
-//! Every line is found by its folded text through `lines_found`, which is kept here and only here.
+//! Each message's folded text is indexed in `lines_found`, which only this module maintains.
 
 mod end;
 mod pages;
@@ -21,13 +22,13 @@ pub(crate) use end::{bound, forget_left, forget_old, forget_room};
 pub(crate) use pages::{Paging, changed_after, page, thread_of};
 pub(crate) use search::{Looks, Terms, find};
 
-/// One line.
+/// A chat message.
 #[derive(Clone, Debug)]
 pub(crate) struct LineRow {
     pub(crate) id: Ulid,
-    /// Its place in this machine's order.
+    /// The message's local sequence number.
     pub(crate) seq: u64,
-    /// The number of its latest change.
+    /// The sequence number of the message's latest change.
     pub(crate) change_seq: u64,
     pub(crate) room: RoomKey,
     pub(crate) person: PersonId,
@@ -37,9 +38,9 @@ pub(crate) struct LineRow {
     pub(crate) direction: Direction,
     pub(crate) text: String,
     pub(crate) files: Vec<StoredFile>,
-    /// The first line of its thread.
+    /// The first message of its thread.
     pub(crate) thread: Option<Ulid>,
-    /// The daemon wrote it.
+    /// Whether the daemon itself wrote the message.
     pub(crate) notice: bool,
     pub(crate) truncated: bool,
     pub(crate) state: Option<LineState>,
@@ -75,14 +76,14 @@ fn read(row: &Row<'_>) -> Read<LineRow> {
     })
 }
 
-/// Takes the next number of a change. No number is used twice, whatever is deleted.
+/// Allocates the next change sequence number. Numbers are never reused, even after deletions.
 pub(crate) fn next_seq(tx: &mut Tx<'_>) -> Result<u64, StoreError> {
     let seq = kv::number(tx, kv::CHAT_SEQ)? + 1;
     kv::set(tx, kv::CHAT_SEQ, &seq.to_string())?;
     Ok(seq)
 }
 
-/// Adds a line, which is found by `fold`.
+/// Inserts a chat message, and indexes it under the folded text `fold`.
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
     let fold = search::indexed(fold);
     let files = list_text(&row.files)?;
@@ -121,12 +122,12 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), S
     Ok(())
 }
 
-/// The line called `id`.
+/// Returns the chat message with this `id`.
 pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<LineRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM lines WHERE id = ?1"), params![id.as_str()], read)
 }
 
-/// Writes how far a line came, under a new number of change.
+/// Stores a chat message's delivery state and its new change number.
 pub(crate) fn set_state(tx: &mut Tx<'_>, row: &LineRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE lines SET state = ?2, refused = ?3, change_seq = ?4 WHERE id = ?1",
@@ -140,7 +141,7 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &LineRow) -> Result<(), StoreError
     Ok(())
 }
 
-/// The notice lines in which a person's id stands.
+/// Returns the channel notes that contain a person's id.
 pub(crate) fn notices_with(view: &View<'_>, person: &PersonId) -> Result<Vec<LineRow>, StoreError> {
     view.rows(
         &format!(
@@ -152,7 +153,7 @@ pub(crate) fn notices_with(view: &View<'_>, person: &PersonId) -> Result<Vec<Lin
     )
 }
 
-/// Writes another text of a line, which is found by `fold`, under a new number of change.
+/// Stores a chat message's new text and change number, and reindexes it under `fold`.
 pub(crate) fn set_text(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
     let seq = stored(row.seq);
     let fold = search::indexed(fold);
@@ -185,7 +186,7 @@ fn direction_of(word: &str) -> Option<Direction> {
     [Direction::In, Direction::Out].into_iter().find(|direction| direction_word(*direction) == word)
 }
 
-/// The stored word of a line's state, and of one copy's.
+/// Returns the stored name of a chat message's delivery state, which a copy's state shares.
 pub(super) fn state_word(state: LineState) -> &'static str {
     match state {
         LineState::Sent => "sent",

@@ -1,8 +1,8 @@
-//! `inbox_found` and `sent_text_found`: which trigrams each message's lowercase text has.
+//! `inbox_found` and `sent_text_found`: the trigram indexes of each message's lowercase text.
 //! Spec: §8.8
 //!
-//! Messages are indexed in the background, so that delivery does not wait for it. The highest indexed row marks the progress, and
-//! a search looks at every later one.
+//! Messages are indexed in the background, so that delivery does not wait for indexing. The highest
+//! indexed row marks the progress, and a search scans all later rows.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use messaging_store::{StoreError, Tx, View, params};
 use super::columns::{Columns, stored};
 
 const TABLES: [&str; 2] = ["inbox", "sent_text"];
-/// The most messages and bytes of one step.
+/// The maximum messages and bytes indexed in one step.
 const STEP: (u32, usize) = (1_000, 1 << 20);
 /// Above this many candidates, hits are so dense that reading in order finds them sooner.
 const MOST_CANDIDATES: usize = 5_000;
@@ -57,7 +57,7 @@ pub(crate) fn catch_up(
 pub(crate) fn forget(tx: &mut Tx<'_>, limit: u32) -> Result<usize, StoreError> {
     let mut most = 0;
     for table in TABLES {
-        // Newest first, because `sent_text` may give the highest numbers again.
+        // Newest first, because `sent_text` may reuse its highest row ids.
         let sql = format!(
             "DELETE FROM {table}_found WHERE rowid IN (SELECT found.rowid FROM {table}_found AS found
                WHERE NOT EXISTS (SELECT 1 FROM {table} WHERE {table}.rowid = found.rowid) ORDER BY found.rowid DESC LIMIT ?1)"
@@ -67,7 +67,8 @@ pub(crate) fn forget(tx: &mut Tx<'_>, limit: u32) -> Result<usize, StoreError> {
     Ok(most)
 }
 
-/// Lists the ids of the messages that may hold every lowercase word. `None` if the index does not narrow the search.
+/// Lists the ids of the messages that may contain every lowercase word. `None` if the index does
+/// not narrow the search.
 pub(crate) fn candidates(
     view: &View<'_>,
     words: &[String],

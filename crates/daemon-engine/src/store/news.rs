@@ -1,7 +1,8 @@
-//! `news`: what a session has not been told, and what it was offered without proof yet.
+//! `news`: the entries that a session has not been shown, and the offers that are not yet
+//! confirmed.
 //! Spec: §11 "After-tool delivery"
 //!
-//! An inbox item has a row only while it is offered: before that, its stage says that it is news.
+//! An inbox item has a row only while it is offered. Before that, its stage marks it as news.
 
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::stage::Stage;
@@ -10,12 +11,12 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 use super::columns::{Columns, Read, stored};
 use super::sessions::SessionId;
 
-/// What a row's id names.
+/// The kind of object that a row's id refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// An inbox item.
     Item,
-    /// A task that the session asked for.
+    /// A task that the session requested.
     Requested,
     /// A task that the session runs.
     Executed,
@@ -42,17 +43,17 @@ impl Kind {
     }
 }
 
-/// One entry.
+/// A news entry.
 #[derive(Clone, Debug)]
 pub(crate) struct NewsRow {
-    /// Rises with every insert; 0 in a row that is not stored yet.
+    /// Increases with every insert. 0 in a row that is not stored yet.
     pub(crate) seq: u64,
     pub(crate) kind: Kind,
     pub(crate) id: Ulid,
-    /// Of an offered item: its stage before, and the stage that its sender is still to be told.
-    /// None when only a pointer was offered.
+    /// For an offered item: its previous stage, and the stage of the pending receipt. `None` if
+    /// only a pointer was offered.
     pub(crate) stages: Option<(Stage, Stage)>,
-    /// Of an offered entry: its author, if guarded.
+    /// For an offered entry: its author, if guarded.
     pub(crate) guarded_from: Option<PersonId>,
 }
 
@@ -73,8 +74,8 @@ fn read(row: &Row<'_>) -> Read<NewsRow> {
     })
 }
 
-/// Adds an entry that waits to be told, in place of an older one about the same thing. Keeps the
-/// newest [`KEPT`] of its kind, since a session without hooks never takes them.
+/// Adds a pending entry, replacing an older one for the same object. Keeps only the newest [`KEPT`]
+/// of its kind, since a session without hooks never consumes them.
 pub(crate) fn add(
     tx: &mut Tx<'_>,
     session: SessionId,
@@ -117,12 +118,12 @@ fn insert(
     Ok(())
 }
 
-/// The entries that wait to be told, oldest first.
+/// Returns the pending entries, oldest first.
 pub(crate) fn waiting(view: &View<'_>, session: SessionId) -> Result<Vec<NewsRow>, StoreError> {
     of_session(view, session, false)
 }
 
-/// The entries that were offered, oldest first.
+/// Returns the offered entries, oldest first.
 pub(crate) fn offered(view: &View<'_>, session: SessionId) -> Result<Vec<NewsRow>, StoreError> {
     of_session(view, session, true)
 }
@@ -140,7 +141,7 @@ fn of_session(
     )
 }
 
-/// The highest `seq` in the table. Later rows get a higher one.
+/// Returns the highest `seq` in the table. Later rows get a higher one.
 pub(crate) fn mark(view: &View<'_>) -> Result<u64, StoreError> {
     let sql = "SELECT coalesce(max(seq), 0) FROM news";
     Ok(view.row(sql, (), |row| Columns::of(row).count())?.unwrap_or_default())
@@ -151,7 +152,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, seq: u64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM news WHERE seq = ?1", params![stored(seq)]).map(drop)
 }
 
-/// Deletes the waiting entries about one thing.
+/// Deletes the pending entries for one object.
 pub(crate) fn forget(tx: &mut Tx<'_>, session: SessionId, id: &Ulid) -> Result<(), StoreError> {
     let sql = "DELETE FROM news WHERE session_id = ?1 AND offered = 0 AND id = ?2";
     tx.execute(sql, params![session.0, id.as_str()]).map(drop)
@@ -162,10 +163,11 @@ pub(crate) fn clear(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreErro
     tx.execute("DELETE FROM news WHERE session_id = ?1", params![session.0]).map(drop)
 }
 
-/// Waiting entries of one kind that a session keeps.
+/// The maximum number of pending entries of one kind per session.
 const KEPT: u32 = 200;
 
-/// Forgets the news about a sent message and its task, because the call's result tells it.
+/// Deletes the news about a sent message and its task, because the call's result already reports
+/// it.
 pub(crate) fn forget_sent(tx: &mut Tx<'_>, row: &super::sent::SentRow) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     [&row.id].into_iter().chain(&row.task_id).try_for_each(|id| forget(tx, session, id).map(drop))

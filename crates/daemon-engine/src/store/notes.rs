@@ -1,4 +1,4 @@
-//! The columns of `sessions` that hold a title, a status and the switch of peek.
+//! The columns of `sessions` that store a title, a status and the peek setting.
 //! Spec: §11 "Groups, notes and peek"
 
 use messaging_core::peer_text::PeerText;

@@ -1,4 +1,4 @@
-//! `notices`: what the person was told about and has or has not seen. A row copies no text of a message.
+//! `notices`: the person's notifications, seen and unseen. A row never copies a message's text.
 //! Spec: §8.2 "Notices"
 
 use messaging_core::ids::{PersonId, Ulid};
@@ -10,18 +10,18 @@ use serde_json::Value;
 use super::columns::{Columns, Read};
 use super::rooms::{NoticeOrigin, RoomKey};
 
-/// One notice.
+/// A notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NoticeRow {
-    /// Derived from its source.
+    /// The id, derived from the notification's source.
     pub(crate) id: String,
     pub(crate) category: NoticeCategory,
     pub(crate) place: Option<NoticeOrigin>,
-    /// Who it comes from.
+    /// The sender.
     pub(crate) person: Option<PersonId>,
-    /// The line it is about.
+    /// The message that the notification is about.
     pub(crate) line: Option<Ulid>,
-    /// The device it is about, as it was then.
+    /// The device that the notification is about, as it was at the time.
     pub(crate) device: Option<NoticeDevice>,
     /// A fixed text.
     pub(crate) text: Option<String>,
@@ -44,7 +44,7 @@ fn read(row: &Row<'_>) -> Read<NoticeRow> {
     })
 }
 
-/// Files a notice, unless its id is here. Returns whether it is new.
+/// Inserts a notification unless its id exists. Returns whether it is new.
 pub(crate) fn file(tx: &mut Tx<'_>, row: &NoticeRow) -> Result<bool, StoreError> {
     let device = match &row.device {
         Some(device) => Some(serde_json::to_string(device).map_err(|_| StoreError::Other)?),
@@ -67,12 +67,12 @@ pub(crate) fn file(tx: &mut Tx<'_>, row: &NoticeRow) -> Result<bool, StoreError>
     Ok(filed > 0)
 }
 
-/// The place of a notice in the order of filing, seen or not.
+/// Returns a notification's sequence number, whether or not it was seen.
 pub(crate) fn seq_of(view: &View<'_>, id: &str) -> Result<Option<i64>, StoreError> {
     view.row("SELECT seq FROM notices WHERE id = ?1", params![id], |row| row.get(0))
 }
 
-/// The notices not seen that were filed after `seq`, oldest first.
+/// Returns the unseen notifications after `seq`, oldest first.
 pub(crate) fn after(view: &View<'_>, seq: i64, limit: u32) -> Result<Vec<NoticeRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM notices WHERE acked_at IS NULL AND seq > ?1 ORDER BY seq LIMIT ?2"),
@@ -81,7 +81,7 @@ pub(crate) fn after(view: &View<'_>, seq: i64, limit: u32) -> Result<Vec<NoticeR
     )
 }
 
-/// The notices not seen, newest first.
+/// Returns the unseen notifications, newest first.
 pub(crate) fn newest(view: &View<'_>, limit: u32) -> Result<Vec<NoticeRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM notices WHERE acked_at IS NULL ORDER BY seq DESC LIMIT ?1"),
@@ -90,7 +90,7 @@ pub(crate) fn newest(view: &View<'_>, limit: u32) -> Result<Vec<NoticeRow>, Stor
     )
 }
 
-/// Marks a notice seen. Returns whether it was not.
+/// Marks a notification as seen. Returns whether it was unseen.
 pub(crate) fn ack(tx: &mut Tx<'_>, id: &str, at: Ms) -> Result<bool, StoreError> {
     let acked = tx.execute(
         "UPDATE notices SET acked_at = ?2 WHERE id = ?1 AND acked_at IS NULL",
@@ -99,13 +99,14 @@ pub(crate) fn ack(tx: &mut Tx<'_>, id: &str, at: Ms) -> Result<bool, StoreError>
     Ok(acked > 0)
 }
 
-/// Forgets what happened in a room that is gone.
+/// Deletes the notifications of a deleted room.
 pub(crate) fn forget_room(tx: &mut Tx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     tx.execute("DELETE FROM notices WHERE room = ?1", params![room.to_string()])?;
     Ok(())
 }
 
-/// How many requests wait for the person: asks and message requests that have not ended, and suggestions.
+/// Counts the requests that await the person: unexpired held requests and message requests, and
+/// suggestions.
 pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
     let count = view.row(
         "SELECT (SELECT count(*) FROM held WHERE exp > ?1 AND judged_in IS NULL)

@@ -1,7 +1,8 @@
-//! `outbox`: sealed envelopes that the relay has not taken yet, oldest first.
+//! `outbox`: sealed envelopes that the relay has not accepted yet, oldest first.
 //! Spec: §7 "send"
 //!
-//! A resend is the identical envelope, unless a wrong clock dated it. For that case a row keeps the keys that open it again.
+//! A resend is the identical envelope, unless it was dated by a wrong clock. For that case, a row
+//! keeps the keys needed to decrypt and reseal it.
 
 use messaging_core::b64;
 use messaging_core::code::Code;
@@ -12,7 +13,7 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 
 use super::columns::{Columns, Read, stored};
 
-/// An envelope that waits, without its text.
+/// A queued envelope, without its text.
 #[derive(Clone, Debug)]
 pub(crate) struct OutboxRow {
     pub(crate) seq: i64,
@@ -22,20 +23,21 @@ pub(crate) struct OutboxRow {
     /// Whether it is a message request.
     pub(crate) asks: bool,
     pub(crate) bytes: u64,
-    /// How often the relay asked to try again.
+    /// How many times the relay asked for a retry.
     pub(crate) attempts: u64,
-    /// The last refusal that was no end.
+    /// The last retryable rejection.
     pub(crate) code: Option<Code>,
     pub(crate) exp: Ms,
-    /// It was sealed to an older view of its person than a first message may be: that is looked at again before it goes.
+    /// Whether the envelope was sealed to a record of its person that is too old for a first
+    /// message. The person is then looked up again before sending.
     pub(crate) fresh_needed: bool,
-    /// The clock may have been wrong when it was sealed.
+    /// Whether the clock may have been wrong when the envelope was sealed.
     pub(crate) misdated: bool,
-    /// An earlier envelope with its id may be at the relay.
+    /// Whether an earlier envelope with the same id may be at the relay.
     pub(crate) resealed: bool,
 }
 
-/// The keys with which a sender opens its own envelope.
+/// The keys with which a sender decrypts its own envelope.
 #[derive(Clone, Copy)]
 pub(crate) struct SealKeys {
     pub(crate) ephemeral: [u8; 32],
@@ -91,7 +93,7 @@ fn read(row: &Row<'_>) -> Read<OutboxRow> {
     })
 }
 
-/// Adds an envelope at the end.
+/// Appends an envelope.
 pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutbox<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, fresh_needed,
@@ -115,25 +117,27 @@ pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutbox<'_>) -> Result<(), StoreEr
     Ok(())
 }
 
-/// The first row that was dated by a wrong clock or later than `latest`, and all rows after it.
+/// Returns the first row that was dated by a wrong clock or later than `latest`, and all rows after
+/// it.
 pub(crate) fn since_misdated(view: &View<'_>, latest: Ms) -> Result<Vec<OutboxRow>, StoreError> {
     let first = "SELECT min(seq) FROM outbox WHERE misdated OR created_at > ?1";
     let sql = format!("SELECT {COLUMNS} FROM outbox WHERE seq >= ({first}) ORDER BY seq");
     view.rows(&sql, params![latest.as_i64()], read)
 }
 
-/// The keys that open the envelope at `seq`; none for a row of an older version.
+/// Returns the keys that decrypt the envelope at `seq`, or `None` for a row from an older version.
 pub(crate) fn seal_keys(view: &View<'_>, seq: i64) -> Result<Option<SealKeys>, StoreError> {
     let sql = "SELECT seal_keys FROM outbox WHERE seq = ?1";
     Ok(view.row(sql, params![seq], |row| Columns::of(row).word_or_none(SealKeys::parse))?.flatten())
 }
 
-/// Says whether a row has to be sealed again.
+/// Sets whether a row must be sealed again.
 pub(crate) fn set_misdated(tx: &mut Tx<'_>, seq: i64, misdated: bool) -> Result<(), StoreError> {
     tx.execute("UPDATE outbox SET misdated = ?2 WHERE seq = ?1", params![seq, misdated]).map(drop)
 }
 
-/// Replaces a row's envelope by one with new times, also in the records of its delivery.
+/// Replaces a row's envelope with one that has new timestamps, and updates its delivery records to
+/// match.
 pub(crate) fn replace(
     tx: &mut Tx<'_>,
     id: &Ulid,
@@ -154,7 +158,7 @@ pub(crate) fn replace(
     Ok(())
 }
 
-/// The updates of tasks that wait for a person's devices, each with its task.
+/// Returns the task updates queued for a person's devices, each with its task.
 pub(crate) fn task_updates(
     view: &View<'_>,
     person: &PersonId,
@@ -167,14 +171,14 @@ pub(crate) fn task_updates(
     })
 }
 
-/// The envelope `id`, when it still waits.
+/// Returns the envelope `id`, if it is still queued.
 pub(crate) fn by_id(view: &View<'_>, id: &Ulid) -> Result<Option<OutboxRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM outbox WHERE id = ?1"), params![id.as_str()], read)
 }
 
-/// Shows the rows that may be sent now, oldest first, until `see` answers `false`.
+/// Calls `see` for each row that may be sent now, oldest first, until it returns `false`.
 ///
-/// A row waits behind an older one to the same machine that waits for its time, so that mail keeps its order.
+/// A row waits behind an older deferred row for the same device, so that mail keeps its order.
 pub(crate) fn each_due(
     view: &View<'_>,
     now: Ms,
@@ -191,12 +195,12 @@ pub(crate) fn each_due(
     )
 }
 
-/// The text of the envelope at `seq`.
+/// Returns the text of the envelope at `seq`.
 pub(crate) fn envelope(view: &View<'_>, seq: i64) -> Result<Option<String>, StoreError> {
     view.row("SELECT envelope FROM outbox WHERE seq = ?1", params![seq], |row| row.get(0))
 }
 
-/// When the next row that waits for its time may be sent.
+/// Returns when the next deferred row may be sent.
 pub(crate) fn next_retry(view: &View<'_>, now: Ms) -> Result<Option<Ms>, StoreError> {
     let at = view.row(
         "SELECT min(next_at) FROM outbox WHERE next_at > ?1",
@@ -206,7 +210,7 @@ pub(crate) fn next_retry(view: &View<'_>, now: Ms) -> Result<Option<Ms>, StoreEr
     Ok(at.flatten())
 }
 
-/// Rows and bytes that wait.
+/// Returns the number and total size of the queued rows.
 pub(crate) fn load(view: &View<'_>) -> Result<(u64, u64), StoreError> {
     let row = view.row("SELECT count(*), coalesce(sum(bytes), 0) FROM outbox", (), |row| {
         let mut c = Columns::of(row);
@@ -215,13 +219,13 @@ pub(crate) fn load(view: &View<'_>) -> Result<(u64, u64), StoreError> {
     Ok(row.unwrap_or_default())
 }
 
-/// Whether anything waits.
+/// Whether the outbox has any rows.
 pub(crate) fn any(view: &View<'_>) -> Result<bool, StoreError> {
     let row = view.row("SELECT 1 FROM outbox LIMIT 1", (), |_| Ok(()))?;
     Ok(row.is_some())
 }
 
-/// Whether something waits for a person that is about a task which was there at `at`.
+/// Whether any envelope queued for a person concerns a task that existed at `at`.
 pub(crate) fn is_about_task_of(
     view: &View<'_>,
     person: &PersonId,
@@ -232,7 +236,7 @@ pub(crate) fn is_about_task_of(
     Ok(view.row(sql, params![person.as_str(), at.as_i64()], |_| Ok(()))?.is_some())
 }
 
-/// Puts a row off until `next_at`, after the relay answered `code`.
+/// Defers a row until `next_at`, after the relay answered `code`.
 pub(crate) fn put_off(
     tx: &mut Tx<'_>,
     seq: i64,
@@ -246,7 +250,7 @@ pub(crate) fn put_off(
     Ok(())
 }
 
-/// Lets the rows that were put off with `code` go now.
+/// Makes the rows deferred with `code` due now.
 pub(crate) fn release(tx: &mut Tx<'_>, code: Code, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE outbox SET next_at = ?2 WHERE code = ?1 AND next_at > ?2",
@@ -254,7 +258,7 @@ pub(crate) fn release(tx: &mut Tx<'_>, code: Code, now: Ms) -> Result<usize, Sto
     )
 }
 
-/// Lets the rows to a person that were put off with `code` go now.
+/// Makes a person's rows deferred with `code` due now.
 pub(crate) fn release_to(
     tx: &mut Tx<'_>,
     person: &PersonId,
@@ -267,7 +271,8 @@ pub(crate) fn release_to(
     )
 }
 
-/// For each waiting envelope of a message or a line: the refusal that holds it, or an older one to its device, and until when.
+/// For each queued envelope of a mail or chat message, returns the rejection that defers it or an
+/// older envelope to its device, and the retry time.
 pub(crate) fn holds(
     view: &View<'_>,
     id: &Ulid,
@@ -282,7 +287,7 @@ pub(crate) fn holds(
     })
 }
 
-/// Whether a row waits that was put off with `code`.
+/// Whether any row is still deferred with `code`.
 pub(crate) fn has_put_off(view: &View<'_>, code: Code, now: Ms) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM outbox WHERE code = ?1 AND next_at > ?2 LIMIT 1",
@@ -292,13 +297,13 @@ pub(crate) fn has_put_off(view: &View<'_>, code: Code, now: Ms) -> Result<bool, 
     Ok(row.is_some())
 }
 
-/// Whether a row waits for a time after `latest`.
+/// Whether any row is deferred past `latest`.
 pub(crate) fn waits_past(view: &View<'_>, latest: Ms) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM outbox WHERE next_at > ?1 LIMIT 1";
     Ok(view.row(sql, params![latest.as_i64()], |_| Ok(()))?.is_some())
 }
 
-/// Lets the rows that wait for a time after `latest` go now.
+/// Makes the rows deferred past `latest` due now.
 pub(crate) fn release_past(tx: &mut Tx<'_>, latest: Ms, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE outbox SET next_at = ?2 WHERE next_at > ?1",
@@ -306,13 +311,13 @@ pub(crate) fn release_past(tx: &mut Tx<'_>, latest: Ms, now: Ms) -> Result<usize
     )
 }
 
-/// Takes a row out.
+/// Deletes a row.
 pub(crate) fn delete(tx: &mut Tx<'_>, seq: i64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM outbox WHERE seq = ?1", params![seq])?;
     Ok(())
 }
 
-/// The rows whose time ran out, oldest first.
+/// Returns the expired rows, oldest first.
 pub(crate) fn expired(view: &View<'_>, now: Ms) -> Result<Vec<OutboxRow>, StoreError> {
     view.rows(
         &format!("SELECT {COLUMNS} FROM outbox WHERE exp <= ?1 ORDER BY seq"),
@@ -321,7 +326,7 @@ pub(crate) fn expired(view: &View<'_>, now: Ms) -> Result<Vec<OutboxRow>, StoreE
     )
 }
 
-/// Every row, oldest first.
+/// Returns all rows, oldest first.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<OutboxRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM outbox ORDER BY seq"), (), read)
 }

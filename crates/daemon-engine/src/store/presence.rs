@@ -1,4 +1,4 @@
-//! `presence`: the latest presence of each other machine, online or not.
+//! `presence`: the latest presence of each other device, online or not.
 //! Spec: §6.5
 
 use messaging_core::ids::{MachineId, PersonId};
@@ -8,7 +8,7 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 
 use super::columns::{Columns, Read, stored};
 
-/// The latest presence of a machine.
+/// A device's latest presence.
 #[derive(Clone, Debug)]
 pub(crate) struct PresenceRow {
     pub(crate) device: MachineId,
@@ -18,7 +18,8 @@ pub(crate) struct PresenceRow {
 
 const COLUMNS: &str = "device, person, body";
 
-/// A presence that a later release stored and this one cannot read is as good as none: the next one comes in a minute.
+/// Reads a row. An unreadable presence from a newer version counts as absent, since the next one
+/// arrives within a minute.
 fn read(row: &Row<'_>) -> Read<Option<PresenceRow>> {
     let mut c = Columns::of(row);
     let device = c.value()?;
@@ -27,20 +28,20 @@ fn read(row: &Row<'_>) -> Read<Option<PresenceRow>> {
     Ok(body.map(|body| PresenceRow { device, person, body }))
 }
 
-/// The number of the latest presence of `device`.
+/// Returns the sequence number of the latest presence of `device`.
 pub(crate) fn last_seq(view: &View<'_>, device: &MachineId) -> Result<Option<u64>, StoreError> {
     view.row("SELECT seq FROM presence WHERE device = ?1", params![device.as_str()], |row| {
         Columns::of(row).count()
     })
 }
 
-/// Every machine's latest presence, by device.
+/// Returns every device's latest presence, ordered by device.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<PresenceRow>, StoreError> {
     let rows = view.rows(&format!("SELECT {COLUMNS} FROM presence ORDER BY device"), (), read)?;
     Ok(rows.into_iter().flatten().collect())
 }
 
-/// The presences of one person's machines, by device.
+/// Returns the presences of one person's devices, ordered by device.
 pub(crate) fn of_person(
     view: &View<'_>,
     person: &PersonId,
@@ -53,7 +54,8 @@ pub(crate) fn of_person(
     Ok(rows.into_iter().flatten().collect())
 }
 
-/// Whether no window of the person is visible on a machine, by what it said after `since`.
+/// Whether a presence received after `since` reports that the person has no visible window on that
+/// device.
 pub(crate) fn is_away(view: &View<'_>, device: &MachineId, since: Ms) -> Result<bool, StoreError> {
     let found = view.row(
         &format!("SELECT {COLUMNS} FROM presence WHERE device = ?1 AND received_at > ?2"),
@@ -63,7 +65,7 @@ pub(crate) fn is_away(view: &View<'_>, device: &MachineId, since: Ms) -> Result<
     Ok(found.flatten().is_some_and(|row| row.body.away))
 }
 
-/// Replaces the machine's presence.
+/// Replaces a device's presence.
 pub(crate) fn put(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -89,7 +91,7 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// Forgets a machine that left.
+/// Deletes a removed device's presence.
 pub(crate) fn delete(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM presence WHERE device = ?1", params![device.as_str()])?;
     Ok(())

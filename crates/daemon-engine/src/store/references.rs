@@ -1,12 +1,13 @@
-//! Rows that name a device which another one took the place of: from then on they name that one.
+//! Rewrites the rows that refer to a replaced device, so that they refer to its successor.
 //! Spec: §5 "The successor rule", §15.3; 5.33, §15.9
 
 use messaging_core::ids::{Label, MachineId};
 use messaging_store::{StoreError, Tx, params};
 
-/// Has everything that is bound to `old` bound to `new`: what was sent there, what came from there, held or not, and the tasks between.
+/// Moves all references from `old` to `new`: sent mail, received and held mail, and tasks.
 ///
-/// `label` is what the new device is called, if that is known. Cost: one walk over what was sent, and one over the tasks.
+/// `label` is the new device's label, if known. Cost: one scan of the sent messages and one of the
+/// tasks.
 pub(crate) fn follow(
     tx: &mut Tx<'_>,
     old: &MachineId,

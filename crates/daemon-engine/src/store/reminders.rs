@@ -9,8 +9,9 @@ use super::columns::Columns;
 use super::inbox::{self, AUDIENCE, Audience, COLUMNS, InboxRow};
 use super::sessions::SessionId;
 
-/// Lists the oldest 20 items that the session was shown and owes an answer: questions without a
-/// reply, and the newest message of each open task. A worker's own task ends with its process.
+/// Lists the oldest 20 items that the session was shown and has yet to answer: questions without a
+/// reply, and the newest message of each open task. A worker's own task is excluded, because it
+/// ends with the worker's process.
 pub(crate) fn owed(
     view: &View<'_>,
     session: SessionId,
@@ -63,7 +64,7 @@ pub(crate) fn waits(view: &View<'_>, session: SessionId, since: Ms) -> Result<bo
     Ok(row.is_some())
 }
 
-/// Returns how often the model was reminded of an item, and what it said before each reminder.
+/// Returns how many times the model was reminded of an item, and what it said before each reminder.
 pub(crate) fn given(view: &View<'_>, id: &Ulid) -> Result<(u64, String), StoreError> {
     let sql = "SELECT reminders, coalesce(said, '') FROM inbox WHERE id = ?1";
     let row = view.row(sql, params![id.as_str()], |row| {
@@ -79,13 +80,14 @@ pub(crate) fn add(tx: &mut Tx<'_>, id: &Ulid, said: &str) -> Result<(), StoreErr
     tx.execute(sql, params![id.as_str(), said]).map(drop)
 }
 
-/// Records that an item's sender was told that no answer came.
+/// Records that an item's sender was notified that no answer came.
 pub(crate) fn set_reported(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
     let sql = "UPDATE inbox SET reported = 1, said = NULL WHERE id = ?1";
     tx.execute(sql, params![id.as_str()]).map(drop)
 }
 
-/// Records that the agent has answered all that it was shown of a task, by asking for input.
+/// Marks the task's messages that the agent was shown as answered, because the agent asked for
+/// input.
 pub(crate) fn set_task_reported(
     tx: &mut Tx<'_>,
     session: SessionId,

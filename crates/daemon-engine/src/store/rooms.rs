@@ -1,7 +1,7 @@
-//! Rooms as the store names them, and how far the person has read in each (`read_cursors`).
+//! The database's room keys, and the person's read position in each room (`read_cursors`).
 //! Spec: §6.8 "Order and read state", §8.8
 //!
-//! A channel is named by its id here, so that no row depends on the name that this machine holds it under.
+//! A channel is keyed by its id, so that no row depends on its local name.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,14 +16,14 @@ use super::columns::{Columns, stored};
 /// A direct conversation or a channel.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RoomKey {
-    /// With a person.
+    /// A direct conversation with a person.
     Dm(PersonId),
-    /// By the channel's id.
+    /// A channel, by its id.
     Channel(Ulid),
 }
 
 impl RoomKey {
-    /// Whether it is a direct conversation or a channel.
+    /// Returns the room's kind: `dm` or `channel`.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Dm(_) => "dm",
@@ -31,7 +31,7 @@ impl RoomKey {
         }
     }
 
-    /// The person or the channel.
+    /// Returns the person's or the channel's id.
     pub(crate) fn id(&self) -> &str {
         match self {
             Self::Dm(person) => person.as_str(),
@@ -58,12 +58,12 @@ impl FromStr for RoomKey {
     }
 }
 
-/// Where something happened that the person is told about.
+/// The conversation that a notification comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NoticeOrigin {
     /// A room.
     Room(RoomKey),
-    /// With a person's agent.
+    /// A conversation with a person's agent.
     Agent(PersonId, SessionName),
 }
 
@@ -88,7 +88,7 @@ impl FromStr for NoticeOrigin {
     }
 }
 
-/// How far the person has read in a room, 0 at first.
+/// Returns the person's read cursor in a room, initially 0.
 pub(crate) fn read_up_to(view: &View<'_>, room: &RoomKey) -> Result<u64, StoreError> {
     let cursor = view.row(
         "SELECT up_to FROM read_cursors WHERE room = ?1",
@@ -108,13 +108,14 @@ pub(crate) fn mark_read(tx: &mut Tx<'_>, room: &RoomKey, up_to: u64) -> Result<(
     Ok(())
 }
 
-/// Forgets how far the person has read in a room that is gone.
+/// Deletes the read cursor of a deleted room.
 pub(crate) fn forget_cursor(tx: &mut Tx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     tx.execute("DELETE FROM read_cursors WHERE room = ?1", params![room.to_string()])?;
     Ok(())
 }
 
-/// The persons with whom there are direct lines. Cost: one look-up a person, whatever the number of lines.
+/// Returns the persons who have a direct conversation here. Cost: one lookup per person, regardless
+/// of the number of messages.
 pub(crate) fn dm_persons(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
     view.rows(
         "WITH RECURSIVE rooms (found) AS (
@@ -128,7 +129,7 @@ pub(crate) fn dm_persons(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
     )
 }
 
-/// The newest line of a room: its number and its time.
+/// Returns the sequence number and time of a room's newest message.
 pub(crate) fn last(view: &View<'_>, room: &RoomKey) -> Result<Option<(u64, Ms)>, StoreError> {
     view.row(
         "SELECT seq, at FROM lines WHERE room_kind = ?1 AND room_id = ?2 ORDER BY seq DESC LIMIT 1",
@@ -140,7 +141,7 @@ pub(crate) fn last(view: &View<'_>, room: &RoomKey) -> Result<Option<(u64, Ms)>,
     )
 }
 
-/// How many lines from others were filed in a room after the cursor.
+/// Counts a room's incoming messages after the cursor.
 pub(crate) fn unread(view: &View<'_>, room: &RoomKey, up_to: u64) -> Result<u64, StoreError> {
     let count = view.row(
         "SELECT count(*) FROM lines WHERE room_kind = ?1 AND room_id = ?2 AND seq > ?3 AND direction = 'in'",

@@ -7,12 +7,12 @@ use serde_json::Value;
 
 use super::columns::{Columns, stored};
 
-/// Every entry, genesis first.
+/// Returns all entries, genesis first.
 pub(crate) fn entries(view: &View<'_>) -> Result<Vec<Value>, StoreError> {
     view.rows("SELECT entry FROM roster ORDER BY seq", (), |row| Columns::of(row).any_json())
 }
 
-/// The number and hash of the last entry.
+/// Returns the sequence number and hash of the last entry.
 pub(crate) fn last(view: &View<'_>) -> Result<Option<(u64, Hash)>, StoreError> {
     view.row("SELECT seq, hash FROM roster ORDER BY seq DESC LIMIT 1", (), |row| {
         let mut c = Columns::of(row);
@@ -20,7 +20,7 @@ pub(crate) fn last(view: &View<'_>) -> Result<Option<(u64, Hash)>, StoreError> {
     })
 }
 
-/// Adds the entry after the last one.
+/// Appends an entry.
 pub(crate) fn append(
     tx: &mut Tx<'_>,
     seq: u64,
@@ -34,7 +34,7 @@ pub(crate) fn append(
     Ok(())
 }
 
-/// Drops the chain: an unfinished create or join, or a home that starts over.
+/// Deletes the chain, after an unfinished create or join or when a home starts over.
 pub(crate) fn clear(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM roster", ())?;
     Ok(())

@@ -3,10 +3,10 @@
 
 use messaging_store::{Growth, Layout, Pages, SchemaAt, Step};
 
-/// What `messaging.db` looks like.
+/// The layout of `messaging.db`.
 ///
-/// A store whose `impl` is missing or another is refused like one of another generation: the tables of another
-/// implementation never open as ours.
+/// A database whose `impl` is missing or different is rejected like one of another generation, so
+/// that another implementation's tables are never opened by mistake.
 pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,

@@ -1,11 +1,11 @@
-//! `seen`: envelopes that were judged, so that none is judged twice.
+//! `seen`: the envelopes already processed, so that none is processed twice.
 //! Spec: §5 step 8
 
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-/// Whether the envelope was judged before.
+/// Whether the envelope was already processed.
 pub(crate) fn has(view: &View<'_>, device: &MachineId, id: &Ulid) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM seen WHERE device = ?1 AND id = ?2",
@@ -15,7 +15,7 @@ pub(crate) fn has(view: &View<'_>, device: &MachineId, id: &Ulid) -> Result<bool
     Ok(row.is_some())
 }
 
-/// Marks the envelope as judged until `until`.
+/// Marks the envelope as processed until `until`.
 pub(crate) fn mark(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -29,7 +29,8 @@ pub(crate) fn mark(
     Ok(())
 }
 
-/// Forgets some of the envelopes that are past their time: nobody can send them again. Whether there may be more.
+/// Deletes a batch of marks for expired envelopes, which can no longer be replayed. Returns whether
+/// there may be more.
 pub(crate) fn forget(tx: &mut Tx<'_>, now: Ms) -> Result<bool, StoreError> {
     let rows = tx.execute(
         "DELETE FROM seen WHERE (device, id) IN (SELECT device, id FROM seen WHERE until <= ?1 LIMIT ?2)",
@@ -38,5 +39,5 @@ pub(crate) fn forget(tx: &mut Tx<'_>, now: Ms) -> Result<bool, StoreError> {
     Ok(rows >= AT_ONCE as usize)
 }
 
-/// Marks that one turn forgets.
+/// The number of marks deleted per turn.
 const AT_ONCE: u32 = 2_000;

@@ -1,4 +1,5 @@
-//! `sent`: what became of each message that this machine sent. What it said stands in `sent_text`, if it is kept.
+//! `sent`: the delivery state of each message that this device sent. Its content, if kept, is in
+//! `sent_text`.
 //! Spec: §8.4
 
 use messaging_core::code::Code;
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::columns::{Columns, Read};
 use super::sessions::SessionId;
 
-/// One step of a delivery.
+/// A delivery stage that was reached, and when.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StageChange {
     pub(crate) stage: Stage,
@@ -21,11 +22,11 @@ pub(crate) struct StageChange {
     pub(crate) at: Ms,
 }
 
-/// A message that this machine sent.
+/// A message that this device sent.
 #[derive(Clone, Debug)]
 pub(crate) struct SentRow {
     pub(crate) id: Ulid,
-    /// The session that sent it; none when the daemon or the person did.
+    /// The sending session, or `None` if the daemon or the person sent the message.
     pub(crate) session: Option<SessionId>,
     pub(crate) session_name: Option<SessionName>,
     pub(crate) to_person: PersonId,
@@ -101,12 +102,12 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &SentRow) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The message that was sent as envelope `id`.
+/// Returns the message that was sent as envelope `id`.
 pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<SentRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM sent WHERE id = ?1"), params![id.as_str()], read)
 }
 
-/// Writes a row's stage, code and history, and since when nothing more is expected.
+/// Stores a row's stage, code and history, and the time at which its delivery settled.
 pub(crate) fn set_stage(
     tx: &mut Tx<'_>,
     row: &SentRow,
@@ -121,7 +122,8 @@ pub(crate) fn set_stage(
             history_text(&row.history)?
         ],
     )?;
-    // Two indexes stand on it: most stages leave it as it is.
+    // Update this column only if it changed: two indexes cover it, and most stages leave it
+    // unchanged.
     tx.execute(
         "UPDATE sent SET settled_at = ?2 WHERE id = ?1 AND settled_at IS NOT ?2",
         params![row.id.as_str(), settled_at.map(Ms::as_i64)],
@@ -129,8 +131,8 @@ pub(crate) fn set_stage(
     Ok(())
 }
 
-/// What a relay took and nobody received, or what nobody answered, before its time ran out, at or before `before`, the
-/// oldest first.
+/// Returns the messages that were still undelivered or unapproved when they expired, at or before
+/// `before`, oldest first.
 pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: usize) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
         "SELECT id FROM sent WHERE settled_at IS NULL AND stage IN ('relayed', 'held') AND exp <= ?1 ORDER BY exp LIMIT ?2",
@@ -139,7 +141,7 @@ pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: usize) -> Result<Vec<U
     )
 }
 
-/// The tasks of which an update expired at `at`.
+/// Returns the tasks for which an update expired at `at`.
 pub(crate) fn unheard(view: &View<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
         "SELECT DISTINCT task_id FROM sent
@@ -161,15 +163,16 @@ pub(crate) fn has_update_since(
     Ok(view.row(sql, params![task.as_str(), since.as_i64()], |_| Ok(()))?.is_some())
 }
 
-/// Whether a status of a task that was sent at `since` or later has arrived, or may yet.
+/// Whether a task status sent at `since` or later has arrived or may still arrive.
 pub(crate) fn is_status_alive(view: &View<'_>, task: &Ulid, since: Ms) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent
                WHERE task_id = ?1 AND type = 'task.status' AND ts >= ?2 AND stage <> 'expired' LIMIT 1";
     Ok(view.row(sql, params![task.as_str(), since.as_i64()], |_| Ok(()))?.is_some())
 }
 
-/// A page of what a session sent to agents, newest first. Unanswered is what was shown and not replied to; what belongs to a
-/// task, as long as its executor has not said since how the task stands.
+/// Returns a page of a session's messages to agents, newest first. A message is unanswered if it
+/// was shown but not replied to. A task's message is unanswered only until its executor next
+/// reports a status.
 pub(crate) fn page(
     view: &View<'_>,
     session: SessionId,
@@ -181,7 +184,7 @@ pub(crate) fn page(
         Some((at, id)) => (at.as_i64(), Some(id.as_str())),
         None => (i64::MAX, None),
     };
-    // A cursor whose message is gone still has its time.
+    // A cursor whose message was deleted still works by its timestamp.
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM sent WHERE session_id = ?1 AND type = 'message' AND to_agent IS NOT NULL
@@ -197,7 +200,7 @@ pub(crate) fn page(
     )
 }
 
-/// The messages that a session of this machine sent about a task after its request, newest first.
+/// Returns the follow-ups that a local session sent for a task, newest first.
 pub(crate) fn follow_ups(
     view: &View<'_>,
     task: &Ulid,

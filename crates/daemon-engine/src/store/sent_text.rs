@@ -1,7 +1,9 @@
-//! `sent_text`: what this machine's agents wrote, kept for their person as long as the record of its delivery.
+//! `sent_text`: the content that this device's agents sent, kept for their person as long as its
+//! delivery record.
 //! Spec: §8.8
 //!
-//! A table of its own: the record changes with every stage, and a message of half a mebibyte is written once.
+//! This is a separate table because the delivery record changes with every stage, while a message
+//! of half a mebibyte should be written only once.
 
 use messaging_core::ids::Ulid;
 use messaging_store::{StoreError, Tx, View, params};
@@ -9,7 +11,7 @@ use serde_json::Value;
 
 use super::columns::Columns;
 
-/// Keeps the A2A message (JSON text) that was sent as envelope `id`.
+/// Stores the A2A message (JSON text) that was sent as envelope `id`.
 pub(crate) fn insert(tx: &mut Tx<'_>, id: &Ulid, message: &str) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO sent_text (id, message) VALUES (?1, ?2)",
@@ -18,14 +20,14 @@ pub(crate) fn insert(tx: &mut Tx<'_>, id: &Ulid, message: &str) -> Result<(), St
     Ok(())
 }
 
-/// The message that was sent as envelope `id`, if it was kept.
+/// Returns the message that was sent as envelope `id`, if it was stored.
 pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<Value>, StoreError> {
     view.row("SELECT message FROM sent_text WHERE id = ?1", params![id.as_str()], |row| {
         Columns::of(row).any_json()
     })
 }
 
-/// Forgets the copies whose records are gone, at most so many.
+/// Deletes at most `most` messages whose delivery records were deleted.
 pub(crate) fn forget(tx: &mut Tx<'_>, most: u32) -> Result<usize, StoreError> {
     tx.execute(
         "DELETE FROM sent_text WHERE rowid IN (

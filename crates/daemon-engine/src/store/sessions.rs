@@ -1,4 +1,4 @@
-//! `sessions`: the agents' sessions of this machine, live and kept.
+//! `sessions`: this device's agent sessions, live and kept.
 //! Spec: §8.2 "Sessions", §8.8
 
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
@@ -10,27 +10,28 @@ use serde_json::Value;
 
 use super::columns::{Columns, Read};
 
-/// A session's row id, which stays its own for good.
+/// A session's permanent row id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SessionId(pub(crate) i64);
 
-/// Whose a session is under a supervising host, and until when it is registered.
+/// A session's owner under a supervising host, and the expiry of its registration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Tenure {
-    /// The host's agent.
+    /// The host's id for the agent.
     pub(crate) agt: String,
-    /// When the last of its tickets ends.
+    /// When the session's last ticket expires.
     pub(crate) until: Ms,
 }
 
-/// A session's place in a tree of workers. [`update`] does not change it.
+/// A session's position in a tree of workers. [`update`] does not change it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tree {
     /// The session that started this worker, or the worker that this harness runs below.
     pub(crate) parent: Option<SessionId>,
     /// `None` outside a tree, and for its root.
     pub(crate) scope: Option<WorkerScope>,
-    /// Whether it lives exactly as long as its keeper, with or without a connection.
+    /// Whether the session is a worker, which lives exactly as long as its keeper, with or without
+    /// a connection.
     pub(crate) is_worker: bool,
 }
 
@@ -48,38 +49,39 @@ pub(crate) struct SessionRow {
     pub(crate) branch: Option<String>,
     pub(crate) doing: Option<String>,
     pub(crate) features: Vec<String>,
-    /// Where the wake bridge finds it, as JSON. Never published.
+    /// The host through which the wake bridge reaches the session, as JSON. Never published.
     pub(crate) host: Option<Value>,
-    /// Whose it is, under a supervising host.
+    /// The session's owner, under a supervising host.
     pub(crate) tenure: Option<Tenure>,
     /// When `state` began.
     pub(crate) since: Ms,
-    /// When its last connection went; none while it is live.
+    /// When the session's last connection closed. `None` while it is live.
     pub(crate) kept_at: Option<Ms>,
-    /// When it ended; none while its name is taken.
+    /// When the session ended. `None` while it still owns its name.
     pub(crate) closed_at: Option<Ms>,
-    /// The folder it works in. Never published.
+    /// The session's working folder. Never published.
     pub(crate) folder: Option<String>,
-    /// The name it asked for, without a suffix; none in a row of schema 1.
+    /// The requested name, without a suffix. `None` in a row of schema 1.
     pub(crate) wished: Option<SessionName>,
-    /// The channels whose chat messages are its news.
+    /// The channels whose chat messages appear in the session's news.
     pub(crate) channels: Vec<ChannelName>,
-    /// Whether hooks show it its news, and confirm what its model got.
+    /// Whether hooks deliver the session's news, and confirm what its model received.
     pub(crate) hooks: bool,
     pub(crate) tree: Tree,
     /// One line about its work. Never published, and not changed by [`update`].
     pub(crate) title: Option<String>,
-    /// Whether it stands for somebody outside. It is never published, needs no connection, and [`update`] does not change this.
+    /// Whether the session represents an outside party. A guest is never published and needs no
+    /// connection. [`update`] does not change this.
     pub(crate) is_guest: bool,
 }
 
 impl SessionRow {
-    /// Whether it is a person's terminal, which takes no tasks and is never kept.
+    /// Whether the session is a person's terminal, which accepts no tasks and is never kept.
     pub(crate) fn is_cli(&self) -> bool {
         self.agent.as_str() == "cli"
     }
 
-    /// Whether its tickets are over.
+    /// Whether the session's tickets have expired.
     pub(crate) fn has_lapsed(&self, now: Ms) -> bool {
         self.tenure.as_ref().is_some_and(|tenure| tenure.until <= now)
     }
@@ -124,12 +126,12 @@ fn read(row: &Row<'_>) -> Read<SessionRow> {
     })
 }
 
-/// The session at `id`.
+/// Returns the session with this `id`.
 pub(crate) fn get(view: &View<'_>, id: SessionId) -> Result<Option<SessionRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM sessions WHERE id = ?1"), params![id.0], read)
 }
 
-/// The session, live or kept, that has the name.
+/// Returns the live or kept session with this name.
 pub(crate) fn by_name(
     view: &View<'_>,
     name: &SessionName,
@@ -141,7 +143,7 @@ pub(crate) fn by_name(
     )
 }
 
-/// Live sessions, newest first, then kept ones, newest first: the order in which presence lists them.
+/// Returns the open sessions in presence order: live ones, then kept ones, each newest first.
 pub(crate) fn open(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
     view.rows(
         &format!(
@@ -152,7 +154,8 @@ pub(crate) fn open(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
     )
 }
 
-/// The kept session that asked for this name in this folder; of several, the first by name.
+/// Returns the kept session that requested this name in this folder. If there are several, returns
+/// the first by name.
 pub(crate) fn kept_in(
     view: &View<'_>,
     folder: &str,
@@ -181,7 +184,7 @@ pub(crate) fn finished(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
     view.rows(&sql, (), read)
 }
 
-/// The live and kept sessions that were given a channel.
+/// Returns the live and kept sessions that were given a channel.
 pub(crate) fn in_channel(
     view: &View<'_>,
     channel: &ChannelName,
@@ -196,7 +199,8 @@ pub(crate) fn in_channel(
     )
 }
 
-/// Live sessions that are kept from `now` on, but for terminals, workers and guests: nobody holds a key when the daemon starts.
+/// Marks all live sessions except terminals, workers and guests as kept from `now`, because no
+/// connection holds a key at startup.
 pub(crate) fn keep_live(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
@@ -205,7 +209,7 @@ pub(crate) fn keep_live(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
     )
 }
 
-/// The session of a key, ended ones included.
+/// Returns a key's session, even if it has ended.
 pub(crate) fn by_key(view: &View<'_>, key_hash: &str) -> Result<Option<SessionRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM sessions WHERE key_hash = ?1"),
@@ -214,7 +218,7 @@ pub(crate) fn by_key(view: &View<'_>, key_hash: &str) -> Result<Option<SessionRo
     )
 }
 
-/// Counts the guests, or else the other sessions that have a name, live and kept.
+/// Counts the live and kept guests if `guests` is set, otherwise the other live and kept sessions.
 pub(crate) fn count_open(view: &View<'_>, guests: bool) -> Result<u64, StoreError> {
     let row = view.row(
         "SELECT count(*) FROM sessions WHERE closed_at IS NULL AND is_guest = ?1",
@@ -224,7 +228,7 @@ pub(crate) fn count_open(view: &View<'_>, guests: bool) -> Result<u64, StoreErro
     Ok(row.unwrap_or_default())
 }
 
-/// Adds a session; the row's own id is not read.
+/// Inserts a session, ignoring the row's own id.
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, StoreError> {
     tx.execute(
         "INSERT INTO sessions (key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
@@ -261,7 +265,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, Sto
     Ok(SessionId(tx.last_insert_rowid()))
 }
 
-/// Writes everything of a session but its key.
+/// Updates a session, except for its key, tree position, title and guest flag.
 pub(crate) fn update(tx: &mut Tx<'_>, row: &SessionRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE sessions SET name = ?2, agent = ?3, tier = ?4, state = ?5, repo = ?6, branch = ?7, doing = ?8,
@@ -293,9 +297,9 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &SessionRow) -> Result<(), StoreError
     Ok(())
 }
 
-/// Hands a session's unfinished business to its successor: items not read, tasks not ended, sends
-/// not settled, its workers and its news. And what became of the tasks that it asked for, when that came after `since`:
-/// perhaps nobody was there to see it.
+/// Transfers a session's unfinished work to its successor: unread items, open tasks, unsettled
+/// sends, workers and news. Also transfers its requested tasks that ended after `since`, because
+/// their results may not have been seen.
 pub(crate) fn hand_over(
     tx: &mut Tx<'_>,
     from: SessionId,
@@ -303,7 +307,8 @@ pub(crate) fn hand_over(
     since: Ms,
 ) -> Result<(), StoreError> {
     tx.execute("UPDATE sessions SET parent_id = ?2 WHERE parent_id = ?1", params![from.0, to.0])?;
-    // Before the tasks: the request of each goes along, read or not, since it holds how the task may run.
+    // Move the items before the tasks. Each open task's request moves too, read or not, because it
+    // records how the task may run.
     tx.execute(
         "UPDATE inbox SET session_id = ?2 WHERE session_id = ?1 AND (stage <> 'read' OR id IN (
            SELECT request_id FROM tasks WHERE session_id = ?1 AND role = 'executor' AND state NOT IN
@@ -321,7 +326,8 @@ pub(crate) fn hand_over(
            OR id IN (SELECT id FROM news WHERE session_id = ?1))",
         params![from.0, to.0],
     )?;
-    // The successor never began the tasks that ended meanwhile, so their end is no news to it.
+    // The successor never began the tasks that ended in the meantime, so it is not notified of
+    // their end.
     tx.execute(
         "UPDATE news SET session_id = ?2 WHERE session_id = ?1 AND kind <> 'executed'",
         params![from.0, to.0],
@@ -329,7 +335,8 @@ pub(crate) fn hand_over(
     Ok(())
 }
 
-/// Forgets an ended session that owns nothing, so that a client cannot fill the store by coming and going.
+/// Deletes an ended session that owns no rows, so that a client cannot fill the database by
+/// registering repeatedly.
 pub(crate) fn forget_bare(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM sessions WHERE id = ?1 AND closed_at IS NOT NULL
@@ -368,7 +375,7 @@ fn channels_text(row: &SessionRow) -> Option<String> {
     (!row.channels.is_empty()).then(|| names.to_string())
 }
 
-/// The stored word of a tier.
+/// Returns the stored name of a tier.
 pub(crate) const fn tier_word(tier: Tier) -> &'static str {
     match tier {
         Tier::Push => "push",
@@ -376,7 +383,7 @@ pub(crate) const fn tier_word(tier: Tier) -> &'static str {
     }
 }
 
-/// The stored word of an activity.
+/// Returns the stored name of an activity.
 pub(crate) const fn activity_word(state: Activity) -> &'static str {
     match state {
         Activity::Idle => "idle",

@@ -1,4 +1,5 @@
-//! `suggestions`: an own agent's wish that the person contact somebody of another organisation.
+//! `suggestions`: suggestions from the person's own agents to contact someone in another
+//! organisation.
 //! Spec: §6.9 "Message requests"
 
 use messaging_core::ids::{SessionName, Ulid};
@@ -7,13 +8,13 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 
 use super::columns::{Columns, Read};
 
-/// One suggestion. Its id is that of the line that it came with.
+/// A suggestion. Its id is that of the chat message that it came with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SuggestionRow {
     pub(crate) id: Ulid,
-    /// The agent that suggests.
+    /// The suggesting agent.
     pub(crate) agent: SessionName,
-    /// Whom to contact.
+    /// The email address to contact.
     pub(crate) email: String,
     pub(crate) at: Ms,
 }
@@ -25,7 +26,7 @@ fn read(row: &Row<'_>) -> Read<SuggestionRow> {
     Ok(SuggestionRow { id: c.value()?, agent: c.value()?, email: c.text()?, at: c.ms()? })
 }
 
-/// The suggestion of an id.
+/// Returns the suggestion with this id.
 pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<SuggestionRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM suggestions WHERE id = ?1"),
@@ -34,18 +35,18 @@ pub(crate) fn get(view: &View<'_>, id: &Ulid) -> Result<Option<SuggestionRow>, S
     )
 }
 
-/// Every suggestion, oldest first.
+/// Returns all suggestions, oldest first.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<SuggestionRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM suggestions ORDER BY at, id"), (), read)
 }
 
-/// Drops a suggestion that was dismissed or followed.
+/// Deletes a suggestion that was dismissed or followed.
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("DELETE FROM suggestions WHERE id = ?1", params![id.as_str()])?;
     Ok(())
 }
 
-/// How many wait: of everybody, and of one agent.
+/// Counts the pending suggestions: in total, and from one agent.
 pub(crate) fn counts(view: &View<'_>, agent: &SessionName) -> Result<(u64, u64), StoreError> {
     let counts = view.row(
         "SELECT count(*), coalesce(sum(agent = ?1), 0) FROM suggestions",
@@ -58,7 +59,7 @@ pub(crate) fn counts(view: &View<'_>, agent: &SessionName) -> Result<(u64, u64),
     Ok(counts.unwrap_or_default())
 }
 
-/// Whether an agent's suggestion of somebody waits already.
+/// Whether an agent already has a pending suggestion for this address.
 pub(crate) fn is_open(
     view: &View<'_>,
     agent: &SessionName,
@@ -72,7 +73,7 @@ pub(crate) fn is_open(
     Ok(open.is_some())
 }
 
-/// Adds a suggestion, which is called as the line that came with it.
+/// Inserts a suggestion under the id of the chat message that it came with.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     id: &Ulid,
@@ -87,7 +88,7 @@ pub(crate) fn insert(
     Ok(())
 }
 
-/// Forgets the suggestions of agents that are gone.
+/// Deletes the suggestions of agents that have ended.
 pub(crate) fn forget_gone(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM suggestions WHERE agent NOT IN (SELECT name FROM sessions WHERE closed_at IS NULL)",

@@ -1,4 +1,4 @@
-//! Deletes what has reached its end, table by table, a slice at a time.
+//! Deletes expired rows, table by table, one slice at a time.
 //! Spec: §8.5
 
 use messaging_core::time::Ms;
@@ -7,19 +7,19 @@ use messaging_store::{StoreError, Tx, params};
 use super::{causal_budget, lines, mail_index, sent_text};
 use crate::config::Retention;
 
-/// What one slice did.
+/// The result of one slice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Swept {
-    /// Rows that went.
+    /// The number of deleted rows.
     pub(crate) rows: usize,
     /// Whether there may be more.
     pub(crate) more: bool,
 }
 
-/// Deletes a slice of what is past its time: at most [`SLICE`] rows of one table, and of the next ones only when it is done
-/// with those before.
+/// Deletes one slice of expired rows: at most [`SLICE`] per table, moving to the next table only
+/// when the previous ones are done.
 ///
-/// Never by age: unread items of a live or kept session, and tasks that have not ended.
+/// Unread items of a live or kept session, and open tasks, are never deleted by age.
 pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, StoreError> {
     let before = |days: u16| now.minus(u64::from(days) * DAY_MS);
     let mut swept = Swept::default();
@@ -55,7 +55,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
                  'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED') LIMIT ?2)",
             before(keep.task_days),
         ),
-        // A channel that was left is remembered until its lines are gone, too.
+        // The record of a channel that was left is also kept until its messages are deleted.
         (
             "DELETE FROM channels_left WHERE rowid IN (
                SELECT rowid FROM channels_left WHERE until <= ?1 AND NOT EXISTS (
@@ -75,7 +75,8 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
                SELECT rowid FROM contact_requests WHERE exp <= ?1 LIMIT ?2)",
             now,
         ),
-        // A clock that is set back must not make a grant of today good again.
+        // Keep an extra day, so that setting the clock back cannot make one of today's grants valid
+        // again.
         (
             "DELETE FROM spent WHERE rowid IN (SELECT rowid FROM spent WHERE exp <= ?1 LIMIT ?2)",
             before(1),
@@ -91,7 +92,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
     if swept.more {
         return Ok(swept);
     }
-    // These follow from rows that are gone by now.
+    // Delete the rows that were orphaned by the deletions above.
     swept.took(tx.execute(
         "DELETE FROM workers WHERE session_id IN (
            SELECT session_id FROM workers WHERE NOT EXISTS (
@@ -114,7 +115,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
 }
 
 impl Swept {
-    /// A statement with its limit took so many rows.
+    /// Records how many rows a limited statement deleted.
     fn took(&mut self, rows: usize) {
         self.rows += rows;
         self.more |= rows >= SLICE as usize;
@@ -122,7 +123,8 @@ impl Swept {
 }
 
 const DAY_MS: u64 = 86_400_000;
-/// Rows of one table that one turn deletes: what others wait for meanwhile stays short, whatever has piled up.
+/// The maximum rows of one table deleted per turn, so that a large backlog does not block other
+/// work for long.
 const SLICE: u32 = 500;
 
 #[cfg(test)]

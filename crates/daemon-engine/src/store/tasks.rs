@@ -1,8 +1,8 @@
-//! `tasks`: the records of work between agents, each side's own.
+//! `tasks`: the requester's and the executor's records of tasks between agents.
 //! Spec: §6.3, §6.2, §8.8
 //!
-//! A row is read without its contents, which may be large; what each side keeps in `touched_at` is its own: see
-//! [`TaskRow::touched_at`].
+//! A row is read without its contents, which may be large. `touched_at` has a different meaning on
+//! each side: see [`TaskRow::touched_at`].
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName, Ulid};
@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::columns::{Columns, Read, stored};
 use super::sessions::SessionId;
 
-/// A task as one side has it, without its contents.
+/// One side's record of a task, without its contents.
 #[derive(Clone, Debug)]
 pub(crate) struct TaskRow {
     pub(crate) id: Ulid,
@@ -30,32 +30,33 @@ pub(crate) struct TaskRow {
     pub(crate) peer_label: Label,
     pub(crate) peer_agent: SessionName,
     pub(crate) context_id: String,
-    /// The envelope of the request.
+    /// The request's envelope id.
     pub(crate) request_id: Ulid,
     /// The start of the request's text, as its author wrote it.
     pub(crate) title: String,
     pub(crate) state: TaskState,
-    /// The A2A status as it came, or as it was sent.
+    /// The A2A status, as received or as sent.
     pub(crate) status: Value,
-    /// How far the request got; the requester's side only.
+    /// The request's delivery state. Set only on the requester's side.
     pub(crate) delivery: Option<Delivery>,
     /// The summary of the delegation chain, as JSON.
     pub(crate) chain: Option<Value>,
-    /// What the contents weigh, bytes of JSON.
+    /// The size of the contents, in bytes of JSON.
     pub(crate) bytes: u64,
     pub(crate) created_at: Ms,
-    /// When it last changed: later with every change, so that lists and updates keep their order.
+    /// When the task last changed. Increases with every change, so that lists and updates keep
+    /// their order.
     pub(crate) updated_at: Ms,
-    /// The executor's side: when anybody last did something about the task. The requester's: when the executor last
-    /// sent the status that stands here.
+    /// On the executor's side, the time of the last activity on the task. On the requester's side,
+    /// when the executor last sent the stored status.
     pub(crate) touched_at: Ms,
-    /// The requester's side ended it without the executor's word.
+    /// Whether the requester's side ended the task without a status from the executor.
     pub(crate) ended_here: bool,
-    /// The status that the executor reported after that.
+    /// The status that the executor reported after the task was ended here.
     pub(crate) late: Option<Value>,
 }
 
-/// How far a request got.
+/// A request's delivery state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Delivery {
     pub(crate) stage: Stage,
@@ -64,12 +65,12 @@ pub(crate) struct Delivery {
     pub(crate) at: Ms,
 }
 
-/// What a task holds.
+/// A task's messages and artifacts.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Contents {
     /// The request's A2A message.
     pub(crate) request: Value,
-    /// The requester's further messages, in order.
+    /// The requester's follow-ups, in order.
     pub(crate) follow_ups: Vec<Value>,
     /// The pieces of its artifacts.
     pub(crate) artifacts: Vec<Piece>,
@@ -80,16 +81,16 @@ pub(crate) struct Contents {
 pub(crate) struct Piece {
     /// When it was sent.
     pub(crate) ts: Ms,
-    /// Whether its parts follow those before.
+    /// Whether the parts are appended to the earlier ones.
     pub(crate) append: bool,
     /// The A2A artifact.
     pub(crate) artifact: Value,
 }
 
-/// Which tasks a list is of.
+/// A filter for task lists.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Filter<'a> {
-    /// None for every session.
+    /// The session to list, or `None` for all sessions.
     pub(crate) session: Option<SessionId>,
     pub(crate) role: Option<TaskRole>,
     pub(crate) states: Option<&'a [TaskState]>,
@@ -98,7 +99,7 @@ pub(crate) struct Filter<'a> {
     pub(crate) updated_after: Option<Ms>,
 }
 
-/// Where a page of a list ended.
+/// The position at which a page ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Cursor {
     /// When the last task of the page was updated.
@@ -106,12 +107,12 @@ pub(crate) struct Cursor {
     pub(crate) updated_at: Ms,
     /// The last task of the page.
     pub(crate) id: Ulid,
-    /// The part that the session has in it: it may have both.
+    /// The session's role in that task, since a session may have both.
     #[serde(rename = "r")]
     pub(crate) role: TaskRole,
 }
 
-/// The stored word of a role.
+/// Returns the stored name of a role.
 pub(crate) const fn role_word(role: TaskRole) -> &'static str {
     match role {
         TaskRole::Requester => "requester",
@@ -154,7 +155,8 @@ fn read(row: &Row<'_>) -> Read<TaskRow> {
     })
 }
 
-/// Adds a task with what it holds, and the signed chain that a delegation goes on with (the executor's side only).
+/// Inserts a task with its contents and, on the executor's side only, the signed chain that a
+/// delegation extends.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     row: &TaskRow,
@@ -196,7 +198,7 @@ pub(crate) fn insert(
     Ok(())
 }
 
-/// One side's record of a task.
+/// Returns one side's record of a task.
 pub(crate) fn get(
     view: &View<'_>,
     id: &Ulid,
@@ -209,7 +211,7 @@ pub(crate) fn get(
     )
 }
 
-/// What a task holds.
+/// Returns a task's contents.
 pub(crate) fn contents(view: &View<'_>, row: &TaskRow) -> Result<Contents, StoreError> {
     let found = view.row(
         "SELECT request, history, artifacts FROM tasks WHERE id = ?1 AND role = ?2",
@@ -222,7 +224,7 @@ pub(crate) fn contents(view: &View<'_>, row: &TaskRow) -> Result<Contents, Store
     found.ok_or(StoreError::Corrupt)
 }
 
-/// The signed chain under which this machine executes a task, root first.
+/// Returns the signed chain under which this device executes a task, root first.
 pub(crate) fn grants(view: &View<'_>, row: &TaskRow) -> Result<Option<Value>, StoreError> {
     let found = view.row(
         "SELECT grants FROM tasks WHERE id = ?1 AND role = ?2",
@@ -232,7 +234,7 @@ pub(crate) fn grants(view: &View<'_>, row: &TaskRow) -> Result<Option<Value>, St
     Ok(found.flatten())
 }
 
-/// Writes everything that changes about a task but what it holds.
+/// Updates a task's mutable fields, except its contents.
 pub(crate) fn update(tx: &mut Tx<'_>, row: &TaskRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE tasks SET state = ?3, status = ?4, delivery = ?5, bytes = ?6, updated_at = ?7, touched_at = ?8,
@@ -272,7 +274,7 @@ pub(crate) fn set_artifacts(
     Ok(())
 }
 
-/// Writes the requester's further messages.
+/// Writes the requester's follow-ups.
 pub(crate) fn set_follow_ups(
     tx: &mut Tx<'_>,
     row: &TaskRow,
@@ -285,7 +287,8 @@ pub(crate) fn set_follow_ups(
     Ok(())
 }
 
-/// The tasks that this machine executes, that wait for somebody, and that nobody has touched since `before`.
+/// Returns the tasks executed here that wait for input or authorization, and have had no activity
+/// since `before`.
 pub(crate) fn abandoned(view: &View<'_>, before: Ms) -> Result<Vec<TaskRow>, StoreError> {
     view.rows(
         &format!(
@@ -305,14 +308,14 @@ const OPEN: &str =
     "state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING', 'TASK_STATE_INPUT_REQUIRED',
   'TASK_STATE_AUTH_REQUIRED')";
 
-/// The tasks of a role that have not ended.
+/// Returns the open tasks of a role.
 pub(crate) fn open(view: &View<'_>, role: TaskRole) -> Result<Vec<TaskRow>, StoreError> {
     let sql =
         format!("SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = ?1 ORDER BY created_at, id");
     view.rows(&sql, params![role_word(role)], read)
 }
 
-/// The open tasks whose executing session has ended.
+/// Returns the open tasks whose executing session has ended.
 pub(crate) fn without_session(view: &View<'_>) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = 'executor'
@@ -321,7 +324,7 @@ pub(crate) fn without_session(view: &View<'_>) -> Result<Vec<TaskRow>, StoreErro
     view.rows(&sql, (), read)
 }
 
-/// The tasks whose request expired before an agent of this device was shown it.
+/// Returns the tasks whose request expired before a local agent was shown it.
 pub(crate) fn untaken(view: &View<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE state = 'TASK_STATE_SUBMITTED' AND role = 'executor' AND artifacts = '[]'
@@ -330,7 +333,8 @@ pub(crate) fn untaken(view: &View<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreErr
     view.rows(&sql, params![now.as_i64()], read)
 }
 
-/// A task by its id or its request's; the requester's record when this device has both.
+/// Finds a task by its id or its request's id. Prefers the requester's record if this device has
+/// both.
 pub(crate) fn find(view: &View<'_>, id: &Ulid) -> Result<Option<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE id IN (?1, (SELECT task_id FROM inbox WHERE id = ?1),
@@ -339,7 +343,8 @@ pub(crate) fn find(view: &View<'_>, id: &Ulid) -> Result<Option<TaskRow>, StoreE
     view.row(&sql, params![id.as_str()], read)
 }
 
-/// The requests that sessions of these names have made and that have not ended, the one with the latest news first.
+/// Returns the request ids of the open tasks that the named sessions requested, most recently
+/// updated first.
 pub(crate) fn awaited(
     view: &View<'_>,
     names: &[SessionName],
@@ -356,7 +361,7 @@ pub(crate) fn awaited(
     )
 }
 
-/// What a filter selects; the states stand as one text, each between commas.
+/// The SQL condition for a filter. The states are passed as one string, each enclosed in commas.
 const FILTER: &str = "(?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ',' || state || ',') > 0)
   AND (?4 IS NULL OR context_id = ?4)
   AND (?5 IS NULL OR peer_person || '/' || peer_agent || '@' || peer_label = ?5) AND updated_at >= ?6";
@@ -372,7 +377,7 @@ fn sessions(filter: &Filter<'_>) -> &'static str {
     }
 }
 
-/// A page of tasks after a place, most recently updated first.
+/// Returns a page of tasks after a cursor, most recently updated first.
 pub(crate) fn page(
     view: &View<'_>,
     filter: &Filter<'_>,
@@ -402,7 +407,7 @@ pub(crate) fn page(
     )
 }
 
-/// How many tasks a filter selects.
+/// Counts the tasks that match a filter.
 pub(crate) fn count(view: &View<'_>, filter: &Filter<'_>) -> Result<u64, StoreError> {
     let row = view.row(
         &format!("SELECT count(*) FROM tasks WHERE {} AND {FILTER}", sessions(filter)),

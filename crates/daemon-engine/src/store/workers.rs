@@ -1,4 +1,5 @@
-//! `workers`: the processes, task and result of each worker. Its name, scope and parent are its session's.
+//! `workers`: the processes, task and result of each worker. Its name, scope and parent are stored
+//! with its session.
 //! Spec: §11 "Workers"
 
 use messaging_core::ids::{MachineId, SessionName, Ulid};
@@ -26,7 +27,7 @@ pub(crate) struct WorkerRow {
     pub(crate) harness: Option<String>,
     pub(crate) cwd: Option<String>,
     pub(crate) branch: Option<String>,
-    /// The keeper's process, if the kernel tells.
+    /// The keeper's process, if the kernel reports it.
     pub(crate) keeper: Option<ProcessId>,
     pub(crate) started_at: Ms,
     /// The leader of the command's process group.
@@ -95,7 +96,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError>
     .map(drop)
 }
 
-/// Writes the values that change. A result replaces the output so far.
+/// Updates a worker's mutable fields. Storing a result clears the partial output.
 pub(crate) fn update(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     let result = row.result.as_ref().map(|result| json!(result).to_string());
     tx.execute(
@@ -106,7 +107,7 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError>
     .map(drop)
 }
 
-/// Adds the observed facts to a stored result. Older versions ignore the member.
+/// Adds the observed facts to a stored result. Older versions ignore the field.
 pub(crate) fn set_observed(
     tx: &mut Tx<'_>,
     session: SessionId,
@@ -153,7 +154,7 @@ pub(crate) fn running_or_with_branch(view: &View<'_>) -> Result<Vec<WorkerRow>, 
     )
 }
 
-/// Whether a message of its parent has reached a worker since a time.
+/// Whether a worker has received a message from its parent at or after `since`.
 pub(crate) fn was_steered(
     view: &View<'_>,
     session: SessionId,

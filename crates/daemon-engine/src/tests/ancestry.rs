@@ -1,4 +1,5 @@
-//! The causal budget: agents that set each other off come to an end, and nobody else is refused.
+//! Tests the causal budget: agents that trigger each other are stopped, and no other sender is
+//! refused.
 //! Spec: §8.3 "Loop guard"
 
 use serde_json::{Value, json};
@@ -9,7 +10,7 @@ const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol"
 const FOUR: [(&str, &str); 4] =
     [("alice", "laptop"), ("bob", "desk"), ("carol", "pc"), ("dan", "mini")];
 
-/// What an agent says of the item that it answers.
+/// How an agent's answer refers to the item that it answers.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Names {
     Nothing,
@@ -21,7 +22,7 @@ enum Names {
 const ALL: [Names; 4] =
     [Names::Nothing, Names::TheItem, Names::TheItemInAContextOfItsOwn, Names::TheContextOnly];
 
-/// Daemons whose limit is `limit`, in a settled team.
+/// Builds a connected team whose daemons have the causal limit `limit`.
 fn bench(names: &[(&str, &str)], limit: u64) -> Bench {
     let mut bench = Bench::connected(names);
     for at in 0..names.len() {
@@ -39,7 +40,7 @@ fn send(bench: &mut Bench, from: &Session, to: &str, more: Value) -> Result<Stri
     Ok(sent["results"][0]["envelopeId"].as_str().unwrap().to_owned())
 }
 
-/// The newest item that a session has not read; it reads all of them.
+/// Reads all of a session's unread items, and returns the newest.
 fn newest(bench: &mut Bench, session: &Session) -> Option<Value> {
     let page = bench.ask(session, "inbox.list", json!({"unreadOnly": true, "limit": 100})).unwrap();
     let items = page["items"].as_array().unwrap().clone();
@@ -50,8 +51,8 @@ fn newest(bench: &mut Bench, session: &Session) -> Option<Value> {
     items.into_iter().next()
 }
 
-/// Lets agents answer, each to whom its route says, until none has anything to answer or may. Gives how many messages each
-/// sent.
+/// Makes agents answer along `route` until none has anything left to answer or all are refused.
+/// Returns how many messages each sent.
 fn run(
     bench: &mut Bench,
     agents: &[Session],
@@ -84,13 +85,13 @@ fn run(
         if !moved {
             return sent;
         }
-        // Slowly enough for the guard of pairs, which counts ten minutes.
+        // Slow enough to stay under the per-pair loop guard, which counts over ten minutes.
         bench.advance(21_000);
     }
     panic!("they never came to an end: {sent:?}");
 }
 
-/// That no other guard ended it.
+/// Asserts that no other guard stopped the exchange.
 #[track_caller]
 fn nothing_rejected(bench: &Bench) {
     for at in 0..bench.daemons.len() {
@@ -158,7 +159,8 @@ fn a_room_of_four_where_everybody_answers_everybody_comes_to_an_end() {
             send(&mut bench, &room[0], &to, json!({})).unwrap();
         }
         let sent = run(&mut bench, &room, names, &|n, _| others(n));
-        // Its own doing, and as much again in answers to each of the others.
+        // Each agent may use the limit once for its own messages, and once more for its answers to
+        // each of the others.
         assert!(sent.iter().all(|count| *count <= 4 * 12), "{names:?}: {sent:?}");
         nothing_rejected(&bench);
     }
@@ -184,7 +186,7 @@ fn names_that_take_turns_do_not_help() {
     }
 }
 
-/// Two agents that answered each other until one was refused.
+/// Sets up two agents that answer each other until one is refused.
 fn stuck(limit: u64) -> (Bench, Vec<Session>, String) {
     let mut bench = bench(&THREE[..2], limit);
     let pair = vec![bench.session(0, "api", json!({})), bench.session(1, "web", json!({}))];
@@ -201,7 +203,7 @@ fn stuck(limit: u64) -> (Bench, Vec<Session>, String) {
 fn the_refusal_names_the_root_and_no_text_and_stores_nothing() {
     let (mut bench, pair, root) = stuck(5);
     let before = bench.count(0, "SELECT count(*) FROM sent");
-    // Whichever of the two was stopped first, one message more stops the other.
+    // Whichever agent was stopped first, one more message stops the other.
     let params = json!({"key": pair[0].key, "to": "bob/web", "parts": [{"text": "once more"}],
         "contextId": root_context(&bench)});
     let id = bench.begin(0, pair[0].conn, "msg.send", params);
@@ -217,7 +219,7 @@ fn the_refusal_names_the_root_and_no_text_and_stores_nothing() {
     assert!(bench.daemons[0].log.iter().any(|event| event.name() == "loop.refused"));
 }
 
-/// The context in which the pair of [`stuck`] talks.
+/// Returns the context id of the agents in [`stuck`].
 fn root_context(bench: &Bench) -> String {
     let running = bench.daemons[0].running.as_ref().unwrap();
     let sql = "SELECT context_id FROM sent ORDER BY ts LIMIT 1";
@@ -242,7 +244,7 @@ fn a_persons_own_message_frees_the_agent_that_gets_it() {
     let me = bench.session(0, "cli", json!({"agent": "cli"}));
     let context = json!({"contextId": root_context(&bench)});
     assert_eq!(send(&mut bench, &pair[0], "bob/web", context.clone()).unwrap_err(), "loop_guard");
-    // What the person writes is never refused, and counts for nobody.
+    // The person's messages are never refused, and count against no budget.
     for _ in 0..20 {
         send(&mut bench, &me, "bob/web", json!({})).unwrap();
         bench.advance(1_000);
@@ -250,7 +252,7 @@ fn a_persons_own_message_frees_the_agent_that_gets_it() {
     assert_eq!(send(&mut bench, &pair[0], "bob/web", context.clone()).unwrap_err(), "loop_guard");
     send(&mut bench, &me, "alice/api", json!({})).unwrap();
     send(&mut bench, &pair[0], "bob/web", context.clone()).unwrap();
-    // The other machine heard from a person too: its agent may answer.
+    // The other device received human input too, so its agent may answer.
     let item = newest(&mut bench, &pair[1]).unwrap();
     send(&mut bench, &pair[1], "alice/api", json!({"replyTo": item["id"]})).unwrap();
 }
@@ -373,7 +375,7 @@ fn work_that_is_passed_on_goes_back_to_whoever_asked_first() {
     let error = bench.error(1, &id);
     assert_eq!(error["data"]["code"], "loop_guard");
     assert!(error["message"].as_str().unwrap().contains(root.as_str().unwrap()));
-    // Other work of the same agent is not touched.
+    // The same agent's other work is unaffected.
     send(&mut bench, &works, "carol/db", json!({})).unwrap();
 }
 

@@ -1,4 +1,4 @@
-//! Entries that this machine adds: signed on the head, tried again, and never counted twice.
+//! Tests this device's roster appends: signed on the head, retried, and never applied twice.
 //! Spec: §4 "Sequencing and forks", §7 "`roster.append` after auth"
 
 use messaging_core::code::Code;
@@ -95,7 +95,7 @@ fn a_relay_that_does_not_answer_is_not_waited_for_for_ever() {
     assert!(bench.answer(0, &id).is_none());
     bench.advance(1);
     assert_eq!(code(bench.answer(0, &id)), "relay_unavailable");
-    // It was taken all the same: the roster tells.
+    // The relay accepted the entry anyway, as the roster shows.
     bench.relay.silent = false;
     bench.cut(0);
     bench.advance(2_000);
@@ -111,7 +111,7 @@ fn a_head_that_moved_is_fetched_and_the_entry_signed_again_three_times() {
     };
     let signing = bench.daemons[1].keys.identity.signing.clone();
     let other = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
-    // Only the relay has it yet.
+    // Only the relay has this entry so far.
     bench.relay.roster.apply(&other, None).unwrap();
     let id = promote(&mut bench);
     bench.settle();

@@ -20,7 +20,7 @@ fn with_person() -> (Bench, Session) {
     (bench, lead)
 }
 
-/// Asks on the agent's connection, and returns the call's id.
+/// Raises a permission prompt on the agent's connection, and returns the call's id.
 fn ask(bench: &mut Bench, agent: &Session, more: Value) -> String {
     let mut params = json!({
         "key": agent.key, "tool": "Bash", "input": {"command": "ls"}, "detail": "ls", "digest": "ls", "folder": "/", "deadline": 1_u64 << 52

@@ -1,4 +1,5 @@
-//! `mail.search` and `mail.export`: a person finds everything that agents of this machine wrote and got, and takes it out.
+//! Tests `mail.search` and `mail.export`: the person can find and export everything that this
+//! device's agents sent and received.
 
 use serde_json::{Value, json};
 
@@ -23,7 +24,7 @@ fn ids(hits: &Value) -> Vec<&str> {
     hits.iter().map(|hit| hit["id"].as_str().unwrap()).collect()
 }
 
-/// Every entry of an export in pages of `limit`.
+/// Returns every entry of an export, fetched in pages of `limit`.
 fn export(bench: &mut Bench, limit: u64, more: Value) -> Vec<Value> {
     let mut entries = Vec::new();
     let mut params = json!({"limit": limit});
@@ -82,7 +83,7 @@ fn mail_is_found_by_its_words_whichever_way_it_went() {
         1
     );
     assert_eq!(search(&mut bench, json!({"query": "that", "with": "#garden"}))["hits"], json!([]));
-    // Nothing was read by that.
+    // Searching marked nothing as read.
     assert_eq!(bench.stage(&web, &came), "delivered");
     let empty = bench.call(0, CONN, "mail.search", json!({"query": "  "}));
     assert_eq!(empty.unwrap_err(), "invalid_request");
@@ -130,7 +131,7 @@ fn a_search_goes_on_from_its_cursor_and_finds_each_message_once() {
     let (mut bench, api, _) = bench();
     let mut sent: Vec<String> = (0..7)
         .map(|n| {
-            // Some of one moment.
+            // Give some messages the same timestamp.
             bench.advance(u64::from(n % 3 == 0));
             bench.send(&api, "bob/web", &format!("needle {n}"))
         })
@@ -169,7 +170,7 @@ fn an_export_holds_everything_once_and_to_the_byte() {
         )
         .unwrap();
     bench.send(&api, "carol/db", "to carol");
-    // To a session of this very machine: it went, and it came.
+    // Mail to a local session appears as both sent and received.
     bench.session(0, "own", json!({}));
     let local = bench.send(&api, "alice/own", "to myself");
     bench.advance(1_000);
@@ -192,7 +193,7 @@ fn an_export_holds_everything_once_and_to_the_byte() {
     assert_eq!(export(&mut bench, 200, json!({"with": "carol"})).len(), 1);
     let later = bench.now.wall.plus(1);
     assert_eq!(export(&mut bench, 200, json!({"since": later})).len(), 0);
-    // Looking is all it does.
+    // Exporting changes no stage.
     assert_eq!(bench.count(0, "SELECT count(*) FROM inbox WHERE stage <> 'delivered'"), 0);
 }
 
@@ -211,7 +212,7 @@ fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
     bench
         .ask(&web, "msg.send", json!({"to": "alice", "parts": [{"text": "agent's line"}]}))
         .unwrap();
-    // One's own agent of the same name is another.
+    // The person's own agent with the same name is a different agent.
     let own = bench.session(0, "web", json!({}));
     bench.ask(&own, "msg.send", json!({"to": "bob", "parts": [{"text": "own agent's"}]})).unwrap();
     bench.advance(1_000);

@@ -1,4 +1,4 @@
-//! Daemons and a relay in one test, on one clock that only the test moves.
+//! A test bench of daemons and a relay, on a simulated clock that only the test advances.
 
 mod directory;
 
@@ -29,58 +29,58 @@ use crate::realm::host::Host;
 use crate::store::{LAYOUT, grants, kv, roster};
 use crate::turn::input::{ConnId, In, LinkFault, LinkId, Out, SaveToken, Tier, WakeHost, WakeId};
 
-/// When every test begins.
+/// The start time of every test.
 pub(crate) const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(1_000_000) };
 
 /// The relay that every test uses.
 pub(crate) const URL: &str = "ws://127.0.0.1:8080/v1/connect";
 
-/// A connection for calls that are no session's.
+/// The connection for calls that belong to no session.
 pub(crate) const CONN: u64 = 5_000_000;
 
-/// Several daemons of one team, and its relay; or of one key directory.
+/// Several daemons with their team's relay, or with a key directory.
 pub(crate) struct Bench {
     pub(crate) now: Now,
     pub(crate) daemons: Vec<Daemon>,
     pub(crate) relay: Relay,
-    /// Where there is one, it stands in the relay's place.
+    /// If set, the key directory that replaces the relay.
     pub(crate) directory: Option<Directory>,
 }
 
-/// One daemon and what it wished for.
+/// A daemon and the effects that it emitted.
 pub(crate) struct Daemon {
     pub(crate) running: Option<Loop<DaemonEngine>>,
     pub(crate) keys: IdentityFile,
-    /// Whether `identity.json` is there.
+    /// Whether `identity.json` exists.
     pub(crate) has_keys: bool,
     /// `pairing.json`.
     pub(crate) pairing: Option<PairingFile>,
     /// Whether files can be written.
     pub(crate) can_save: bool,
     pub(crate) config: Config,
-    /// The host that it is started under.
+    /// The supervising host that the daemon starts under.
     pub(crate) host: Option<Host>,
     pub(crate) link: Option<LinkId>,
     wishes: VecDeque<Out>,
     pub(crate) answers: BTreeMap<String, Result<Value, Value>>,
     pub(crate) events: Vec<Value>,
     pub(crate) log: Vec<LogEvent>,
-    /// What was wished for to wake clients.
+    /// The wake calls that the daemon emitted.
     pub(crate) wakes: Vec<(WakeId, WakeHost, Vec<Ulid>)>,
     pub(crate) notified: Vec<crate::Notification>,
     /// The questions for which the judge's command was started.
     pub(crate) questions: Vec<(crate::JudgeId, Value)>,
-    /// The copy that is being made, or held.
+    /// The snapshot that is in progress or held.
     pub(crate) copying: Option<SaveToken>,
-    /// How far its wall clock is ahead, ms.
+    /// The daemon's wall clock offset, in ms.
     pub(crate) clock: i64,
     calls: u64,
     seed: u64,
-    /// The address of its person, in a key directory.
+    /// The email address of the daemon's person, in a key directory.
     email: Option<String>,
 }
 
-/// What a test can call a session by.
+/// A test's handle to a session.
 #[derive(Clone)]
 pub(crate) struct Session {
     pub(crate) daemon: usize,
@@ -88,7 +88,7 @@ pub(crate) struct Session {
     pub(crate) key: String,
 }
 
-/// The members of a team, one machine each, the first an admin.
+/// Builds a team with one device per entry. The first is an admin.
 pub(crate) fn team(names: &[(&str, &str)]) -> (Roster, Vec<IdentityFile>) {
     let mut rng = SeededRandom::new(7);
     let keys: Vec<IdentityFile> = names.iter().map(|_| IdentityFile::generate(&mut rng)).collect();
@@ -112,7 +112,7 @@ pub(crate) fn team(names: &[(&str, &str)]) -> (Roster, Vec<IdentityFile>) {
 }
 
 impl Bench {
-    /// A team whose daemons are started, connected and up to date.
+    /// Builds a team whose daemons are started, connected and up to date.
     pub(crate) fn connected(names: &[(&str, &str)]) -> Self {
         let mut bench = Self::offline(names);
         bench.relay.up = true;
@@ -123,12 +123,12 @@ impl Bench {
         bench
     }
 
-    /// The same with a relay that does not answer yet.
+    /// Builds the same team with a relay that does not answer yet.
     pub(crate) fn offline(names: &[(&str, &str)]) -> Self {
         Self::founded(names, true)
     }
 
-    /// A team whose daemons are connected, and whose persons have said nothing about each other.
+    /// Builds a connected team whose persons have given each other no grants.
     pub(crate) fn reserved(names: &[(&str, &str)]) -> Self {
         let mut bench = Self::founded(names, false);
         bench.relay.up = true;
@@ -136,7 +136,8 @@ impl Bench {
         bench
     }
 
-    /// A team; its persons let each other's agents ask theirs, or have said nothing.
+    /// Builds a team. If `open` is set, its persons accept requests from each other's agents;
+    /// otherwise they have no grants.
     fn founded(names: &[(&str, &str)], open: bool) -> Self {
         let (roster, keys) = team(names);
         let mut bench = Self::over(roster.clone());
@@ -153,7 +154,7 @@ impl Bench {
         bench
     }
 
-    /// One daemon that is in no team, and a relay that knows none.
+    /// Builds one daemon without a team, and a relay that knows no team.
     pub(crate) fn homeless() -> Self {
         let mut bench = Self::over(Roster::new());
         bench.relay.up = true;
@@ -161,7 +162,7 @@ impl Bench {
         bench
     }
 
-    /// One daemon on an existing home, and a relay that does not answer.
+    /// Starts one daemon on an existing home, with a relay that does not answer.
     pub(crate) fn of_home(now: Now, keys: IdentityFile, config: Config, store: Store) -> Self {
         let mut bench = Self { now, ..Self::over(Roster::new()) };
         bench.daemons.push(Daemon::new(keys, config, 0));
@@ -174,7 +175,7 @@ impl Bench {
         Self { now: START, daemons: Vec::new(), relay: Relay::new(roster), directory: None }
     }
 
-    /// Adds a daemon that is in no team, and gives its number.
+    /// Adds a daemon without a team, and returns its index.
     pub(crate) fn newcomer(&mut self) -> usize {
         let at = self.daemons.len();
         let keys = IdentityFile::generate(&mut SeededRandom::new(99 + at as u64));
@@ -185,7 +186,7 @@ impl Bench {
         at
     }
 
-    /// Starts a daemon over its store.
+    /// Starts a daemon on its database.
     pub(crate) fn start(&mut self, at: usize, store: Store) {
         let daemon = &mut self.daemons[at];
         daemon.seed += 1_000;
@@ -204,7 +205,7 @@ impl Bench {
         daemon.wishes.extend(first);
     }
 
-    /// Ends a daemon where it stands, and gives its store.
+    /// Kills a daemon immediately, and returns its database.
     pub(crate) fn kill(&mut self, at: usize) -> Store {
         let daemon = &mut self.daemons[at];
         daemon.wishes.clear();
@@ -214,7 +215,7 @@ impl Bench {
         self.daemons[at].running.take().unwrap().into_store()
     }
 
-    /// Changes a daemon's configuration for its next start.
+    /// Changes a daemon's configuration and restarts it.
     pub(crate) fn configure(&mut self, at: usize, change: impl FnOnce(&mut Config)) {
         change(&mut self.daemons[at].config);
         let store = self.kill(at);
@@ -226,7 +227,7 @@ impl Bench {
         self.daemons[at].running.as_ref().unwrap().machine()
     }
 
-    /// One row of a daemon's store.
+    /// Runs a query that returns one number on a daemon's database.
     pub(crate) fn count(&self, at: usize, sql: &str) -> i64 {
         let running = self.daemons[at].running.as_ref().unwrap();
         running.view().row(sql, (), |row| row.get(0)).unwrap().unwrap()
@@ -249,7 +250,7 @@ impl Bench {
         self.daemons[at].running.as_mut().unwrap().set_faults(faults);
     }
 
-    /// Puts one input in and carries out what follows, everywhere, until nothing moves.
+    /// Feeds one input to a daemon, and runs all resulting effects until the bench is idle.
     pub(crate) fn input(&mut self, at: usize, input: In) {
         self.turn(at, [input]);
         self.settle();
@@ -263,13 +264,13 @@ impl Bench {
         }
     }
 
-    /// A frame from the relay, as a test likes it.
+    /// Delivers an arbitrary frame as if from the relay.
     pub(crate) fn frame(&mut self, at: usize, text: &str) {
         let link = self.daemons[at].link.expect("a link");
         self.input(at, In::LinkFrame { link, text: text.to_owned() });
     }
 
-    /// Carries out wishes until there are none.
+    /// Carries out effects until none is left.
     pub(crate) fn settle(&mut self) {
         for _ in 0..100_000 {
             if !self.step() {
@@ -279,14 +280,14 @@ impl Bench {
         panic!("the daemons never came to rest");
     }
 
-    /// Carries out one wish, or brings one frame; `false` when nothing is left to do.
+    /// Carries out one effect or delivers one frame. Returns `false` if nothing is left to do.
     pub(crate) fn step(&mut self) -> bool {
         if let Some(at) = self.daemons.iter().position(|daemon| !daemon.wishes.is_empty()) {
             let wish = self.daemons[at].wishes.pop_front().unwrap();
             self.carry_out(at, wish);
         } else if let Some((to, link, text)) = self.next_frame() {
             if self.directory.is_some() {
-                // Whatever a directory says was true a moment ago.
+                // Advance the clock, so that a directory's answer is always slightly in the past.
                 self.skip(1);
             }
             if self.daemons[to].link == Some(link) {
@@ -374,7 +375,7 @@ impl Bench {
             Out::SaveTeam { team } => self.daemons[at].config.team_id = Some(team),
             Out::SaveRealm { .. } => panic!("every home of a test has its realm"),
             Out::TakeSnapshot { token, .. } => {
-                // A copy takes its time: a test says when it is whole.
+                // A snapshot takes time, so the test decides when it is complete.
                 self.daemons[at].copying = Some(token);
             }
             Out::DropSnapshot { token } => {
@@ -398,7 +399,7 @@ impl Bench {
         }
     }
 
-    /// Moves the clock, with every tick on the way.
+    /// Advances the clock, running every tick on the way.
     pub(crate) fn advance(&mut self, ms: u64) {
         let end = self.now.mono.plus(ms);
         self.settle();
@@ -416,7 +417,7 @@ impl Bench {
                 .min();
             let theirs = self.directory.as_ref().and_then(Directory::deadline);
             match due {
-                // The directory goes first, and what it has to do at once still takes a moment.
+                // The directory runs first, and even its immediate work advances the clock.
                 due if theirs.is_some_and(|at| at <= due.map_or(end, |due| due.0.min(end))) => {
                     let at = theirs.unwrap().max(self.now.mono.plus(1));
                     let step = at.since(self.now.mono);
@@ -437,7 +438,7 @@ impl Bench {
         self.now = Now { wall: self.now.wall.plus(step), mono: end };
     }
 
-    /// Moves the clock without a tick, as when a machine sleeps.
+    /// Advances the clock without a tick, as when a device sleeps.
     pub(crate) fn skip(&mut self, ms: u64) {
         self.now = Now { wall: self.now.wall.plus(ms), mono: self.now.mono.plus(ms) };
     }
@@ -447,7 +448,7 @@ impl Bench {
         self.connect_client(at, ConnId(CONN));
     }
 
-    /// A client of the person connects.
+    /// Opens an admin connection for the person.
     fn connect_client(&mut self, at: usize, conn: ConnId) {
         let lineage = crate::Lineage::default();
         self.input(at, In::IpcOpened { conn, tier: Tier::Admin, lineage });
@@ -486,7 +487,7 @@ impl Bench {
         self.input(session.daemon, In::IpcClosed { conn: ConnId(session.conn) });
     }
 
-    /// A call of a session.
+    /// Makes a call as a session.
     pub(crate) fn ask(
         &mut self,
         session: &Session,
@@ -497,7 +498,7 @@ impl Bench {
         self.call(session.daemon, session.conn, method, params)
     }
 
-    /// A call. The error is its code.
+    /// Makes a call. An error is returned as its code.
     pub(crate) fn call(
         &mut self,
         at: usize,
@@ -525,32 +526,32 @@ impl Bench {
         id
     }
 
-    /// The answer to a call, once.
+    /// Removes and returns a call's answer.
     pub(crate) fn answer(&mut self, at: usize, id: &str) -> Option<Result<Value, String>> {
         let answer = self.daemons[at].answers.remove(id)?;
         Some(answer.map_err(|error| error["data"]["code"].as_str().unwrap().to_owned()))
     }
 
-    /// The error of a call that was answered with one, whole.
+    /// Returns the full error with which a call was answered.
     pub(crate) fn error(&mut self, at: usize, id: &str) -> Value {
         self.daemons[at].answers.remove(id).expect("an answer").expect_err("an error")
     }
 
-    /// Sends a text and gives its envelope's id.
+    /// Sends a text and returns its envelope's id.
     pub(crate) fn send(&mut self, from: &Session, to: &str, text: &str) -> String {
         let params = json!({"to": to, "parts": [{"text": text}]});
         let result = self.ask(from, "msg.send", params).unwrap();
         result["results"][0]["envelopeId"].as_str().unwrap().to_owned()
     }
 
-    /// The texts in a session's inbox, oldest first.
+    /// Returns the texts in a session's inbox, oldest first.
     pub(crate) fn texts(&mut self, session: &Session) -> Vec<String> {
         let result = self.ask(session, "inbox.list", json!({"limit": 200})).unwrap();
         let items = result["items"].as_array().unwrap();
         items.iter().rev().map(|item| item["preview"].as_str().unwrap().to_owned()).collect()
     }
 
-    /// The stage, and the code, of something a session sent.
+    /// Returns the stage and code of a session's sent message.
     pub(crate) fn stage(&mut self, session: &Session, id: &str) -> String {
         let result = self.ask(session, "item.read", json!({"id": id})).unwrap();
         let stage = result["stage"].as_str().unwrap();
@@ -560,7 +561,8 @@ impl Bench {
         }
     }
 
-    /// Has a daemon ask for entries that its relay does not answer, and gives the request's name.
+    /// Makes a daemon request roster entries from a relay that does not answer, and returns the
+    /// request's id.
     pub(crate) fn ask_for_more(&mut self, at: usize) -> Req {
         self.relay.silent = true;
         let mut env = self.forge(0, at, mail("nobody", "x"));
@@ -571,7 +573,7 @@ impl Bench {
         self.relay.last_sync(at).req
     }
 
-    /// What a daemon says went wrong with its relay last.
+    /// Returns a daemon's last relay error.
     pub(crate) fn last_error(&self, at: usize) -> Option<&'static str> {
         self.engine(at).link.last_error().map(|error| error.words)
     }
@@ -620,13 +622,13 @@ impl Daemon {
         }
     }
 
-    /// The events of a type.
+    /// Returns the events of a type.
     pub(crate) fn events_of(&self, kind: &str) -> Vec<&Value> {
         self.events.iter().filter(|event| event["type"] == kind).collect()
     }
 }
 
-/// A home that joined this team.
+/// Builds the database of a home that joined this team.
 pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
     let store = Store::memory(&LAYOUT, &[]).unwrap();
     let me = verified.member(keys.machine()).unwrap();
@@ -648,7 +650,8 @@ pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
     })
 }
 
-/// A home whose person lets the agents of everybody else in the team ask theirs, as all their devices know.
+/// Adds grants that accept requests from every other member's agents, already synced to all the
+/// person's devices.
 pub(crate) fn opened(store: Store, verified: &Roster, keys: &IdentityFile) -> Store {
     let me = verified.member(keys.machine()).unwrap();
     let own = PersonId::from(&me.person);
@@ -677,7 +680,7 @@ pub(crate) fn opened(store: Store, verified: &Roster, keys: &IdentityFile) -> St
     })
 }
 
-/// Writes to a store while no daemon has it.
+/// Writes to a database while no daemon is using it.
 pub(crate) fn write(
     store: Store,
     act: impl FnOnce(&mut Tx<'_>) -> Result<(), StoreError> + 'static,

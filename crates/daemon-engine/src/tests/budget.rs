@@ -1,4 +1,5 @@
-//! What one machine may send here: deferred, never refused, while it can still be taken.
+//! Tests the per-device inbound budget: excess mail is deferred rather than refused while it can
+//! still be accepted.
 //! Spec: §8.3 "Rate limit", "Quota"
 
 use messaging_core::envelope::SealedType;
@@ -12,10 +13,10 @@ use crate::config::Quota;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-/// Bob, with a session, and budgets that are full.
+/// Builds a bench in which Bob has a session and full budgets.
 fn bench() -> Bench {
     let mut bench = Bench::connected(&TWO);
-    // A terminal: the loop guard leaves it alone.
+    // Use a terminal, which the loop guard ignores.
     bench.session(1, "web", json!({"agent": "cli"}));
     bench.advance(61_000);
     bench
@@ -42,7 +43,7 @@ fn a_backlog_is_taken_at_the_budgets_pace_in_order_and_none_of_it_refused() {
     assert_eq!(filed(&bench), 60);
     assert!(!bench.acked(1, &sent[60]) && !bench.is_seen(1, &sent[60]));
     assert_eq!(bench.answer_to(1, 0, &sent[60]), None);
-    // The relay sends it again meanwhile: nothing comes of that.
+    // A redelivery in the meantime has no effect.
     bench.deliver(1, &sent[60]);
     assert_eq!(filed(&bench), 60);
     bench.advance(1_000);
@@ -76,12 +77,12 @@ fn a_flood_of_ten_thousand_is_taken_in_order_at_the_budgets_pace_and_none_of_it_
     const FLOOD: usize = 10_000;
     let mut bench = bench();
     bench.configure(1, |config| config.quota = Quota { items: None, bytes: None });
-    // Who floods does not listen.
+    // The flooding sender reads no receipts.
     bench.kill(0);
     bench.advance(61_000);
     let sent = flood(&mut bench, FLOOD, |n| mail("web", &format!("{n}")));
     assert_eq!(filed(&bench), 60, "no more than the budget, however fast they come");
-    // The relay keeps what is not acknowledged, and sends the oldest of it again, so many at a time.
+    // The relay keeps unacknowledged envelopes, and redelivers the oldest in batches.
     let began = bench.now.mono;
     let mut next = 0;
     while next < FLOOD {
@@ -102,7 +103,7 @@ fn a_flood_of_ten_thousand_is_taken_in_order_at_the_budgets_pace_and_none_of_it_
     let acked: std::collections::BTreeSet<String> =
         bench.relay.acks_by(1).iter().map(ToString::to_string).collect();
     assert!(sent.iter().all(|env| acked.contains(env["id"].as_str().unwrap())));
-    // Each was answered, or its answer waits its turn; none was refused.
+    // Each was answered or has a receipt queued, and none was refused.
     let answers = bench.receipts(1, 0);
     assert!(answers.iter().all(|(_, stage)| stage == "delivered"));
 }
@@ -146,7 +147,7 @@ fn what_would_expire_first_is_dropped_and_told_once_a_minute() {
     flood(&mut bench, 60, |_| mail("web", "x"));
     let old = || Forged { age_ms: TTL_MS - 60_000, ..mail("web", "x") };
     let dropped = flood(&mut bench, 3, |_| old());
-    // The answers wait behind the receipts of the sixty.
+    // The answers wait behind the receipts for the first sixty messages.
     bench.advance(10_000);
     assert!(dropped.iter().all(|env| bench.acked(1, env) && bench.is_seen(1, env)));
     let told = |bench: &Bench, sent: &[Value]| {
@@ -154,7 +155,7 @@ fn what_would_expire_first_is_dropped_and_told_once_a_minute() {
     };
     assert_eq!(told(&bench, &dropped), 1);
     assert_eq!(bench.answer_to(1, 0, &dropped[0]).as_deref(), Some("rejected rate_limited"));
-    // There is room for a redelivery: it waits.
+    // There is time for a redelivery before expiry, so the envelope waits.
     flood(&mut bench, 10, |_| mail("web", "x"));
     let waits = flood(&mut bench, 1, |_| Forged { age_ms: TTL_MS - 62_000, ..mail("web", "x") });
     assert!(!bench.acked(1, &waits[0]));
@@ -261,7 +262,7 @@ fn local_mail_is_budgeted_per_sending_session() {
 
 #[test]
 fn fifty_agents_exchange_200_messages_a_minute_for_longer_than_any_window() {
-    // Everybody writes to their neighbour, or to the first.
+    // Each agent writes to its neighbour, or to the first agent.
     let shapes: [fn(usize) -> usize; 2] = [|n| (n + 1) % 50, |n| usize::from(n == 0)];
     for to in shapes {
         let mut bench = Bench::connected(&TWO);
@@ -333,7 +334,7 @@ fn two_agents_that_answer_each_other_are_stopped_and_a_terminal_is_not() {
     };
     assert_eq!(refused(&mut bench, "me", 40), 0);
     assert_eq!(refused(&mut bench, "api", 35), 5);
-    // A name that the machine makes up counts against the machine.
+    // A session name that the device makes up counts against the device.
     assert_eq!(refused(&mut bench, "made-up", 35), 5);
     assert_eq!(refused(&mut bench, "made-up-2", 3), 3);
     bench.advance(600_000);

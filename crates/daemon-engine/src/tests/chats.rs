@@ -1,4 +1,4 @@
-//! The person's conversations, rule by rule: lines, their delivery, channels, and how they are read.
+//! Tests the person's conversations: chat messages, their delivery, channels and reading.
 //! Spec: §6.8, §8.2 "Chats"
 
 mod channels;
@@ -21,10 +21,10 @@ use super::bench::{Bench, CONN, Session};
 use super::forge::{Forged, personal};
 use crate::store::lines::{self as rows, LineRow};
 
-/// Two persons with two machines each, and one with one.
+/// Two persons with two devices each, and one person with one device.
 const TEAM: [(&str, &str); 5] =
     [("alice", "laptop"), ("alice", "pad"), ("bob", "desk"), ("bob", "phone"), ("carol", "pc")];
-/// Where they stand in the bench.
+/// The devices' indexes in the bench.
 const ALICE: usize = 0;
 const ALICE_PAD: usize = 1;
 const BOB: usize = 2;
@@ -39,17 +39,17 @@ fn bench() -> Bench {
     bench
 }
 
-/// The person of a daemon writes a line.
+/// Sends a chat message as a daemon's person.
 fn say(bench: &mut Bench, at: usize, room: &str, text: &str) -> Result<Value, String> {
     bench.call(at, CONN, "person.send", json!({"conversation": room, "text": text}))
 }
 
-/// A session writes a line.
+/// Sends a chat message as a session.
 fn agent_says(bench: &mut Bench, from: &Session, to: &str, text: &str) -> Result<Value, String> {
     bench.ask(from, "msg.send", json!({"to": to, "parts": [{"text": text}]}))
 }
 
-/// The lines of a room, oldest first.
+/// Returns a room's messages, oldest first.
 fn lines(bench: &mut Bench, at: usize, room: &str) -> Vec<Value> {
     let page = bench.call(at, CONN, "conv.read", json!({"conversation": room, "limit": 100}));
     page.map(|page| page["lines"].as_array().unwrap().clone()).unwrap_or_default()
@@ -59,14 +59,15 @@ fn texts(bench: &mut Bench, at: usize, room: &str) -> Vec<String> {
     lines(bench, at, room).iter().map(|line| line["text"].as_str().unwrap().to_owned()).collect()
 }
 
-/// One conversation as `conv.list` has it.
+/// Returns one conversation from `conv.list`.
 fn room(bench: &mut Bench, at: usize, room: &str) -> Value {
     let list = bench.call(at, CONN, "conv.list", json!({})).unwrap();
     let rooms = list["conversations"].as_array().unwrap();
     rooms.iter().find(|found| found["conversation"] == room).cloned().unwrap_or(Value::Null)
 }
 
-/// What a daemon sent beside receipts and presence, opened: its recipient's label and the payload.
+/// Returns the messages that a daemon sent, without receipts and presence: each with its
+/// recipient's label and decrypted payload.
 fn said(bench: &Bench, at: usize) -> Vec<(String, Value, Value)> {
     let sent = bench.relay.sent_by(at).into_iter();
     sent.filter(|env| env["type"] == "message")
@@ -80,7 +81,7 @@ fn said(bench: &Bench, at: usize) -> Vec<(String, Value, Value)> {
         .collect()
 }
 
-/// Founds a channel as the person of a daemon.
+/// Creates a channel as a daemon's person.
 fn found(bench: &mut Bench, at: usize, name: &str, persons: &[&str]) -> Value {
     let params = json!({"name": name, "persons": persons});
     let channel = bench.call(at, CONN, "channel.create", params).unwrap();
@@ -88,13 +89,13 @@ fn found(bench: &mut Bench, at: usize, name: &str, persons: &[&str]) -> Value {
     channel["channel"].clone()
 }
 
-/// A line as it is sealed, under an id of its own.
+/// Builds a chat message's payload, with an id derived from `n`.
 fn line(n: u64, text: &str) -> Value {
     json!({"kind": "message", "message": {
         "messageId": id(n), "role": "ROLE_USER", "parts": [{"text": text}]}})
 }
 
-/// A channel operation as it is sealed.
+/// Builds a channel operation's payload.
 fn op(n: u64, conv: Value) -> Value {
     let mut payload = line(n, conv["op"].as_str().unwrap());
     payload["conv"] = conv;
@@ -106,7 +107,7 @@ fn id(n: u64) -> Ulid {
     random::ulid(super::bench::START.wall, &mut SeededRandom::new(5_000 + n))
 }
 
-/// Sends something that a member's machine forged, and gives what was answered.
+/// Delivers a payload forged by a member's device, and returns the answer.
 fn arrives(
     bench: &mut Bench,
     from: usize,
@@ -120,12 +121,12 @@ fn arrives(
     bench.answer_to(to, from, &env).unwrap_or_default()
 }
 
-/// Files a line of bob's as it stands in the store, and nothing else.
+/// Inserts a chat message from Bob directly into the database, with no other effects.
 fn filed(tx: &mut messaging_store::Tx<'_>, n: u64, text: &str) -> Result<(), StoreError> {
     filed_in(tx, "dm:bob", n, text, text)
 }
 
-/// Files a line of bob's in a room, found by `fold`.
+/// Inserts a chat message from Bob into a room, indexed under `fold`.
 fn filed_in(
     tx: &mut messaging_store::Tx<'_>,
     room: &str,

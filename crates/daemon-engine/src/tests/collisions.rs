@@ -1,4 +1,4 @@
-//! Collisions in the engine: whose edits count, who is refused, and who is told.
+//! Tests collisions in the engine: whose edits count, who is refused, and who is notified.
 
 use serde_json::{Value, json};
 
@@ -12,7 +12,7 @@ fn pair() -> (Bench, Session, Session) {
     (bench, lead, other)
 }
 
-/// Records edits in the worktree `/w`, and returns what the agent is told.
+/// Records edits in the worktree `/w`, and returns the collisions reported to the agent.
 fn edit(bench: &mut Bench, agent: &Session, paths: &[String]) -> Vec<Value> {
     let edited = Vec::from_iter(
         paths.iter().map(|path| json!({"repository": "/r", "worktree": "/w", "path": path})),

@@ -1,4 +1,5 @@
-//! The person's consent, from outside: what is delivered, held and refused, what they answer, and what their devices agree on.
+//! Black-box tests of consent: what is delivered, held or refused, the person's answers, and grant
+//! sync between their devices.
 //! Spec: §6.9
 
 mod answers;
@@ -16,7 +17,7 @@ use super::bench::{Bench, CONN, Session};
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
-/// A team that said nothing about each other: Alice's `api`, Bob's `web`, and the persons' own connections.
+/// A team without grants, with Alice's `api`, Bob's `web`, and the persons' own connections.
 struct Town {
     bench: Bench,
     alice: Session,
@@ -39,7 +40,7 @@ impl Town {
         Self { bench, alice, bob }
     }
 
-    /// Bob says something about a person.
+    /// Sets Bob's grant for a person.
     fn says(&mut self, person: &str, levels: Value) -> Value {
         self.try_says(1, person, levels).unwrap()
     }
@@ -54,14 +55,14 @@ impl Town {
         set.map(|set| set["grant"].clone())
     }
 
-    /// Alice's agent writes to Bob's.
+    /// Sends mail from Alice's agent to Bob's.
     fn writes(&mut self, text: &str) -> String {
         let id = self.bench.send(&self.alice, "bob/web", text);
         self.bench.advance(1_000);
         id
     }
 
-    /// Alice's agent asks Bob's to do a task.
+    /// Sends a task request from Alice's agent to Bob's.
     fn asks(&mut self, text: &str) -> (String, String) {
         let params = json!({"to": "bob/web", "kind": "task", "parts": [{"text": text}]});
         let sent = self.bench.ask(&self.alice, "msg.send", params).unwrap()["results"][0].clone();
@@ -99,7 +100,7 @@ impl Town {
         self.bench.texts(&self.bob)
     }
 
-    /// The class of the newest item in Bob's inbox.
+    /// Returns the consent class of the newest item in Bob's inbox.
     fn class(&mut self) -> String {
         let page = self.bench.ask(&self.bob, "inbox.list", json!({})).unwrap();
         page["items"][0]["consent"].as_str().unwrap().to_owned()
@@ -123,7 +124,7 @@ impl Town {
     }
 }
 
-/// Takes a machine off the team.
+/// Removes a device from the team.
 fn remove(bench: &mut Bench, at: usize) {
     let op = messaging_core::roster::Op::MemberRemove { machine: bench.machine(at) };
     let entry = super::roster::entry(bench, &op, bench.now.wall);

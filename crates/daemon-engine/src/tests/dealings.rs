@@ -1,4 +1,5 @@
-//! `conv.read` of an agent, `agents.list` and `agents.read`: what a session exchanged, looked at and not touched.
+//! Tests `conv.read` of an agent, `agents.list` and `agents.read`, which show a session's exchanges
+//! without changing them.
 //! Spec: §8.2 "conv.read", "Your agents"
 
 use serde_json::{Value, json};
@@ -43,7 +44,7 @@ impl Talk {
         self.bench.ask(&self.api, "conv.read", params)
     }
 
-    /// One word for each entry of a page.
+    /// Summarizes each entry of a page in one word.
     fn words(page: &Value) -> Vec<String> {
         let entries = page["entries"].as_array().unwrap();
         entries
@@ -72,7 +73,8 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
         talk.send(true, "bob/web@desk", "find it", json!({"kind": "task"}))["taskId"].clone();
     talk.send(true, "bob/web@desk", "and more", json!({"taskId": task}));
     talk.send(false, "alice/api", "do this", json!({"kind": "task"}));
-    // Any machine of that person is the same agent; another agent and another session are others.
+    // The same agent name on any of that person's devices is the same peer. Another agent or
+    // another session is a separate conversation.
     talk.send(true, "bob/web@pc", "three", json!({}));
     talk.send(true, "bob/other", "not this", json!({}));
     let working = json!({"taskId": task, "state": "TASK_STATE_WORKING"});
@@ -104,7 +106,7 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
         let is_out = entry["direction"] == "out" && entry["type"] == "mail";
         assert_eq!(is_out, entry.get("preview").is_none() && entry["type"] == "mail", "{entry}");
     }
-    // Somebody never met is an empty page.
+    // An unknown peer gives an empty page.
     assert_eq!(talk.read("carol/x", json!({})).unwrap()["entries"], json!([]));
 }
 

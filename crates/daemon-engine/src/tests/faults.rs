@@ -1,4 +1,5 @@
-//! Every write of a conversation fails, lost or applied but reported lost; in the end everything is as if none had.
+//! Fails each write of a conversation in turn, either lost or applied but reported as lost. The
+//! outcome must equal that of a run without faults.
 //! Spec: §7 "Store failures", §8.8
 
 use messaging_store::{Fault, FaultPlan, How, StoreError};
@@ -24,7 +25,8 @@ fn scene() -> Scene {
 }
 
 impl Scene {
-    /// One message, repeated under its key until the call says that it was taken; then read and answered.
+    /// Sends one message, retrying with its idempotency key until it is accepted, then reads and
+    /// answers it.
     fn play(&mut self) {
         let ask = json!({"to": "bob/web", "parts": [{"text": "ping"}], "idempotencyKey": "k1"});
         self.persist(0, "msg.send", ask);
@@ -75,7 +77,8 @@ impl Scene {
         }
     }
 
-    /// Nothing was lost, nothing shown twice, no stage lied, and nothing was acknowledged that was not kept.
+    /// Asserts that nothing was lost or shown twice, every stage was accurate, and nothing was
+    /// acknowledged without being stored.
     fn check(&mut self) {
         let bench = &mut self.bench;
         assert_eq!(bench.texts(&self.bob), ["ping"]);
@@ -90,7 +93,7 @@ impl Scene {
         assert_eq!(bench.count(0, &stage("replied")), 1);
         assert_eq!(bench.count(1, &stage("delivered")), 1);
         assert!(bench.relay.all_acked());
-        // Memory and store say the same after a restart.
+        // A restart must find the same state in the database as was in memory.
         let heads: Vec<_> = (0..2).map(|at| bench.engine(at).realm.head()).collect();
         bench.configure(0, |_| {});
         bench.configure(1, |_| {});
@@ -99,7 +102,7 @@ impl Scene {
     }
 }
 
-/// How many steps a daemon's store takes in the undisturbed scene.
+/// Returns how many database steps a daemon takes in a run without faults.
 fn steps(who: usize) -> u64 {
     let mut scene = scene();
     scene.bench.set_faults(who, FaultPlan::none());
@@ -201,7 +204,7 @@ fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
     assert_eq!(bench.ask(&scene.alice, "msg.send", ask), Err("internal".into()));
     bench.advance(5_000);
     assert_eq!(first(bench), before);
-    // An entry whose write failed is another matter.
+    // A failed write of a roster entry does make the daemon verify the chain again.
     bench.set_faults(0, FaultPlan::nth(0, How::Lost, StoreError::Full));
     let op = messaging_core::roster::Op::MemberRole {
         machine: bench.machine(1),

@@ -1,4 +1,4 @@
-//! Envelopes as a test likes them, signed or not.
+//! Builds arbitrary envelopes for tests, signed or unsigned.
 
 use messaging_core::domain::Domain;
 use messaging_core::envelope::{End, SealedType};
@@ -15,18 +15,18 @@ use serde_json::{Value, json};
 
 use super::bench::Bench;
 
-/// What to put into an envelope.
+/// The contents of a forged envelope.
 pub(crate) struct Forged {
     pub(crate) kind: SealedType,
     pub(crate) from_agent: Option<&'static str>,
     pub(crate) to_agent: Option<&'static str>,
     pub(crate) reply_to: Option<Ulid>,
     pub(crate) payload: Value,
-    /// How long before now it was sent, ms.
+    /// The envelope's age, in ms.
     pub(crate) age_ms: u64,
 }
 
-/// Mail between two agents.
+/// Builds mail between two agents.
 pub(crate) fn mail(to: &'static str, text: &str) -> Forged {
     Forged {
         kind: SealedType::Message,
@@ -38,7 +38,7 @@ pub(crate) fn mail(to: &'static str, text: &str) -> Forged {
     }
 }
 
-/// Something from a person or a device to a person or a device.
+/// Builds an envelope with no agent at either end.
 pub(crate) fn personal(kind: SealedType, payload: Value) -> Forged {
     Forged { kind, from_agent: None, to_agent: None, reply_to: None, payload, age_ms: 0 }
 }
@@ -47,13 +47,13 @@ pub(crate) fn message(text: &str) -> Value {
     json!({"messageId": "01HF7YAT00AAAAAAAAAAAAAAAA", "role": "ROLE_USER", "parts": [{"text": text}]})
 }
 
-/// A receipt about `id`.
+/// Builds a receipt for `id`.
 pub(crate) fn receipt(id: &str, stage: &str) -> Forged {
     personal(SealedType::Receipt, json!({"ref": id, "stage": stage}))
 }
 
 impl Bench {
-    /// Seals and signs an envelope from one member's machine to another's, with an id of its own.
+    /// Seals and signs an envelope from one member's device to another's, with a unique id.
     pub(crate) fn forge(&mut self, from: usize, to: usize, forged: Forged) -> Value {
         self.relay.forged += 1;
         let mut rng = SeededRandom::new(900 + self.relay.forged);
@@ -89,7 +89,7 @@ impl Bench {
         seal(&request, random::bytes(&mut rng), random::bytes(&mut rng)).unwrap().envelope
     }
 
-    /// Signs a presence as a member's machine.
+    /// Signs a presence as a member's device.
     pub(crate) fn forge_presence(&mut self, from: usize, payload: &PresencePayload) -> Value {
         self.relay.forged += 1;
         let ts = self.now.wall;
@@ -106,7 +106,7 @@ impl Bench {
         presence(&request, &self.daemons[from].keys.identity.signing).unwrap().envelope
     }
 
-    /// Signs a changed envelope again, as the member's machine.
+    /// Signs a modified envelope again, as a member's device.
     pub(crate) fn sign(&self, by: usize, mut env: Value) -> Value {
         env.as_object_mut().unwrap().remove("sig");
         let key = &self.daemons[by].keys.identity.signing;
@@ -137,14 +137,14 @@ impl Bench {
         self.relay.acks_by(at).iter().any(|id| id == env["id"].as_str().unwrap())
     }
 
-    /// What is sealed in an envelope for a member's machine.
+    /// Decrypts an envelope addressed to a member's device.
     pub(crate) fn opened(&self, to: usize, env: &Value) -> Value {
         let checked = messaging_core::envelope::Checked::read(env.clone()).unwrap();
         let enc = [&self.daemons[to].keys.identity.enc];
         messaging_core::seal::testing::open_unverified(&checked, &enc).unwrap().raw
     }
 
-    /// What a daemon sealed into an envelope, opened with its recipient's key.
+    /// Decrypts an envelope that a daemon sent, with its recipient's key.
     pub(crate) fn open(&self, env: &Value) -> Value {
         let to = super::relay::device(env, "to");
         let keys =
@@ -154,7 +154,7 @@ impl Bench {
         messaging_core::seal::testing::open_unverified(&checked, &enc).unwrap().raw
     }
 
-    /// What a daemon answered to envelopes, opened: `(ref, stage, code)` of each receipt that it sent to `to`.
+    /// Returns `(ref, stage, code)` for each receipt that a daemon sent to `to`.
     pub(crate) fn receipts(&self, from: usize, to: usize) -> Vec<(String, String)> {
         let keys = &self.daemons[to].keys;
         let opened = |env: Value| {
@@ -171,7 +171,7 @@ impl Bench {
         sent.filter(|env| super::relay::device(env, "to") == to).filter_map(opened).collect()
     }
 
-    /// The one answer to an envelope; none when there was none.
+    /// Returns the single receipt for an envelope, or `None` if there was none.
     pub(crate) fn answer_to(&self, from: usize, to: usize, env: &Value) -> Option<String> {
         let id = env["id"].as_str().unwrap();
         let mut answers: Vec<String> = self
@@ -184,7 +184,7 @@ impl Bench {
         answers.pop()
     }
 
-    /// Whether a daemon remembers an envelope as judged.
+    /// Whether a daemon has marked an envelope as seen.
     pub(crate) fn is_seen(&self, at: usize, env: &Value) -> bool {
         let id = env["id"].as_str().unwrap();
         self.count(at, &format!("SELECT count(*) FROM seen WHERE id = '{id}'")) == 1

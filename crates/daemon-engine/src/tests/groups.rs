@@ -1,4 +1,4 @@
-//! Groups, notes and peek: who may do what, and what a session's end takes along.
+//! Tests groups, notes and peek: who may do what, and what is deleted when a session ends.
 //! Spec: §11 "Groups, notes and peek"
 
 use serde_json::{Value, json};

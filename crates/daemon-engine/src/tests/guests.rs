@@ -1,4 +1,4 @@
-//! Guests: their text is always guarded, and nothing of them leaves the device.
+//! Tests guests: their text is always guarded, and nothing about them leaves the device.
 //! Spec: §8.2 "Guests"
 
 use messaging_core::random::below;
@@ -17,7 +17,7 @@ fn register(bench: &mut Bench) -> Session {
     guest
 }
 
-/// Collects the class of every item from the guest, wherever it stands in a result or an event.
+/// Collects the consent class of every item from the guest, anywhere in a result or an event.
 fn classes(value: &Value, found: &mut Vec<Value>) {
     if value["from"]["agent"] == NAME {
         found.push(value["consent"].clone());

@@ -1,4 +1,5 @@
-//! Heads that members name: one that is ahead is fetched or withheld, one that contradicts raises the alarm.
+//! Tests the heads that members claim: a newer head is fetched or reported as withheld, and a
+//! contradicting one raises the alarm.
 //! Spec: §5 "Roster head check", §4
 
 use messaging_core::roster::{Op, Roster};
@@ -19,7 +20,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
     bench.advance(3_000);
     let op = invite(&mut bench);
     let new = entry(&bench, &op, bench.now.wall);
-    // Everybody but bob hears of it.
+    // Every device except Bob's receives the entry.
     bench.relay.roster.apply(&new, None).unwrap();
     let first = bench.forge(0, 1, mail("web", "first"));
     let second = bench.forge(0, 1, mail("web", "second"));
@@ -29,7 +30,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
     let third = bench.forge(2, 1, mail("web", "of another sender"));
     bench.deliver(1, &third);
     assert!(bench.texts(&bob).is_empty());
-    // The page comes late.
+    // The roster page arrives late.
     bench.relay.silent = false;
     let link = bench.daemons[1].link.unwrap();
     let asked: Vec<_> = bench
@@ -67,7 +68,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
         bench.last_error(1),
         Some("the relay withholds roster entries that a member has seen")
     );
-    // Again: still withheld, and the proof is kept once.
+    // On redelivery the entries are still withheld, and the evidence is stored only once.
     bench.deliver(1, &env);
     assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Ahead), 1);
     let before = bench.relay.sent_by(1).len();
@@ -75,7 +76,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
     bench.advance(120_000);
     assert_eq!(bench.relay.sent_by(1).len(), before, "sends pause");
     assert_eq!(bench.stage(&bob, &id), "accepted");
-    // The entries come after all, and the relay sends it again.
+    // The entries finally arrive, and the relay redelivers the envelope.
     bench.relay.shows = None;
     bench.advance(10_000);
     bench.deliver(1, &env);
@@ -118,7 +119,7 @@ fn nobody_but_its_signer_can_claim_to_have_seen_more() {
     assert_eq!(bench.relay.heard_from(1, "roster.sync"), 0);
 }
 
-/// A second history of the team, which carol was shown.
+/// Builds a second history of the team, which Carol was shown.
 pub(super) fn other_history(bench: &Bench) -> Roster {
     let signing = &bench.daemons[0].keys.identity.signing;
     let mut other = Roster::new();
@@ -157,7 +158,7 @@ fn a_contradicting_head_raises_an_alarm_that_survives_a_restart() {
     assert_eq!(raised.2, theirs.hash);
     assert_eq!(json!(raised.3), env["id"]);
 
-    // Presence from the same side: no second alarm, no answer.
+    // A redelivery raises no second alarm and gets no answer.
     bench.deliver(1, &env);
     bench.configure(1, |_| {});
     assert_eq!(alarm(&bench), raised);

@@ -1,4 +1,5 @@
-//! A relay that sends anything at all: nothing of it breaks a daemon, and an honest relay afterwards finds it well.
+//! Tests that arbitrary frames from a relay do not break a daemon, which still works with an honest
+//! relay afterwards.
 //! Spec: §7, §12
 
 use messaging_core::random::{self, Random as _};
@@ -11,7 +12,7 @@ use super::forge::{mail, receipt};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-/// Frames that a relay may well send, to be bent.
+/// Returns plausible relay frames, to be mutated.
 fn frames(bench: &mut Bench) -> Vec<Value> {
     let env = bench.forge(0, 1, mail("web", "x"));
     let about = env["id"].as_str().unwrap().to_owned();
@@ -42,7 +43,7 @@ fn frames(bench: &mut Bench) -> Vec<Value> {
     ]
 }
 
-/// Changes one member or item, somewhere.
+/// Mutates one randomly chosen field or array item.
 fn bend(value: &mut Value, rng: &mut SeededRandom) {
     let pick =
         |rng: &mut SeededRandom, n: usize| usize::try_from(random::below(rng, n as u64)).unwrap();
@@ -162,7 +163,8 @@ fn signed_envelopes_bent_by_their_sender_break_nothing() {
             bench.advance(5_000);
         }
     }
-    // Whoever claims to have seen more stops the sends until it is out of the team; nothing else may.
+    // A member that claims a newer head pauses sending until it leaves the team. Nothing else may
+    // do so.
     if !bench.engine(1).realm.sends_paused() {
         is_well(&mut bench, &alice, &bob);
     }

@@ -1,4 +1,5 @@
-//! The receiver's order: what each wrong envelope is answered, and what is remembered of it.
+//! Tests the receiver's verification order: the answer to each invalid envelope, and whether it is
+//! marked as seen.
 //! Spec: §5 "Receiver verification order"
 
 use messaging_core::envelope::SealedType;
@@ -23,14 +24,14 @@ fn bench() -> Bench {
     bench
 }
 
-/// Delivers to bob what alice is said to have sent.
+/// Delivers to Bob an envelope that claims to be from Alice, and checks the outcome.
 #[track_caller]
 fn check(bench: &mut Bench, env: &Value, answer: Option<&str>, seen: bool) {
     bench.deliver(1, env);
     assert!(bench.acked(1, env), "not acknowledged");
     assert_eq!(bench.answer_to(1, 0, env).as_deref(), answer);
     assert_eq!(bench.is_seen(1, env), seen, "seen");
-    // The same once more is acknowledged, and nothing else happens.
+    // A redelivery is acknowledged, and has no other effect.
     bench.deliver(1, env);
     assert_eq!(bench.answer_to(1, 0, env).as_deref(), answer);
 }
@@ -305,7 +306,7 @@ fn an_item_whose_mark_is_gone_is_neither_filed_again_nor_refused() {
     });
     bench.start(1, store);
     bench.advance(2_000);
-    // Its session is gone too: that is no reason to say that it was not delivered.
+    // The envelope's session has ended too, but that must not cause a rejection of delivered mail.
     bench.deliver(1, &env);
     assert!(bench.is_seen(1, &env));
     assert_eq!(bench.count(1, "SELECT count(*) FROM inbox"), 1);

@@ -1,4 +1,5 @@
-//! A key directory for the daemons of a test: the real one with its relay, in memory, and an account service that signs what it is asked to.
+//! A key directory for test daemons: the real directory and relay, in memory, with an account
+//! service that signs any request.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, Ipv4Addr};
@@ -24,10 +25,10 @@ use serde_json::json;
 use super::bench::URL;
 use crate::turn::input::LinkId;
 
-/// The organisation of whoever has an address there.
+/// The domain of the test organisation.
 pub(crate) const ORG: &str = "example.org";
 
-/// A directory.
+/// A test key directory.
 pub(crate) struct Directory {
     engine: Loop<RelayEngine>,
     issuer: Issuer,
@@ -38,14 +39,14 @@ pub(crate) struct Directory {
     rng: SeededRandom,
     frames: VecDeque<(usize, LinkId, String)>,
     hang_ups: VecDeque<(usize, LinkId, u16)>,
-    /// Every frame it heard, by daemon.
+    /// Every frame that the directory received, by daemon.
     pub(crate) heard: Vec<(usize, ClientFrame)>,
-    /// It answers each of the next requests of this name with a refusal instead.
+    /// Errors to inject into the next requests with these names.
     pub(crate) refuses: VecDeque<(&'static str, Code)>,
 }
 
 impl Directory {
-    /// A new directory, before its first epoch.
+    /// Creates a directory, before its first epoch.
     pub(crate) fn new(now: Now) -> Self {
         let own = origin(URL).unwrap();
         let config = DirectoryConfig {
@@ -89,7 +90,7 @@ impl Directory {
         directory
     }
 
-    /// What a home pins of it.
+    /// Returns the pins that a home stores for this directory.
     pub(crate) fn pins() -> Pins {
         let url = RelayUrl::parse(URL).unwrap();
         let key = *SigningKey::from_seed(&[6; 32]).machine();
@@ -98,19 +99,20 @@ impl Directory {
         Pins::new(url, issuer, resource, key, vec![ORG.to_owned()]).unwrap()
     }
 
-    /// The person of an address: one account an address.
+    /// Returns the person for an email address. Each address has one account.
     pub(crate) fn person(email: &str) -> PersonId {
         PersonId::from(&person(&account(email)))
     }
 
-    /// A token for a device of whoever has this address. What stands behind a `#` makes it another account of the same address.
+    /// Issues a token for a device of the person with this address. A suffix after `#` selects
+    /// another account with the same address.
     pub(crate) fn token(&self, email: &str, device: &MachineId, at: Ms) -> String {
         let name = email.split('@').next().unwrap();
         let name = format!("{}{}", name[..1].to_uppercase(), &name[1..]);
         self.token_for(email, &name, device, at)
     }
 
-    /// The same for somebody who calls themself so.
+    /// Issues such a token with a custom display name.
     pub(crate) fn token_for(&self, email: &str, name: &str, device: &MachineId, at: Ms) -> String {
         let mut claims = host_claims(&account(email), device, at);
         claims["email"] = json!(email.split('#').next().unwrap());
@@ -118,7 +120,7 @@ impl Directory {
         self.issuer.sign(&claims)
     }
 
-    /// What the account service answers: its keys, whatever is asked.
+    /// Returns the account service's response, which is its keys for any request.
     pub(crate) fn web(&self) -> WebAnswer {
         WebAnswer { status: 200, retry_after_ms: None, body: self.keys() }
     }
@@ -130,7 +132,7 @@ impl Directory {
         self.jwks.clone().unwrap_or_else(|| json!({"keys": [key]}).to_string()).into_bytes()
     }
 
-    /// When it has something to do.
+    /// Returns the directory's next deadline.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.engine.deadline()
     }

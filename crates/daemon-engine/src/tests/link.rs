@@ -1,4 +1,4 @@
-//! The conversation with the relay, and the outbox that it empties.
+//! Tests the relay connection and the sending of the outbox.
 //! Spec: §7 "Connecting", "`send`"
 
 use std::collections::BTreeSet;
@@ -190,7 +190,8 @@ fn a_burst_leaves_at_once_and_the_relay_owes_at_most_64_answers() {
     assert_eq!(bench.relay.sent_by(0).len(), 64);
 }
 
-/// Sends one message whose first `nacks` are answered with `code`, and gives what became of it over time.
+/// Sends one message whose first `nacks` attempts are rejected with `code`. Returns the bench, the
+/// sender and the message id.
 fn nacked(code: Code, after: Option<u64>, nacks: usize) -> (Bench, super::bench::Session, String) {
     let mut bench = Bench::connected(&TWO);
     let alice = bench.session(0, "api", json!({}));
@@ -226,14 +227,14 @@ fn a_refusal_for_now_is_tried_again_with_a_growing_wait() {
 
 #[test]
 fn mail_refused_for_the_relays_own_sake_goes_as_soon_as_the_relay_is_well() {
-    // It was full, and is another process now.
+    // The relay was full, and has since restarted.
     let (mut bench, alice, id) = nacked(Code::RateLimited, Some(300_000), 1);
     assert_eq!(bench.stage(&alice, &id), "accepted");
     bench.cut(0);
     bench.advance(2_000);
     assert_eq!(bench.stage(&alice, &id), "delivered");
 
-    // It could not write, and writes again.
+    // The relay could not write, and has since recovered.
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let alice = bench.session(0, "api", json!({}));
     let bob = bench.session(1, "web", json!({}));
@@ -253,7 +254,7 @@ fn what_the_relay_alone_cannot_store_does_not_go_again_with_all_other_mail() {
     let bob = bench.session(1, "web", json!({}));
     bench.session(2, "web", json!({}));
     bench.advance(3_000);
-    // It has each of the others.
+    // The relay already has each of the other envelopes.
     let fails = (Code::Internal, None);
     let has = (Code::Duplicate, None);
     bench.relay.nacks.extend([fails, has, fails, has, has]);
@@ -391,7 +392,7 @@ fn a_member_that_went_is_told_nothing_and_costs_nothing() {
     let id = bench.send(&alice, "bob/web", "x");
     let op = Op::MemberRemove { machine: bench.machine(0) };
     let signing = bench.daemons[0].keys.identity.signing.clone();
-    // A second admin, so that the first may go.
+    // Add a second admin, so that the first can be removed.
     let role =
         Op::MemberRole { machine: bench.machine(1), role: messaging_core::roster::Role::Admin };
     for op in [role, op] {
@@ -427,7 +428,8 @@ fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
     let right = bench.now.wall;
-    // Only this machine's clock is wrong: what it seals before is good, what the relay says is heard too late.
+    // Only this device's clock is wrong. What it sealed earlier is valid, but the relay's answer
+    // arrives after the jump.
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "patience");
     let env = bench.relay.sent_by(0).pop().unwrap();
@@ -446,7 +448,7 @@ fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
     bench.admin(0);
-    // The link died in its sleep, and nothing has told it so.
+    // The link died during sleep, and the daemon has not noticed.
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
     bench.relay.silent = false;
@@ -455,7 +457,7 @@ fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
     assert_eq!(dials(&bench, 0), before + 1);
     assert!(bench.engine(0).link.is_ready());
     assert_eq!(bench.texts(&bob), ["x"]);
-    // Between two tries it does not wait for the next.
+    // During a backoff, the daemon reconnects without waiting for the next attempt.
     bench.relay.up = false;
     bench.cut(0);
     bench.advance(20_000);

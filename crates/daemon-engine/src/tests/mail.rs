@@ -1,4 +1,4 @@
-//! Mail between agents of one team, from the call to the read receipt.
+//! Tests mail between agents of one team, from the call to the read receipt.
 //! Spec: §6.1, §6.4, §8.4
 
 use messaging_core::code::Code;
@@ -61,7 +61,7 @@ fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
     let items = bench.ask(&alice, "inbox.list", json!({})).unwrap();
     assert_eq!(items["items"][0]["replyTo"], json!(id));
     assert_eq!(items["items"][0]["contextId"], sent["results"][0]["contextId"]);
-    // And nothing moves it back.
+    // Nothing moves the stage back.
     bench.ask(&bob, "item.read", json!({"id": id})).unwrap();
     assert_eq!(bench.stage(&alice, &id), "replied");
 }
@@ -82,7 +82,7 @@ fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_l
             let env = bench.forge(1, 0, reply);
             bench.deliver(0, &env);
         }
-        // Whatever goes out on the next link is refused for good.
+        // Anything sent on the next link would be rejected permanently.
         let sent = bench.relay.sent_by(0).len();
         bench.relay.nacks.push_back((Code::Expired, None));
         bench.cut(0);

@@ -1,4 +1,5 @@
-//! Who gets a folder's name, what ended agents may block, and the person's own mailbox.
+//! Tests which session gets a folder's name, what ended agents may block, and the person's own
+//! mailbox.
 //! Spec: §8.2 "Sessions"
 
 use serde_json::{Value, json};
@@ -54,7 +55,8 @@ fn mail_for_the_person_waits_until_their_mailbox_is_opened() {
     assert_eq!(bench.texts(&terminal).len(), 2);
 }
 
-/// Sends from a new connection to `web`, claiming the person's mark, and returns the mark that arrives.
+/// Sends to `web` from a new connection, claiming the typed-by-person mark, and returns the mark
+/// that arrives.
 fn mark(tier: Tier, agent: &str, is_typed: bool) -> Value {
     let mut bench = bench();
     let web: Session = bench.session(0, "web", json!({}));

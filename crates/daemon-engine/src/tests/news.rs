@@ -1,4 +1,5 @@
-//! An agent's news: what is listed, when receipts go out, who wakes it, and whose it stays.
+//! Tests an agent's news: what is listed, when receipts are sent, what wakes the agent, and which
+//! session keeps the news.
 //! Spec: §11 "After-tool delivery", §8.2 "Sessions"
 
 use serde_json::{Value, json};
@@ -45,7 +46,7 @@ impl Scene {
         self.bench.ask(&self.bob, method, params).unwrap()
     }
 
-    /// Each entry's preview, or else its type.
+    /// Returns each entry's preview, or else its type.
     fn news(&mut self, params: Value) -> Vec<String> {
         let page = self.bob("news.list", params);
         let word = |entry: &Value| {
@@ -69,7 +70,7 @@ impl Scene {
         self.bench.answer(1, call).map(Result::unwrap)
     }
 
-    /// What Alice is told about Bob's agent, once its presence has arrived.
+    /// Returns the `expect` value that Alice sees for Bob's agent, once its presence has arrived.
     fn expect(&mut self) -> Value {
         self.bench.advance(3_000);
         let contacts = self.bench.call(0, CONN, "contacts.list", json!({})).unwrap();

@@ -1,4 +1,5 @@
-//! What the person is told about: alerts of devices and alarms, the replay of a subscription, and what was seen.
+//! Tests the person's notifications: device alerts, alarms, replay on subscription and
+//! acknowledgement.
 //! Spec: §8.2 "Notices"
 
 use messaging_core::roster::{Member, Op, Role};
@@ -10,7 +11,7 @@ use crate::identity::IdentityFile;
 
 const TEAM: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("bob", "pad")];
 
-/// The notices of a daemon that were not seen, newest first.
+/// Returns a daemon's unseen notifications, newest first.
 pub(super) fn notices(bench: &mut Bench, at: usize) -> Vec<Value> {
     let list = bench.call(at, CONN, "notice.list", json!({"lines": true})).unwrap();
     list["notices"].as_array().unwrap().clone()
@@ -20,7 +21,7 @@ fn lines(notices: &[Value]) -> Vec<&str> {
     notices.iter().map(|notice| notice["line"].as_str().unwrap()).collect()
 }
 
-/// Admits another device of bob, signed by the founder.
+/// Admits another device of Bob's, in an entry signed by the team's creator.
 fn admit(bench: &mut Bench, label: &str, seed: u64) -> Member {
     let keys = IdentityFile::generate(&mut messaging_core::testing::SeededRandom::new(seed));
     let member = Member {

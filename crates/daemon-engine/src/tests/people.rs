@@ -16,19 +16,19 @@ use serde_json::{Value, json};
 use super::bench::{Bench, CONN};
 use super::forge::mail;
 
-/// Two colleagues, and somebody of no organisation.
+/// Two colleagues, and one person without an organisation.
 const THREE: [(&str, &str); 3] =
     [("alice@example.org", "laptop"), ("bob@example.org", "desk"), ("carol@home.test", "phone")];
 const ALICE: usize = 0;
 const BOB: usize = 1;
 const CAROL: usize = 2;
 
-/// What is known of somebody.
+/// Returns a daemon's details for a person.
 fn get(bench: &mut Bench, at: usize, person: &PersonId) -> Result<Value, String> {
     bench.wait(at, CONN, "people.get", json!({"person": person}))
 }
 
-/// Writes a line to somebody.
+/// Sends a chat message to a person.
 fn write(bench: &mut Bench, at: usize, to: usize, text: &str) -> Result<Value, String> {
     let conversation = format!("dm:{}", bench.person(to));
     let line = json!({"conversation": conversation, "text": text});
@@ -37,7 +37,7 @@ fn write(bench: &mut Bench, at: usize, to: usize, text: &str) -> Result<Value, S
     sent
 }
 
-/// The last line of a conversation: its text, and how far it came.
+/// Returns the text and delivery state of a conversation's last message.
 fn last(bench: &mut Bench, at: usize, with: usize) -> (String, Value) {
     let conversation = format!("dm:{}", bench.person(with));
     let read = bench.call(at, CONN, "conv.read", json!({"conversation": conversation})).unwrap();
@@ -69,7 +69,7 @@ fn whoever_is_not_known_is_read_before_they_are_shown() {
     assert_eq!(get(&mut bench, ALICE, &alice).unwrap()["person"]["relation"], "self");
     let nobody = PersonId::parse(&format!("p_{}", "a".repeat(26))).unwrap();
     assert_eq!(get(&mut bench, ALICE, &nobody).unwrap_err(), "not_found");
-    // Without the directory nobody new can be met, and who is known is known.
+    // Without the directory, new persons cannot be looked up, but cached ones still work.
     bench.relay.up = false;
     bench.cut(CAROL);
     assert_eq!(get(&mut bench, CAROL, &bob).unwrap_err(), "directory_unavailable");
@@ -113,7 +113,7 @@ fn sentences_name_a_person_as_the_directory_verified_them() {
             "For Carol: reset to the defaults: chat refused until you accept them; agent chat blocked; requests \
              to your agents refused; trust off.",
         ),
-        // Whoever was granted anything is a contact.
+        // A person with any grant counts as a contact.
         (
             &carol,
             json!({"ask": "request"}),
@@ -146,7 +146,7 @@ fn a_channel_tells_who_did_what_by_name() {
         ["Alice created #ops", "#ops reached no device of Carol: request_required"]
     );
     assert_eq!(read(&mut bench, BOB), ["Alice created #ops"]);
-    // Bob never met Carol: whoever else is in a channel is looked up.
+    // Bob never met Carol, but all members of a channel are looked up.
     assert!(bench.engine(BOB).realm.knows(&carol));
     bench.wait(ALICE, CONN, "channel.remove", json!({"name": "ops", "persons": [carol]})).unwrap();
     bench.advance(2_000);
@@ -161,7 +161,7 @@ fn whoever_could_not_be_looked_up_is_when_the_directory_is_back() {
     bench.wait(ALICE, CONN, "grant.set", hello).unwrap();
     write(&mut bench, ALICE, CAROL, "hello").unwrap();
     write(&mut bench, ALICE, BOB, "hello").unwrap();
-    // Of the three, only Bob has to read somebody now.
+    // Of the three, only Bob has to look someone up now.
     let refusal = ("dir.lookup", Code::Internal);
     bench.directory.as_mut().unwrap().refuses.extend([refusal; 3]);
     let found = json!({"name": "ops", "persons": [bob, carol]});
@@ -215,7 +215,8 @@ fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
     let block = json!({"subject": {"person": alice}, "chat": "blocked"});
     bench.wait(phone, CONN, "grant.set", block).unwrap();
     bench.advance(61_000);
-    // The last of these wait for their sender's budget, and come up one by one while the phone goes.
+    // The last of these wait for their sender's budget, and are processed one by one while the
+    // phone is removed.
     for n in 0..90 {
         let env = bench.forge(ALICE, BOB, mail("web", &format!("m{n}")));
         bench.deliver(BOB, &env);
@@ -228,7 +229,7 @@ fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
         if !bench.step() {
             let now = bench.now;
             bench.directory.as_mut().unwrap().tick(now);
-            // At this speed his link times out, and only a tick connects it again.
+            // At this speed Bob's link times out, and only a tick reconnects it.
             bench.advance(0);
         }
         bench.skip(1_100);

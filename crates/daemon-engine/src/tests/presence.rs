@@ -1,4 +1,5 @@
-//! What presence tells, how often, and what is believed of others'.
+//! Tests what presence contains, how often it is sent, and which presences from others are
+//! accepted.
 //! Spec: §6.5
 
 use messaging_core::presence::{Draft, PresencePayload, PresenceSeq};
@@ -10,7 +11,7 @@ use crate::config::Share;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-/// The body of the last presence a daemon sent.
+/// Returns the body of the last presence that a daemon sent.
 fn last(bench: &Bench, at: usize) -> Value {
     bench.relay.presence_by(at).pop().expect("a presence")["body"].clone()
 }
@@ -211,12 +212,12 @@ fn under_a_host_a_person_is_away_until_a_window_of_theirs_is_visible() {
     assert!(!says(&mut bench, true));
     assert!(says(&mut bench, false));
     assert!(!says(&mut bench, true));
-    // After a start it is not known again.
+    // After a restart, the window's state is unknown again.
     let store = bench.kill(0);
     bench.start(0, store);
     bench.advance(5_000);
     assert!(shown(&mut bench, 1));
-    // Elsewhere nothing changes.
+    // Without a host, the call changes nothing.
     let said = bench.relay.presence_by(1).len();
     bench.call(1, CONN, "person.attached", json!({"attached": false})).unwrap();
     bench.advance(3_000);

@@ -1,4 +1,4 @@
-//! What everybody above asks of the realm is what its authority says, at any time.
+//! Tests that the realm's queries always agree with its roster.
 //! Spec: §4, §9 `RealmView`
 
 use messaging_core::realm::RealmKind;
@@ -13,7 +13,7 @@ use crate::realm::Device;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-/// The founder does `op`, and both daemons hear of it.
+/// Has the team's creator append `op`, and checks both daemons after they receive it.
 fn after(bench: &mut Bench, op: &Op) {
     let entry = entry(bench, op, bench.now.wall);
     bench.relay.append(&entry);
@@ -21,7 +21,7 @@ fn after(bench: &mut Bench, op: &Op) {
     (0..2).for_each(|at| check(bench, at));
 }
 
-/// Holds the devices of a daemon against the roster that it has, and that against the relay's.
+/// Checks a daemon's devices against its roster, and its roster against the relay's.
 fn check(bench: &Bench, at: usize) {
     let realm = &bench.engine(at).realm;
     assert_eq!(realm.head(), bench.relay.roster.head());
@@ -63,7 +63,8 @@ fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write(
     let enc = *IdentityFile::generate(&mut SeededRandom::new(82)).identity.enc.public();
     after(&mut bench, &Op::MemberRekey { machine, enc });
     assert_eq!(bench.engine(1).realm.device(&machine).unwrap().enc, enc);
-    // The entry is in memory when its write fails: what is read again is without it, until the relay sends it again.
+    // The entry is already in memory when its write fails. The reload drops it until the relay
+    // sends it again.
     bench.set_faults(1, FaultPlan::nth(0, How::Lost, StoreError::Full));
     let remove = entry(&bench, &Op::MemberRemove { machine }, bench.now.wall);
     bench.relay.append(&remove);

@@ -1,4 +1,4 @@
-//! A relay in a few lines: honest by default, and dishonest where a test says so.
+//! A minimal mock relay: honest by default, and dishonest where a test configures it.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,56 +14,58 @@ use serde_json::Value;
 use super::bench::URL;
 use crate::turn::input::LinkId;
 
-/// The relay.
+/// The mock relay.
 pub(crate) struct Relay {
-    /// Whether it answers a dial.
+    /// Whether the relay accepts connections.
     pub(crate) up: bool,
-    /// The chain it shows.
+    /// The relay's roster chain.
     pub(crate) roster: Roster,
-    /// How many entries it shows; the rest it keeps to itself.
+    /// How many entries the relay reveals. It withholds the rest.
     pub(crate) shows: Option<u64>,
-    /// What it answers to each `send`, in order; then it takes everything.
+    /// Nacks for the next `send` frames, in order. After them, the relay accepts everything.
     pub(crate) nacks: VecDeque<(Code, Option<u64>)>,
-    /// What it answers to each entry, in order; then it judges them.
+    /// Nacks for the next entries, in order. After them, the relay validates entries normally.
     pub(crate) entry_nacks: VecDeque<Code>,
-    /// It takes an entry and hangs up without an answer, so often.
+    /// How many times the relay accepts an entry and disconnects without answering.
     pub(crate) swallows: u32,
-    /// It hangs up when an entry comes, and takes it behind the next refused hello: an old connection was slow.
+    /// Whether the relay disconnects on an entry and applies it only after the next refused hello,
+    /// like a slow old connection.
     pub(crate) slow_entries: bool,
     slow: Option<Value>,
-    /// So many refused hellos it comes later still.
+    /// How many more refused hellos delay that entry.
     pub(crate) slower: u32,
-    /// What the next requests of entries, a guest's or a member's, come to: a refusal, or none.
+    /// The outcomes of the next roster requests from a guest or a member: a rejection, or `None`
+    /// for success.
     pub(crate) page_nacks: VecDeque<Option<Code>>,
-    /// It takes an entry and says `internal`, so often.
+    /// How many times the relay accepts an entry but answers `internal`.
     pub(crate) denies: u32,
-    /// Frames that a guest has on one connection; then it hangs up.
+    /// How many frames a guest may send on one connection before the relay disconnects.
     pub(crate) guest_frames: u32,
-    /// It takes entries and does not say so to their author.
+    /// Whether the relay accepts entries without confirming them to their author.
     pub(crate) drops_answers: bool,
-    /// It delivers the next envelope, and its ack is lost.
+    /// Whether the relay delivers the next envelope but loses its ack.
     pub(crate) loses_ack: bool,
-    /// It takes what is sent and answers nothing.
+    /// Whether the relay receives frames without answering.
     pub(crate) silent: bool,
-    /// It keeps what was sent and delivers nothing.
+    /// Whether the relay stores envelopes without delivering them.
     pub(crate) holds_back: bool,
-    /// It sends a page larger than was asked for, or one that does not follow.
+    /// Makes the relay send a page that is larger than requested or out of sequence.
     pub(crate) page_twist: Option<PageTwist>,
-    /// It names another origin than its own.
+    /// A false origin for the relay to claim.
     pub(crate) origin: Option<String>,
     links: BTreeMap<usize, Link>,
     frames: VecDeque<(usize, LinkId, String)>,
     queue: Vec<Queued>,
-    /// Every frame it heard, by daemon.
+    /// Every frame that the relay received, by daemon.
     pub(crate) heard: Vec<(usize, ClientFrame)>,
     presence: BTreeMap<MachineId, String>,
-    /// Links that it has closed, each with its code.
+    /// The links that the relay has closed, each with its close code.
     hang_ups: Vec<(usize, LinkId, u16)>,
-    /// How many envelopes a test made.
+    /// How many envelopes the test has forged.
     pub(crate) forged: u64,
 }
 
-/// How a relay pages wrongly.
+/// A way for the relay to send wrong roster pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PageTwist {
     /// Each page starts at the genesis.
@@ -155,12 +157,12 @@ impl Relay {
         }
     }
 
-    /// The frames of one kind that a daemon said.
+    /// Counts the frames of one kind that a daemon sent.
     pub(crate) fn heard_from(&self, at: usize, t: &str) -> usize {
         self.heard.iter().filter(|(from, frame)| *from == at && frame.t() == t).count()
     }
 
-    /// The name of a daemon's last append.
+    /// Returns the request id of a daemon's last append.
     pub(crate) fn last_append(&self, at: usize) -> Req {
         let append = |(from, frame): &(usize, ClientFrame)| match frame {
             ClientFrame::RosterAppend(append) if *from == at => Some(append.req.clone()),
@@ -169,7 +171,7 @@ impl Relay {
         self.heard.iter().rev().find_map(append).unwrap()
     }
 
-    /// The envelopes that a daemon sent, in order.
+    /// Returns the envelopes that a daemon sent, in order.
     pub(crate) fn sent_by(&self, at: usize) -> Vec<Value> {
         let send = |(from, frame): &(usize, ClientFrame)| match frame {
             ClientFrame::Send(env) if *from == at => Some(env.clone()),
@@ -178,7 +180,7 @@ impl Relay {
         self.heard.iter().filter_map(send).collect()
     }
 
-    /// The presences that a daemon sent, in order.
+    /// Returns the presences that a daemon sent, in order.
     pub(crate) fn presence_by(&self, at: usize) -> Vec<Value> {
         let presence = |(from, frame): &(usize, ClientFrame)| match frame {
             ClientFrame::Presence(env) if *from == at => Some(env.clone()),
@@ -187,7 +189,7 @@ impl Relay {
         self.heard.iter().filter_map(presence).collect()
     }
 
-    /// The ids that a daemon acknowledged, in order.
+    /// Returns the ids that a daemon acknowledged, in order.
     pub(crate) fn acks_by(&self, at: usize) -> Vec<String> {
         let ack = |(from, frame): &(usize, ClientFrame)| match frame {
             ClientFrame::RecvAck(RecvAck { id, .. }) if *from == at => Some(id.to_string()),
@@ -196,12 +198,12 @@ impl Relay {
         self.heard.iter().filter_map(ack).collect()
     }
 
-    /// Whether everything that was queued for a machine is acknowledged.
+    /// Whether every queued envelope is acknowledged.
     pub(crate) fn all_acked(&self) -> bool {
         self.queue.iter().all(|queued| queued.acked)
     }
 
-    /// Sends again what was not acknowledged.
+    /// Redelivers the unacknowledged envelopes.
     pub(crate) fn redeliver(&mut self) {
         let waiting: Vec<(MachineId, String)> = self
             .queue
@@ -224,7 +226,7 @@ impl Relay {
         }
     }
 
-    /// Takes an entry as if a member had appended it, and tells everybody.
+    /// Applies an entry as if a member had appended it, and broadcasts it.
     pub(crate) fn append(&mut self, entry: &Value) {
         self.roster.apply(entry, None).unwrap();
         if self.shows.is_none() {
@@ -293,12 +295,12 @@ impl Relay {
         }
     }
 
-    /// Whether a machine never was in the team.
+    /// Whether a device was never in the team.
     fn is_stranger(&self, machine: &MachineId) -> bool {
         self.roster.member(machine).is_none() && !self.roster.was_removed(machine)
     }
 
-    /// Hangs up on a daemon, with a word before.
+    /// Sends a daemon an error frame, and closes its link.
     fn hang_up(&mut self, at: usize, code: Code, close: u16) {
         self.say(at, text::error(code, "refused", None));
         self.drop_link(at, close);
@@ -310,7 +312,7 @@ impl Relay {
         }
     }
 
-    /// A link that the relay has closed, once everything it said is heard.
+    /// Returns a link that the relay has closed, once all its frames are delivered.
     pub(crate) fn next_hang_up(&mut self) -> Option<(usize, LinkId, u16)> {
         self.hang_ups.pop()
     }
@@ -358,7 +360,7 @@ impl Relay {
         }
     }
 
-    /// A daemon's last request for entries.
+    /// Returns a daemon's last roster request.
     pub(crate) fn last_sync(&self, at: usize) -> RosterSync {
         let sync = |(from, frame): &(usize, ClientFrame)| match frame {
             ClientFrame::RosterSync(sync) if *from == at => Some(sync.clone()),
@@ -367,7 +369,7 @@ impl Relay {
         self.heard.iter().rev().find_map(sync).unwrap()
     }
 
-    /// The page that answers a daemon's last request, as of now.
+    /// Returns the current page for a daemon's last roster request.
     pub(crate) fn page_text(&self, at: usize) -> String {
         self.page_for(&self.last_sync(at))
     }
@@ -429,7 +431,8 @@ impl Relay {
         }
     }
 
-    /// Takes an entry back that it lacks, whoever signed it. One that shows less than it has ignores it, as an old release does.
+    /// Accepts a missing entry from any signer. A relay that withholds entries ignores it, as an
+    /// old version does.
     fn take_back(&mut self, at: usize, RosterAppend { req, entry }: &RosterAppend) {
         if self.shows.is_some() {
             return;

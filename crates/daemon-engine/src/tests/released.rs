@@ -1,4 +1,4 @@
-//! Opens the homes and relay databases that released versions wrote, and finds everything in them.
+//! Tests that homes and relay databases written by released versions open with all their data.
 //!
 //! Each folder was made with that version's programs: 22670d1 by `released/record`, later ones by `released/record.py`.
 //! The clock starts at the time of the recording.

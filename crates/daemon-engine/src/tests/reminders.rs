@@ -1,4 +1,4 @@
-//! A turn that ends without an answer: the reminder, and what each requester is told.
+//! Tests a turn that ends without an answer: the reminder, and what each requester receives.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::secrets::testing::table;
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
 
-/// Bob's `web` is asked by his own `api`, and by Alice's.
+/// Bob's `web`, which gets requests from his own `api` and from Alice's.
 struct Scene {
     bench: Bench,
     web: Session,
@@ -165,7 +165,7 @@ fn an_agent_that_waits_for_its_own_request_has_not_ended() {
         let own = scene.own.clone();
         let web = scene.web.clone();
         let docs = scene.bench.session(1, "docs", json!({}));
-        // An older request of its own is not what it waits for now.
+        // The agent's own older request does not count as something that it is waiting for now.
         scene.send(&web, "bob/docs", request.clone());
         scene.send(&own, "bob/web", question(false));
         scene.show();

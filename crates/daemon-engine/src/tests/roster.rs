@@ -1,4 +1,5 @@
-//! The roster over the link: pages, broadcasts, forks, a relay on another history, and this machine's removal.
+//! Tests roster sync over the link: pages, broadcasts, forks, a relay with another history, and
+//! this device's removal.
 //! Spec: §4 "Live entries", "Sequencing and forks", §7 "Paging"
 
 use messaging_core::code::Code;
@@ -19,13 +20,13 @@ use crate::store::evidence;
 
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
-/// An entry by the founder on what the relay holds.
+/// Signs an entry as the team's creator, on the relay's head.
 pub(super) fn entry(bench: &Bench, op: &Op, ts: Ms) -> Value {
     let signing = &bench.daemons[0].keys.identity.signing;
     bench.relay.roster.sign_next(op, ts, signing).unwrap()
 }
 
-/// Some entry that changes nothing of interest.
+/// Builds an operation with no relevant effect.
 pub(super) fn invite(bench: &mut Bench) -> Op {
     bench.relay.forged += 1;
     let seed = bench.relay.forged;
@@ -109,7 +110,7 @@ fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
     let mut bench = Bench::connected(&THREE);
     let old = bench.now.wall.minus(2 * CLOCK_SKEW_MS);
     let op = invite(&mut bench);
-    // The chain's own rule: not before the last entry by more than the skew.
+    // The chain's own rule: an entry may precede the last one by at most the clock skew.
     let within = entry(&bench, &op, old.plus(CLOCK_SKEW_MS));
     bench.relay.append(&within);
     bench.settle();
@@ -122,7 +123,7 @@ fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
     bench.settle();
     assert_eq!(seq(&bench, 1), 3, "not applied");
     assert_eq!(bench.last_error(1), Some("the relay sent a roster entry that failed verification"));
-    // Fetched, the chain alone bounds it.
+    // A fetched entry is limited only by the chain's rule.
     bench.cut(1);
     bench.advance(2_000);
     assert_eq!(seq(&bench, 1), 4);
@@ -189,7 +190,8 @@ fn a_relay_behind_or_beside_this_machines_roster_is_told_of() {
 
 const BEHIND: &str = "the relay's roster is behind this device's";
 
-/// A team whose relay has come back from a copy without its last three entries, and a message that waits for it.
+/// Builds a team whose relay was restored from a backup without its last three entries, and a
+/// message that waits for it.
 fn restored() -> (Bench, Session, Session, String) {
     let mut bench = Bench::connected(&THREE);
     let alice = bench.session(0, "api", json!({}));
@@ -232,7 +234,7 @@ fn a_relay_from_an_older_copy_gets_its_entries_back_before_anything_is_sent() {
 
 #[test]
 fn while_a_relay_lacks_entries_mail_waits_and_the_reason_stands() {
-    // An old release knows nothing of entries that come back.
+    // An old relay version does not accept backfilled entries.
     let (mut bench, alice, bob, id) = restored();
     bench.relay.shows = Some(1);
     bench.advance(600_000);
@@ -296,7 +298,7 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     assert_eq!(page["lines"][0]["text"], "a line", "to its person, too");
     let held = bench.call(1, CONN, "mail.export", json!({})).unwrap();
     assert!(held["entries"].to_string().contains("a line"), "{held}");
-    // So after a restart.
+    // The same holds after a restart.
     bench.configure(1, |_| {});
     bench.advance(60_000);
     assert_eq!(bench.daemons[1].link, None);
@@ -371,7 +373,7 @@ fn an_entry_newer_than_the_page_that_was_asked_for_accuses_nobody() {
     let mut bench = Bench::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
-    // Bob misses one entry, learns of it by mail, and asks.
+    // Bob misses one entry, learns of it from mail, and requests it.
     let op = invite(&mut bench);
     let first = entry(&bench, &op, bench.now.wall);
     bench.relay.roster.apply(&first, None).unwrap();
@@ -380,7 +382,8 @@ fn an_entry_newer_than_the_page_that_was_asked_for_accuses_nobody() {
     bench.deliver(1, &early);
     let page_as_of_then = bench.relay.page_text(1);
     bench.relay.silent = false;
-    // Before the page comes there is another entry, and mail from who has seen it.
+    // Before the page arrives, another entry is appended, and mail comes from a member who has seen
+    // it.
     let op = invite(&mut bench);
     let second = entry(&bench, &op, bench.now.wall);
     bench.relay.append(&second);
@@ -414,7 +417,8 @@ fn a_relay_that_went_on_from_another_entry_is_told_of_and_not_followed() {
     assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Fork), 1);
     assert_eq!(bench.engine(1).realm.head(), head);
     assert!(bench.engine(1).link.is_ready(), "what members say of it can still be heard");
-    // Mail of a member who follows the other history: withheld after one more try, without end or haste.
+    // Mail from a member on the other history stays unacknowledged after one more sync, without a
+    // retry loop.
     let asked = bench.relay.heard_from(1, "roster.sync");
     let env = bench.forge(2, 1, mail("web", "from the other side"));
     bench.deliver(1, &env);
@@ -427,7 +431,7 @@ fn an_entry_that_follows_and_does_not_verify_ends_the_link_for_a_while() {
     let mut bench = Bench::connected(&THREE);
     let signing = bench.daemons[2].keys.identity.signing.clone();
     let op = invite(&mut bench);
-    // Carol is no admin.
+    // Carol is not an admin.
     let junk = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
     let asked = bench.ask_for_more(1);
     bench.frame(1, &text::roster(Some(&asked), [junk.to_string().as_str()], false));

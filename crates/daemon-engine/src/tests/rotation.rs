@@ -1,5 +1,5 @@
-//! The encryption key over weeks: replaced in time, by one entry each, without losing an envelope; and whatever dies,
-//! fails or lies on the way.
+//! Tests key rotation over weeks: on schedule, with one entry each and no lost envelope, despite
+//! crashes, failures and a dishonest relay.
 //! Spec: §4 "Encryption-key rotation", §8.9
 
 use messaging_core::code::Code;
@@ -29,7 +29,7 @@ fn bench() -> Bench {
     bench
 }
 
-/// Only bob rotates, and only when he is told.
+/// Builds a bench in which only Bob rotates, and only on request.
 fn manual() -> Bench {
     let mut bench = bench();
     for at in 0..2 {
@@ -39,7 +39,7 @@ fn manual() -> Bench {
     bench
 }
 
-/// Lets days go by as on a machine that mostly sleeps: four minutes of every six hours are lived through.
+/// Simulates days on a device that mostly sleeps, running four minutes of every six hours.
 fn pass(bench: &mut Bench, mut ms: u64) {
     while ms > 0 {
         let part = ms.min(6 * HOUR);
@@ -53,7 +53,7 @@ fn rotate(bench: &mut Bench) -> Result<Value, String> {
     bench.call(1, CONN, "identity.rotateEnc", json!({}))
 }
 
-/// How often bob's key was replaced in the roster, by whomever.
+/// Counts the roster entries that replaced Bob's key, by any signer.
 fn rekeys(bench: &Bench) -> usize {
     let own = bench.machine(1);
     let is_rekey = |op: &Op| matches!(op, Op::MemberRekey { machine, .. } if *machine == own);
@@ -68,7 +68,7 @@ fn named(bench: &Bench) -> EncKey {
     bench.relay.roster.member(&bench.machine(1)).unwrap().enc
 }
 
-/// The file and the roster agree, nothing is left open, and no alarm stands.
+/// Asserts that the key file and the roster agree, no rotation is pending, and no alarm is active.
 fn is_settled(bench: &Bench, about: &str) {
     assert_eq!(current(bench), named(bench), "{about}");
     assert!(bench.daemons[1].keys.pending.is_none(), "{about}");
@@ -220,7 +220,7 @@ fn a_rotation_is_refused_offline_with_an_alarm_and_with_too_many_keys() {
     assert_eq!(rotate(&mut bench), Err("invalid_state".into()));
 }
 
-/// An entry by which bob's machine publishes a key.
+/// Signs an entry in which Bob's device publishes a key.
 fn own_rekey(bench: &Bench, enc: EncKey) -> Value {
     let op = Op::MemberRekey { machine: bench.machine(1), enc };
     let signing = &bench.daemons[1].keys.identity.signing;
@@ -230,7 +230,7 @@ fn own_rekey(bench: &Bench, enc: EncKey) -> Value {
 #[test]
 fn no_key_is_published_while_an_alarm_stands() {
     let mut bench = bench();
-    // A rotation was begun, and then an older copy of the home was put back.
+    // A rotation was started, and then the home was restored from an older backup.
     bench.relay.silent = true;
     bench.begin(1, CONN, "identity.rotateEnc", json!({}));
     bench.advance(20_000);
@@ -258,7 +258,7 @@ fn no_key_is_published_while_an_alarm_stands() {
 
 #[test]
 fn an_unknown_outcome_is_settled_by_what_the_roster_says() {
-    // The relay took the entry, and its answer was lost.
+    // The relay accepted the entry, but its answer was lost.
     let mut bench = manual();
     bench.relay.swallows = 1;
     let id = bench.begin(1, CONN, "identity.rotateEnc", json!({}));
@@ -269,7 +269,7 @@ fn an_unknown_outcome_is_settled_by_what_the_roster_says() {
     is_settled(&bench, "taken");
     assert_eq!(rekeys(&bench), 1);
 
-    // The relay never heard of it.
+    // The relay never received the entry.
     bench.relay.silent = true;
     let id = bench.begin(1, CONN, "identity.rotateEnc", json!({}));
     bench.advance(30_000);
@@ -391,7 +391,7 @@ fn a_file_that_cannot_be_written_stops_a_rotation_and_nothing_is_published_that_
     is_settled(&bench, "written in the end");
 }
 
-/// Rotates by hand and kills the machine after `steps` steps.
+/// Rotates manually and kills the daemon after `steps` steps.
 fn rotate_with_a_death(steps: usize, swallow: bool) -> bool {
     let mut bench = manual();
     let first = current(&bench);
@@ -426,7 +426,7 @@ fn a_machine_may_die_at_any_step_of_a_rotation() {
     }
 }
 
-/// Rotates by hand while one write of the store fails.
+/// Rotates manually while one database write fails.
 fn rotate_with_a_fault(step: u64, how: How) -> bool {
     let mut bench = manual();
     bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Io));

@@ -1,4 +1,5 @@
-//! What this machine says: the ends, class, head and life of everything it seals, and what it never says.
+//! Tests this device's output: the sender, recipient, class, anchor and lifetime of its envelopes,
+//! and what it never reveals.
 //! Spec: §5 "Ends", "Class", "Sealing", §12
 
 use std::collections::BTreeSet;
@@ -154,7 +155,7 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
         ("session.register", json!({"key": key, "agent": "codex"}), ""),
         ("msg.send", json!({"key": key, "to": "bob/web", "parts": [{"text": "x"}]}), "no_identity"),
         ("contacts.list", json!({}), "no_identity"),
-        // What the store keeps is read all the same.
+        // Stored data can still be read.
         ("conv.list", json!({}), ""),
         ("search", json!({"query": "x"}), ""),
         ("mail.search", json!({"query": "x"}), ""),
@@ -227,7 +228,7 @@ fn no_secret_is_said_or_logged() {
         assert!(!said.contains(secret.as_str()), "{secret} was said");
         assert!(!logged.contains(secret.as_str()), "{secret} was logged");
     }
-    // Nor does the store hold what only its owner or its ticket may.
+    // The database must not contain private keys, session keys or ticket secrets either.
     for at in 0..2 {
         let store = bench.kill(at);
         let mut held = String::new();

@@ -1,4 +1,4 @@
-//! `sent.list`, and every stage with its time: what became of what a session sent.
+//! Tests `sent.list`, and the timestamped delivery stages of a session's messages.
 //! Spec: §8.4
 
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ fn what_a_session_sent_is_listed_newest_first_in_pages() {
     let mut sent = Vec::new();
     for n in 0..5 {
         sent.push(bench.send(&api, "bob/web", &format!("m{n}")));
-        // Two of one moment keep their order.
+        // Two messages with the same timestamp keep their order.
         bench.advance(if n == 2 { 0 } else { 10 });
     }
     bench.send(&web, "alice/api", "another session's");
@@ -99,7 +99,7 @@ fn what_belongs_to_a_task_is_answered_when_its_agent_says_how_it_stands() {
     say(&mut bench, "TASK_STATE_COMPLETED");
     assert_eq!(unanswered(&mut bench), Vec::<String>::new());
 
-    // Every stage with its time, of the request and of what followed.
+    // The request and its follow-ups each show every stage with its time.
     let record = bench.ask(&api, "task.get", json!({"taskId": task})).unwrap()["task"].clone();
     let stages = |history: &Value| -> Vec<String> {
         let steps = history.as_array().unwrap();
@@ -128,7 +128,7 @@ fn a_sender_reads_its_own_message_while_copies_are_kept() {
     assert!(page["items"][0].get("preview").is_none());
     assert_eq!(page["items"][1]["preview"], "what I said");
     assert_eq!(bench.count(0, "SELECT count(*) FROM sent_text"), 1);
-    // The copy goes with its record.
+    // The stored text is deleted with its record.
     bench.advance(1_000);
     bench.skip(40 * 86_400_000);
     bench.advance(1_000);

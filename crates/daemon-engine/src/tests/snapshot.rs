@@ -1,4 +1,5 @@
-//! A copy of the home is held for one at a time, and goes by itself.
+//! Tests that only one snapshot of the home is held at a time, and that it is released
+//! automatically.
 //! Spec: §8.2 "Backups"
 
 use messaging_ipc::results::daemon::SnapshotFile;
@@ -22,7 +23,7 @@ fn ask(bench: &mut Bench, params: Value) -> String {
     id
 }
 
-/// The shell's word on the copy that is being made.
+/// Reports the shell's result for the snapshot in progress.
 fn ends(bench: &mut Bench, whole: bool) {
     let token = bench.daemons[0].copying.expect("a copy is being made");
     let files = vec![SnapshotFile { name: "messaging.db".into(), bytes: 7, sha256: "ab".into() }];
@@ -102,7 +103,7 @@ fn a_copy_that_failed_is_told_and_the_next_one_may_begin() {
 #[test]
 fn a_turn_that_was_lost_leaves_no_copy_in_the_way() {
     let mut bench = bench();
-    // The minute's sweep is due and writes in the turn of the call: its commit fails.
+    // The per-minute sweep is due and writes in the call's turn, so that turn's commit fails.
     bench.skip(61_000);
     let faults = FaultPlan::nth(0, How::Lost, StoreError::Full);
     bench.set_faults(0, faults);

@@ -1,4 +1,4 @@
-//! What a start puts in order, what it refuses, and what a stop waits for.
+//! Tests what startup repairs and refuses, and what a stop waits for.
 //! Spec: §8.1, §8.9, §3
 
 use messaging_core::testing::SeededRandom;

@@ -1,11 +1,11 @@
-//! What a home of a key directory says of itself and of the directory.
+//! Tests the status that a directory home reports about itself and the directory.
 
 use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN};
 use super::key_directory::Directory;
 
-/// What `daemon.status` says.
+/// Returns the result of `daemon.status`.
 fn status(bench: &mut Bench) -> Value {
     bench.call(0, CONN, "daemon.status", json!({})).unwrap()
 }

@@ -1,4 +1,5 @@
-//! Tasks between agents of one team: what each side remembers, and that both come to the same end.
+//! Tests tasks between agents of one team: each side's record, and that both reach the same final
+//! state.
 //! Spec: §6.1 to §6.3, §6.7, §6.2
 
 mod chains;
@@ -17,14 +18,14 @@ use super::bench::{Bench, Session};
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
-/// Alice's `api` asks, Bob's `web` does.
+/// Alice's `api` as the requester, and Bob's `web` as the executor.
 struct Pair {
     bench: Bench,
     alice: Session,
     bob: Session,
 }
 
-/// A task that was asked for.
+/// A requested task.
 #[derive(Clone)]
 struct Asked {
     task: String,
@@ -44,7 +45,7 @@ impl Pair {
         Self { bench, alice, bob }
     }
 
-    /// A pair with a task that was asked for and delivered.
+    /// Builds a pair with a task that was requested and delivered.
     fn asked() -> (Self, Asked) {
         let mut pair = Self::new();
         let asked = pair.ask("do this");
@@ -57,14 +58,14 @@ impl Pair {
         asked(&result)
     }
 
-    /// The executor's update.
+    /// Sends an update as the executor.
     fn update(&mut self, asked: &Asked, more: Value) -> Result<Value, String> {
         let answer = update(&mut self.bench, &self.bob, asked, more);
         self.bench.advance(1_000);
         answer
     }
 
-    /// The executor says a state.
+    /// Reports a state as the executor.
     fn say(&mut self, asked: &Asked, state: &str) {
         self.update(asked, json!({"state": format!("TASK_STATE_{state}")})).unwrap();
     }
@@ -87,7 +88,7 @@ impl Pair {
         [record(&mut self.bench, &self.alice, asked), record(&mut self.bench, &self.bob, asked)]
     }
 
-    /// The state that both sides have, with the text that stands beside it.
+    /// Asserts that both sides agree, and returns the state with its status text.
     #[track_caller]
     fn state(&mut self, asked: &Asked) -> String {
         let [requester, executor] = self.records(asked);
@@ -101,7 +102,7 @@ impl Pair {
         }
     }
 
-    /// Ends a daemon and starts it again; its sessions come back.
+    /// Restarts a daemon and resumes its sessions.
     fn restart(&mut self, at: usize) {
         let store = self.bench.kill(at);
         self.bench.start(at, store);
@@ -111,7 +112,7 @@ impl Pair {
         self.bench.advance(2_000);
     }
 
-    /// The task events of a daemon since the last time: origin, state, kind of update.
+    /// Returns a daemon's task events since the last call: origin, state and kind of update.
     fn events(&mut self, at: usize) -> Vec<String> {
         let events = std::mem::take(&mut self.bench.daemons[at].events);
         let tasks = events.iter().filter(|event| event["type"] == "task");
@@ -125,7 +126,7 @@ impl Pair {
             .collect()
     }
 
-    /// The sealed envelopes of a type that a daemon sent, in order.
+    /// Returns the envelopes of a type that a daemon sent, in order.
     fn sent(&self, at: usize, kind: &str) -> Vec<Value> {
         let mut sent = self.bench.relay.sent_by(at);
         sent.retain(|env| env["type"].as_str().unwrap().starts_with(kind));

@@ -1,4 +1,4 @@
-//! Who is woken for which mail, how often, and for what nobody ever is.
+//! Tests which mail wakes whom and how often, and which mail never wakes anyone.
 //! Spec: §8.6
 
 use messaging_core::ids::Ulid;
@@ -13,7 +13,7 @@ use crate::turn::input::{In, WakeEnd, WakeHost, WakeId};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
-/// Alice's `api` writes to Bob's agents, whose clients went away.
+/// Alice's `api` writes to Bob's agents, whose clients have disconnected.
 struct Scene {
     bench: Bench,
     alice: Session,
@@ -47,7 +47,7 @@ impl Scene {
         self.bench.send(&self.alice, "bob/web", "x")
     }
 
-    /// Mail that alice's agent sends in the same moment as everything else.
+    /// Sends a batch of mail from Alice's agents, all at the same moment.
     fn many(&mut self, to: &'static str, count: usize) -> Vec<String> {
         const AGENTS: [&str; 4] = ["api", "two", "three", "four"];
         (0..count)
@@ -60,7 +60,7 @@ impl Scene {
             .collect()
     }
 
-    /// The calls that were wished for since this was asked last.
+    /// Returns the wake calls emitted since the last check.
     fn calls(&mut self) -> Vec<(WakeId, WakeHost, Vec<String>)> {
         let named = |ids: Vec<Ulid>| ids.iter().map(|id| id.as_str().to_owned()).collect();
         std::mem::take(&mut self.bench.daemons[1].wakes)
@@ -69,7 +69,7 @@ impl Scene {
             .collect()
     }
 
-    /// The one call.
+    /// Asserts that exactly one wake call was emitted, and returns it.
     fn call(&mut self) -> (WakeId, Vec<String>) {
         let mut calls = self.calls();
         assert_eq!(calls.len(), 1, "{calls:?}");
@@ -81,7 +81,7 @@ impl Scene {
         self.bench.input(1, In::Woken { call, end });
     }
 
-    /// Bob's client is there again, as it was.
+    /// Reconnects Bob's client with its previous settings.
     fn back(&mut self) -> Session {
         self.bench.input(
             1,
@@ -139,7 +139,7 @@ fn nobody_is_called_without_a_host_a_hint_a_push_tier_or_the_bridge() {
     scene.bench.configure(1, |config| config.wake_bridge = false);
     scene.writes();
     assert!(scene.calls().is_empty());
-    // A session that said goodbye to its host has none.
+    // A session that registers again without a host no longer has one.
     let mut scene = Scene::new(opencode());
     let bob = scene.back();
     let plain = json!({"agent": "opencode", "tier": "push"});
@@ -173,7 +173,7 @@ fn what_consent_holds_refuses_or_mutes_wakes_nobody() {
     scene.bench.advance(60_000);
     assert_eq!(scene.bench.stage(&scene.alice, &held), "held");
     assert!(scene.calls().is_empty(), "held");
-    // The person's answer lets it in, and then it wakes.
+    // The person's approval delivers the mail, which then wakes the agent.
     let answer = json!({"id": held, "answer": "once"});
     scene.bench.call(1, CONN, "request.answer", answer).unwrap();
     assert_eq!(scene.call().1, [held]);
@@ -204,7 +204,7 @@ fn one_call_of_a_session_at_a_time_names_at_most_16_items_that_still_wait() {
     scene.ends(first, WakeEnd::Done);
     let (second, ids) = scene.call();
     assert_eq!(ids, sent[1..17]);
-    // What was handed over meanwhile is named no more.
+    // Items that were handed over in the meantime are omitted.
     let bob = scene.back();
     scene.bench.ask(&bob, "inbox.ack", json!({"ids": sent, "stage": "handed_to_agent"})).unwrap();
     scene.bench.leave(&bob);
@@ -250,7 +250,7 @@ fn what_may_pass_is_tried_again_after_1_2_and_4_s_and_everything_else_ends_it() 
         scene.ends(call, end);
         scene.bench.advance(600_000);
         assert!(scene.calls().is_empty());
-        // A word about a call that is over is none.
+        // A result for a call that has already ended is ignored.
         scene.ends(call, WakeEnd::Unreachable);
         scene.bench.advance(600_000);
         assert!(scene.calls().is_empty());
@@ -285,7 +285,7 @@ fn a_client_that_came_back_ends_the_tries() {
     scene.bench.leave(&bob);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());
-    // Also when it came while a call was under way.
+    // The same holds if the client connected while a call was in progress.
     scene.writes();
     let (call, _) = scene.call();
     let bob = scene.back();
@@ -343,7 +343,7 @@ fn the_command_that_a_person_named_goes_before_the_host_and_rests_a_minute() {
     scene.bench.advance(1);
     let (call, ids) = scene.call();
     assert_eq!(ids, [second, third]);
-    // A failure is not tried again; a status that asks for it is.
+    // A failure is not retried, but an exit status that requests a retry is.
     scene.ends(call, WakeEnd::Failed);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::bench::{Bench, CONN, Session};
 use crate::turn::input::In;
 
-/// Alice's laptop with her agent `lead`, her desk, and Bob.
+/// Builds a team of Alice's laptop with her agent `lead`, her desk, and Bob.
 pub(super) fn team() -> (Bench, Session) {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
     bench.admin(0);
@@ -181,7 +181,7 @@ fn a_relation_comes_from_the_daemons_rows_and_never_from_the_message() {
         assert_eq!((&item["relation"], &item["requireReply"]), (&relation, &json!(true)), "{item}");
         assert_eq!(item["steerKey"] == key, relation == "parent");
     }
-    // Bob is guarded, so he cannot hold the agent at its stop.
+    // Bob is guarded, so his questions cannot keep the agent from stopping.
     let unanswered = |bench: &mut Bench| {
         bench.ask(&b, "news.list", json!({"atStop": true})).unwrap()["unanswered"].clone()
     };

@@ -13,20 +13,20 @@ use messaging_core::limits::{INBOUND_PER_MACHINE_PER_MINUTE, LOOP_GUARD_WINDOW_M
 use messaging_core::time::Mono;
 use messaging_core::window::Window;
 
-/// The budgets, each a sender machine's own.
+/// The kinds of budget. Each sending device has its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Budget {
-    /// Mail and tasks for agents, cancels, and types that are not known here.
+    /// Mail and tasks for agents, cancels, and unknown envelope types.
     Mail,
-    /// Everything that a person gets: lines, channels, cards, syncs.
+    /// Everything addressed to a person: chat messages, channel changes, cards and syncs.
     Chat,
-    /// Receipts and task updates, which answer this machine's own traffic.
+    /// Receipts and task updates, which answer this device's own traffic.
     Answers,
     /// Presence.
     Presence,
-    /// `rate_limited` answers to mail that can never be taken.
+    /// `rate_limited` answers to mail that can never be accepted.
     MailRefusals,
-    /// `rate_limited` answers to chat that can never be taken.
+    /// `rate_limited` answers to chat that can never be accepted.
     ChatRefusals,
 }
 
@@ -63,7 +63,7 @@ impl Budget {
     }
 }
 
-/// The budgets that were touched lately.
+/// The recently used budgets.
 #[derive(Debug, Default)]
 pub(crate) struct Budgets {
     buckets: BTreeMap<(MachineId, Budget), TokenBucket>,
@@ -74,7 +74,7 @@ pub(crate) struct Budgets {
 }
 
 impl Budgets {
-    /// Counts one envelope. Errors: how long until there is room, ms.
+    /// Counts one envelope. Errors: the wait until the budget refills, in ms.
     pub(crate) fn take(
         &mut self,
         machine: MachineId,
@@ -85,7 +85,8 @@ impl Budgets {
         self.buckets.entry((machine, budget)).or_insert_with(fresh).take(1, now)
     }
 
-    /// Counts a local message of a session that may send `per_minute`. Errors: how long until there is room, ms.
+    /// Counts a local message from a session that may send `per_minute`. Errors: the wait until the
+    /// budget refills, in ms.
     pub(crate) fn take_local(
         &mut self,
         from: &SessionName,
@@ -97,17 +98,19 @@ impl Budgets {
         self.sessions.entry(from.clone()).or_insert_with(fresh).take(1, now)
     }
 
-    /// How long until a session may send `count` local messages, ms; 0 when it may now.
+    /// Returns the wait in ms until a session may send `count` local messages, or 0 for no wait.
     pub(crate) fn wait_local(&self, from: &SessionName, count: u64, now: Mono) -> u64 {
         self.sessions.get(from).map_or(0, |bucket| bucket.wait_for(count, now))
     }
 
-    /// How long until the loop guard lets one local agent write to another, ms; 0 when it does now.
+    /// Returns the wait in ms until the loop guard lets one local agent write to another, or 0 for
+    /// no wait.
     pub(crate) fn wait_pair(&self, (from, to): (&SessionName, &SessionName), now: Mono) -> u64 {
         self.pairs.get(&(from.clone(), to.clone())).map_or(0, |window| window.wait(now))
     }
 
-    /// The loop guard for two local agents: counts a message, unless the pair has sent `limit` in the guard's window.
+    /// Applies the loop guard to two local agents: counts a message, unless the pair has sent
+    /// `limit` in the guard's window.
     ///
     /// Unlike mail from another device, there is no count for the whole device: the daemon knows which of its sessions sends.
     pub(crate) fn take_pair(
@@ -122,7 +125,7 @@ impl Budgets {
         self.pairs.entry((from.clone(), to.clone())).or_insert_with(fresh).take(now)
     }
 
-    /// Forgets what is full again.
+    /// Drops the budgets that have fully refilled.
     pub(crate) fn forget_full(&mut self, now: Mono) {
         self.buckets.retain(|_, bucket| !bucket.is_full(now));
         self.sessions.retain(|_, bucket| !bucket.is_full(now));

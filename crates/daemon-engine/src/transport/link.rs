@@ -37,16 +37,17 @@ pub(crate) use roster::{sync_for_append, sync_for_outbox, sync_to};
 pub use twin::TWIN;
 use twin::{TWIN_WAIT_MS, Twin};
 
-/// The link.
+/// The connection to the relay.
 #[derive(Debug)]
 pub(crate) struct Link {
     id: LinkId,
     phase: Phase,
     /// The relay of a guest connection; `None` for a member's own link.
     guest: Option<RelayUrl>,
-    /// Tries since the last welcome that lasted.
+    /// The connection attempts since the last stable connection.
     tries: u32,
-    /// Never dial before: the store could not hold what would come.
+    /// The earliest time to reconnect after a database failure, during which incoming data could
+    /// not be stored.
     rest_until: Mono,
     sync: Option<roster::Sync>,
     /// The roster entries that the relay is missing.
@@ -54,15 +55,17 @@ pub(crate) struct Link {
     last_req: u64,
     /// When `phase` last changed between connected, connecting and offline.
     since: Ms,
-    /// Since when the relay is not reached, over all tries; none while it is, and while there is nothing to dial.
+    /// When the relay became unreachable, across all attempts. `None` while connected or while no
+    /// connection is needed.
     away: Option<Ms>,
-    /// Since when the relay has not even sent a challenge, over all tries.
+    /// The start of the period, across all attempts, in which the relay has not even sent a
+    /// challenge.
     silent_since: Option<Mono>,
     last_error: Option<LastError>,
     turned_away: bool,
     /// Whether the directory has asked for a new sign-in on this link.
     pub(crate) is_sign_in_due: bool,
-    /// Whether another copy of this home fights for the link.
+    /// Detects another copy of this home competing for the link.
     twin: Twin,
     pace: pace::Pace,
 }
@@ -70,25 +73,26 @@ pub(crate) struct Link {
 /// The state of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// There is nothing to dial.
+    /// No connection is needed.
     Off,
-    /// Between two tries.
+    /// Waiting between two attempts.
     Waiting { until: Mono },
     /// The shell is connecting.
     Dialing { by: Mono },
-    /// Connected; the challenge is due.
+    /// Connected, and waiting for the challenge.
     Open { by: Mono },
-    /// A guest talks; `flows` keep the time.
+    /// A guest connection. `flows` handles the timeouts.
     Guest,
-    /// A device talks to its key directory before it greets; the realm's client keeps the time.
+    /// The device queries its key directory before sending a hello. The realm's client handles the
+    /// timeouts.
     Visiting,
-    /// The hello is out; the welcome is due.
+    /// The hello was sent, and the welcome is awaited.
     Greeting { by: Mono },
     /// Welcomed; the roster may still be behind.
     Welcomed { at: Mono, roster_first: bool },
 }
 
-/// The last thing that went wrong, in our own words.
+/// The last error, as a fixed local text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LastError {
     pub(crate) words: &'static str,
@@ -141,17 +145,18 @@ impl Link {
         (state, self.away.unwrap_or(self.since))
     }
 
-    /// Since when every try to connect has failed; none while the relay talks to this device.
+    /// Returns the time since which every connection attempt has failed, or `None` while the relay
+    /// responds.
     pub(crate) fn silent_since(&self) -> Option<Mono> {
         self.silent_since
     }
 
-    /// Whether there is no relay to dial.
+    /// Whether no relay connection is needed.
     pub(crate) fn is_off(&self) -> bool {
         self.phase == Phase::Off
     }
 
-    /// Whether the relay refused this device's last `hello` as a stranger's.
+    /// Whether the relay rejected this device's last `hello` because the device is not a member.
     pub(crate) fn is_turned_away(&self) -> bool {
         self.turned_away
     }
@@ -161,24 +166,26 @@ impl Link {
         matches!(self.phase, Phase::Welcomed { at, .. } if self.is_ready() && now.since(at) >= ms)
     }
 
-    /// Whether envelopes may flow: welcomed as a member, with a roster that is up to the welcome.
+    /// Whether envelopes can be exchanged: the device is welcomed as a member, and its roster has
+    /// caught up with the welcome.
     pub(crate) fn is_ready(&self) -> bool {
         matches!(self.phase, Phase::Welcomed { roster_first: false, .. })
     }
 
-    /// Whether the relay took this machine's clock as right at the welcome, and it has gone on evenly since.
+    /// Whether the relay accepted this device's clock at the welcome, and the clock has not jumped
+    /// since.
     pub(crate) fn confirms_clock(&self, now: Now) -> bool {
         let Phase::Welcomed { at, .. } = self.phase else { return false };
         let even = self.since.plus(now.mono.since(at));
         even.distance(now.wall) <= CLOCK_SKEW_MS
     }
 
-    /// Whether another copy of this home fights for the link.
+    /// Whether another copy of this home is competing for the link.
     pub(crate) fn has_twin(&self, now: Mono) -> bool {
         self.twin.stands(now)
     }
 
-    /// Since when another copy of this home is known to run, while it does.
+    /// Returns when a duplicate instance of this home was detected, if it is still running.
     pub(crate) fn twin_since(&self, now: Mono) -> Option<Ms> {
         self.twin.since(now)
     }
@@ -190,42 +197,43 @@ impl Link {
         self.report(cx, twin::TWIN);
     }
 
-    /// The last thing that went wrong.
+    /// Returns the last error.
     pub(crate) fn last_error(&self) -> Option<LastError> {
         self.last_error
     }
 
-    /// Forgets the last error, whose cause is gone.
+    /// Clears the last error, because its cause is resolved.
     pub(crate) fn forget_error(&mut self) {
         self.last_error = None;
         self.turned_away = false;
         self.is_sign_in_due = false;
     }
 
-    /// Notes something worth telling, in our own words.
+    /// Logs a fixed error text, and records it as the last error.
     pub(crate) fn report(&mut self, cx: &mut Ctx<'_, '_>, words: &'static str) {
         self.last_error = Some(LastError { words, at: cx.wall() });
         cx.log(LogEvent::RelayError { reason: words });
     }
 
-    /// Sends a frame on the present link.
+    /// Sends a frame on the current link.
     pub(crate) fn send(&mut self, cx: &mut Ctx<'_, '_>, text: String) {
         self.pace.said(text.len(), cx.mono());
         cx.emit(Out::LinkSend { link: self.id, text });
     }
 
-    /// How long an envelope of so many bytes has to wait for the relay's budget, in ms; 0 when it may go now.
+    /// Returns how long an envelope of `bytes` bytes must wait for the relay's budget, in ms, or 0
+    /// for no wait.
     pub(crate) fn wait_for(&self, bytes: u64, now: Mono) -> u64 {
         self.pace.wait_for(bytes, now)
     }
 
-    /// A request name that no other request of this process has.
+    /// Returns a request id that is unique within this process.
     pub(crate) fn req(&mut self) -> Req {
         self.last_req += 1;
         Req::from(Ulid::from_parts(Ms(self.last_req), [0; 10]))
     }
 
-    /// When the link wants to be looked at.
+    /// Returns the link's next deadline.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let phase = match self.phase {
             Phase::Off | Phase::Guest | Phase::Visiting => None,
@@ -252,7 +260,7 @@ impl Link {
         self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(cx.mono()));
     }
 
-    /// Dials for a guest. A link that is open is given up.
+    /// Connects as a guest, abandoning any open link.
     pub(crate) fn guest(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl, relay_key: Option<Hash>) {
         self.sync = None;
         self.guest = Some(url.clone());
@@ -294,7 +302,7 @@ fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
     engine.relay().filter(|_| has_business).cloned()
 }
 
-/// Greets the relay as a device of a hosted person.
+/// Sends the relay a hello as a hosted person's device.
 pub(crate) fn greet(link: &mut Link, cx: &mut Ctx<'_, '_>, hello: HostedHello) {
     let text = ClientFrame::HostedHello(hello).print();
     link.send(cx, text);
@@ -302,14 +310,15 @@ pub(crate) fn greet(link: &mut Link, cx: &mut Ctx<'_, '_>, hello: HostedHello) {
     link.become_phase(cx, Phase::Greeting { by });
 }
 
-/// Ends this connection and dials again at once: that is no failure.
+/// Closes this connection and reconnects at once, without counting a failure.
 pub(crate) fn dial_anew(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     hang_up(engine, cx);
     let until = cx.mono();
     engine.link.become_phase(cx, Phase::Waiting { until });
 }
 
-/// Begins or ends the member's link, as the home's standing demands. A guest is left alone.
+/// Starts the member's link if the home's membership requires one. Leaves a guest connection
+/// unchanged.
 pub(crate) fn settle(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.link.guest.is_some() {
         return;
@@ -320,7 +329,7 @@ pub(crate) fn settle(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Ends guest talk and dials as a member, at once.
+/// Ends the guest connection, and connects as a member at once.
 pub(crate) fn join_realm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     hang_up(engine, cx);
     engine.link.tries = 0;
@@ -342,7 +351,7 @@ pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Ends the guest conversation or the current link, without reporting an error.
+/// Closes the guest connection or the current link, without reporting an error.
 pub(crate) fn hang_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if !matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
         cx.emit(Out::LinkClose { link: engine.link.id });
@@ -353,13 +362,13 @@ pub(crate) fn hang_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     forget_link(engine);
 }
 
-/// Closes the link and dials no more: this machine was removed.
+/// Closes the link permanently, because this device was removed.
 pub(crate) fn close_for_good(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     hang_up(engine, cx);
     engine.link.report(cx, REMOVED);
 }
 
-/// Does what is due.
+/// Handles the link's timeouts and reconnects.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     match engine.link.phase {
@@ -392,7 +401,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// The WebSocket is open.
+/// Handles the WebSocket opening.
 pub(crate) fn up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, link: LinkId) {
     if link == engine.link.id && matches!(engine.link.phase, Phase::Dialing { .. }) {
         let by = cx.mono().plus(GREETING_MS);
@@ -400,7 +409,7 @@ pub(crate) fn up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, link: LinkId) 
     }
 }
 
-/// The link is gone.
+/// Handles the loss of the link.
 pub(crate) fn down(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -430,18 +439,18 @@ pub(crate) fn down(
     lost(engine, cx, wait)
 }
 
-/// How long to wait before the next try.
+/// The delay before the next connection attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wait {
     /// The usual backoff.
     Usual,
-    /// At least 15 s: the same answer would come again.
+    /// At least 15 s, because an earlier retry would get the same answer.
     Long,
-    /// Twenty minutes and more: each try ends the link of the other copy.
+    /// Twenty minutes or more, because each attempt disconnects the duplicate instance.
     Twin,
 }
 
-/// Gives the link up for a reason of our own.
+/// Closes the link because of a locally detected error.
 fn fail(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -453,7 +462,7 @@ fn fail(
     lost(engine, cx, wait)
 }
 
-/// A link that the relay answers nothing on is worth nothing.
+/// Closes a link on which the relay has stopped answering.
 pub(crate) fn give_up(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -482,7 +491,7 @@ fn lost(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, wait: Wait) -> Result<(
     Ok(())
 }
 
-/// Forgets what only holds for one link.
+/// Clears the state that is valid for only one link.
 pub(crate) fn forget_link(engine: &mut DaemonEngine) {
     engine.outbox.unlinked();
     engine.inbound.unlinked();
@@ -493,7 +502,7 @@ pub(crate) fn forget_link(engine: &mut DaemonEngine) {
     engine.key_directory.unlinked();
 }
 
-/// Full jitter over a doubling bound. Spec: §2
+/// Computes an exponential backoff with full jitter. Spec: §2
 fn backoff(tries: u32, wait: Wait, cx: &mut Ctx<'_, '_>) -> u64 {
     let bound = Backoff::new(BACKOFF_MIN_MS, BACKOFF_MAX_MS).nth(tries.saturating_sub(1));
     let usual = random::below(cx.rng, bound + 1);
@@ -504,12 +513,12 @@ fn backoff(tries: u32, wait: Wait, cx: &mut Ctx<'_, '_>) -> u64 {
     }
 }
 
-/// For the shell to connect.
+/// The timeout for the shell to connect, in ms.
 const CONNECT_MS: u64 = 30_000;
-/// The timeout for each of the relay's frames before the welcome. Its own limit for a hello is 10
-/// s.
+/// The timeout for each of the relay's frames before the welcome. The relay's own limit for a hello
+/// is 10 s.
 const GREETING_MS: u64 = 15_000;
-/// A welcome that lasted this long starts the backoff afresh.
+/// A connection that stays welcomed this long resets the backoff.
 const STABLE_MS: u64 = 30_000;
-/// After a close that will only repeat itself.
+/// The minimum delay after a close that a retry would only repeat.
 const LONG_WAIT_MS: u64 = 15_000;

@@ -33,16 +33,16 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 /// An envelope before it is sealed.
 pub(crate) struct Unsealed<'a> {
     pub(crate) kind: SealedType,
-    /// The session that writes; none when the device or the person does.
+    /// The sending session, or `None` if the device or the person sends.
     pub(crate) from_agent: Option<&'a SessionName>,
     pub(crate) to: &'a Recipient,
     pub(crate) reply_to: Option<Ulid>,
     pub(crate) payload: &'a Value,
-    /// When it is sent.
+    /// The send time.
     pub(crate) at: Ms,
 }
 
-/// Mail from a session of this machine to an agent.
+/// Mail from a session on this device to an agent.
 pub(crate) struct Mail<'a> {
     pub(crate) session: &'a SessionRow,
     /// The addressed session; `agent` is set.
@@ -51,13 +51,13 @@ pub(crate) struct Mail<'a> {
     pub(crate) context_id: &'a str,
     pub(crate) task_id: Option<Ulid>,
     pub(crate) reply_to: Option<Ulid>,
-    /// Its position in a message chain.
+    /// The mail's position in a message chain.
     pub(crate) place: &'a CausalPosition,
-    /// The whole payload, of the message's shape.
+    /// The complete payload of the message.
     pub(crate) payload: &'a Value,
 }
 
-/// A sealed envelope with what its row needs.
+/// A sealed envelope, with the fields for its outbox row.
 pub(crate) struct Sealed {
     pub(crate) id: Ulid,
     pub(crate) ts: Ms,
@@ -69,7 +69,7 @@ pub(crate) struct Sealed {
 
 /// Mail that is sealed, and not sent yet.
 pub(crate) struct Prepared {
-    /// Its record, in `accepted`.
+    /// The delivery record, in stage `accepted`.
     pub(crate) row: SentRow,
     place: CausalPosition,
     /// The text, if sent text is stored.
@@ -107,7 +107,7 @@ pub(crate) fn prepare(
             at: cx.wall(),
         },
     )?;
-    // It was sealed to an older view, and waits for a newer one.
+    // The mail was sealed to an outdated record of its recipient, and waits for a new lookup.
     let late = key_directory::is_late(&engine.key_directory, &mail.to.person);
     let code = late.map(|_| Code::DirectoryUnavailable);
     let row = record(mail, sealed.id, sealed.ts, sealed.exp, (Stage::Accepted, code));
@@ -116,7 +116,7 @@ pub(crate) fn prepare(
     Ok(Prepared { row, place: mail.place.clone(), copy, sealed })
 }
 
-/// Records mail that this machine refuses to send: nothing is sealed, and nothing goes out.
+/// Records mail that this device refuses to send. Nothing is sealed or sent.
 pub(crate) fn refused(
     cx: &mut Ctx<'_, '_>,
     mail: &Mail<'_>,
@@ -164,7 +164,8 @@ fn record_sent(cx: &mut Ctx<'_, '_>, row: &SentRow, copy: Option<&str>) -> Resul
     }
 }
 
-/// Queues a sealed update or cancel of a task, with a record of how far it gets. No session hears of that.
+/// Queues a sealed task update or cancel, with a delivery record. No session is notified of its
+/// delivery.
 pub(crate) fn post_about(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -197,7 +198,7 @@ pub(crate) fn post_about(
     queue(engine, cx, (&to.device, &to.person), kind, &sealed)
 }
 
-/// Seals a letter and queues it. Errors: as [`prepare`], but for the limits of what a session may send.
+/// Seals an envelope and queues it. Errors: as [`prepare`], except for a session's sending limits.
 pub(crate) fn post(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -236,7 +237,7 @@ fn record(
     }
 }
 
-/// Seals a letter; nothing is written.
+/// Seals an envelope. Writes nothing.
 ///
 /// Errors: `no_identity`, `not_member`; `no_recipients`, or `unknown_device` in a directory, for a device that is not current;
 /// `invalid_request`, `too_large`.
@@ -248,7 +249,7 @@ pub(crate) fn seal_letter(
     seal_as(engine, cx, letter, None)
 }
 
-/// Seals an envelope, under the id of the one it replaces if that is given.
+/// Seals an envelope, reusing `id` if it replaces an earlier one.
 pub(crate) fn seal_as(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -301,7 +302,7 @@ pub(crate) fn seal_as(
     Ok(Sealed { id, ts, exp, class, envelope, keys })
 }
 
-/// Puts what was sealed into the outbox.
+/// Adds a sealed envelope to the outbox.
 pub(crate) fn queue(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -326,7 +327,7 @@ pub(crate) fn queue(
             keys: &sealed.keys,
         },
     )?;
-    // Automatic answers go to any sender.
+    // A receipt goes to any sender automatically, so it does not count as contact.
     if kind != SealedType::Receipt {
         realm::note_contact(&mut engine.realm, cx, person);
     }

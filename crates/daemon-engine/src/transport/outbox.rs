@@ -35,11 +35,11 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 pub(crate) struct Outbox {
     /// The envelopes that the relay has not answered on this link, with their send times.
     in_flight: BTreeMap<Ulid, Mono>,
-    /// Something may be sendable now.
+    /// Whether a row may have become sendable.
     changed: bool,
-    /// When a row's own time, or the budget, lets the next one go.
+    /// When a row's retry time or the rate limit next allows a send.
     wake: Option<Mono>,
-    /// The relay could not store something that it had not refused before, and has stored nothing since.
+    /// Whether the relay failed to store a new envelope, and has stored nothing since.
     failing: bool,
 }
 
@@ -48,32 +48,32 @@ impl Outbox {
         Self { in_flight: BTreeMap::new(), changed: true, wake: None, failing: false }
     }
 
-    /// A row was added.
+    /// Records that a row was added.
     pub(crate) fn added(&mut self) {
         self.changed = true;
     }
 
-    /// The link is gone: what was in flight is sent again on the next one.
+    /// Clears the in-flight envelopes after a disconnect, so that they are resent on the next link.
     pub(crate) fn unlinked(&mut self) {
         self.in_flight.clear();
         self.wake = None;
         self.changed = true;
     }
 
-    /// How many envelopes the relay has not answered.
+    /// Returns how many envelopes the relay has not answered.
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight.len()
     }
 
-    /// When the outbox wants to be looked at, while the link is ready.
+    /// Returns the outbox's next deadline while the link is ready.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let oldest = self.in_flight.values().min().map(|at| at.plus(ANSWER_MS));
         self.wake.into_iter().chain(oldest).min()
     }
 }
 
-/// Envelopes may flow again. What the relay refused for a reason of its own is not put off any longer: that was another
-/// process, or it has back what it lacked.
+/// Resumes sending on a ready link. Mail that the relay deferred for its own reasons is released,
+/// because the relay may have restarted or recovered its missing entries.
 pub(crate) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     engine.outbox.changed = true;
     reseal::misdated(engine, cx)?;
@@ -88,7 +88,8 @@ pub(crate) fn looked_up(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(),
     release(outbox, cx, Code::DirectoryUnavailable)
 }
 
-/// A person wrote, which ends the relay's pacing of mail to them: that mail is tried again now.
+/// Retries the mail to a person who has written, because that lifts the relay's rate limit on mail
+/// to them.
 pub(crate) fn answered(
     outbox: &mut Outbox,
     cx: &mut Ctx<'_, '_>,
@@ -102,7 +103,7 @@ pub(crate) fn answered(
     Ok(())
 }
 
-/// Whether a rate limit of the relay holds back a message, or a copy of a line.
+/// Returns the relay rate limit that delays a message or a chat copy, if any.
 pub(crate) fn waiting(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
     let mut holds = outbox::holds(cx.tx, id, cx.wall())?.into_iter().flatten();
     let limit = holds.find(|(code, _)| *code == Code::RateLimited);
@@ -123,7 +124,7 @@ fn release(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), 
     Ok(())
 }
 
-/// Sends what may be sent now.
+/// Sends the rows that are due.
 pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     if !engine.link.takes_mail() || engine.realm.sends_paused() {
@@ -150,7 +151,7 @@ pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
             continue;
         }
         if engine.realm.has_lost(&row.to_device) {
-            // A relay would refuse it, if it is honest.
+            // An honest relay would reject the envelope.
             end(engine, cx, &row, Stage::Rejected, Some(engine.realm.stranger()))?;
             continue;
         }
@@ -164,7 +165,7 @@ pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
     Ok(())
 }
 
-/// The oldest rows that are not in flight, as many as the window takes.
+/// Returns the oldest rows that are not in flight, as many as fit the send window.
 fn next(outbox: &Outbox, cx: &Ctx<'_, '_>) -> Result<Vec<OutboxRow>, StoreError> {
     let room = WINDOW.saturating_sub(outbox.in_flight.len());
     let now = cx.wall();
@@ -184,7 +185,7 @@ fn next(outbox: &Outbox, cx: &Ctx<'_, '_>) -> Result<Vec<OutboxRow>, StoreError>
     Ok(rows)
 }
 
-/// Lets an envelope go that the judge passed, or else ends it as `refused`.
+/// Releases an envelope that the judge passed, or otherwise ends it as `refused`.
 pub(crate) fn judged(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -198,7 +199,7 @@ pub(crate) fn judged(
     }
 }
 
-/// The relay has stored an envelope.
+/// Handles the relay's ack of an envelope.
 pub(crate) fn acked(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -213,8 +214,8 @@ pub(crate) fn acked(
     relayed(engine, cx, id)
 }
 
-/// An envelope has reached the relay: by its ack, or, should that be lost, by the recipient's answer. Another try could only
-/// end as `rejected` or `expired` what has arrived.
+/// Marks an envelope as relayed, on the relay's ack or, if that was lost, on the recipient's
+/// answer. A retry could only mark delivered mail as `rejected` or `expired`.
 pub(crate) fn relayed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -226,7 +227,7 @@ pub(crate) fn relayed(
     end(engine, cx, &row, Stage::Relayed, None)
 }
 
-/// The relay has refused an envelope, for now or for good. Spec: §7
+/// Handles the relay's temporary or permanent rejection of an envelope. Spec: §7
 pub(crate) fn nacked(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -238,9 +239,10 @@ pub(crate) fn nacked(
     engine.outbox.changed = true;
     match nack.code {
         Code::Duplicate => acked(engine, cx, &id),
-        // The relay has its id already: it took the envelope that this one replaced.
+        // The relay already has this id, because it accepted the envelope that this one replaced.
         Code::InvalidRequest if row.resealed => acked(engine, cx, &id),
-        // One of the two clocks is wrong. A new `hello` is accepted once they agree, and then it is sealed again. Spec: §5
+        // One of the two clocks is wrong. A new `hello` is accepted once they agree, and the
+        // envelope is then sealed again. Spec: §5
         Code::Expired
             if (row.code != Some(Code::Expired) || engine.clock.is_suspect())
                 && (row.misdated || row.exp > cx.wall().plus(CLOCK_SKEW_MS)) =>
@@ -250,7 +252,7 @@ pub(crate) fn nacked(
             link::redial_now(engine, cx);
             Ok(())
         }
-        // The relay has counted for good: another try would be refused like this one.
+        // For a message request the relay's limit is final, so a retry would be rejected too.
         Code::RateLimited if row.asks => end(engine, cx, &row, Stage::Rejected, Some(nack.code)),
         Code::RateLimited => {
             let wait = nack
@@ -269,7 +271,7 @@ pub(crate) fn nacked(
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))
         }
         Code::RosterConflict if row.code != Some(Code::RosterConflict) => {
-            // It waits for the entries, and is retried once more if they never come.
+            // Wait for the roster entries. If they never arrive, the envelope is retried once more.
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(60_000))?;
             link::sync_for_outbox(engine, cx);
             Ok(())
@@ -278,7 +280,7 @@ pub(crate) fn nacked(
     }
 }
 
-/// New entries were fetched: what was refused for its head goes once more.
+/// Retries the envelopes that were rejected for their head, after new entries were fetched.
 pub(crate) fn synced(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     release(outbox, cx, Code::RosterConflict)
 }
@@ -293,7 +295,7 @@ pub(crate) fn unstick(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), S
     Ok(())
 }
 
-/// Ends the rows whose time ran out.
+/// Expires the rows that are past their expiry time.
 pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for row in outbox::expired(cx.tx, cx.wall())? {
         engine.outbox.in_flight.remove(&row.id);
@@ -341,9 +343,9 @@ pub(crate) fn withdraw(
     }
 }
 
-/// Refuses new mail that could not go out.
+/// Refuses new mail that could not be sent.
 ///
-/// Errors: `not_member` while the relay turns this device away; as [`check_room`].
+/// Errors: `not_member` while the relay rejects this device as a non-member; as [`check_room`].
 pub(crate) fn check_open(link: &Link, view: &View<'_>) -> CallResult<()> {
     if link.is_turned_away() {
         return Err(Halt::because(Code::NotMember, Reason::TurnedAway));
@@ -351,9 +353,9 @@ pub(crate) fn check_open(link: &Link, view: &View<'_>) -> CallResult<()> {
     check_room(view)
 }
 
-/// Refuses new mail while too much waits already.
+/// Refuses new mail while the outbox is full.
 ///
-/// Errors: `rate_limited`, to be tried again in a minute.
+/// Errors: `rate_limited`, with a retry delay of one minute.
 pub(crate) fn check_room(view: &View<'_>) -> CallResult<()> {
     let (rows, bytes) = outbox::load(view)?;
     if rows < MAX_ROWS && bytes < MAX_BYTES {
@@ -375,13 +377,13 @@ const RELEASED: [Code; 6] = [
     Code::RosterConflict,
     Code::DirectoryUnavailable,
 ];
-/// Most envelopes the relay may owe an answer for.
+/// The maximum number of unacknowledged envelopes in flight.
 const WINDOW: usize = 64;
-/// A relay that answers nothing for so long is not there any more.
+/// The relay counts as unreachable if it does not answer for this long, in ms.
 const ANSWER_MS: u64 = 60_000;
-/// The longest that a refusal puts a row off.
+/// The maximum time for which a rejection defers a row, in ms.
 const LONGEST_WAIT_MS: u64 = 3_600_000;
-/// Most rows that may wait before new mail is refused.
+/// The number of queued rows at which new mail is refused.
 const MAX_ROWS: u64 = 5_000;
-/// Most bytes that may wait before new mail is refused.
+/// The queued bytes at which new mail is refused.
 const MAX_BYTES: u64 = 268_435_456;

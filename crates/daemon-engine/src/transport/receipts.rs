@@ -19,9 +19,11 @@ use crate::transport::outbound::{self, Unsealed};
 use crate::transport::outbox;
 use crate::turn::ctx::{Ctx, split_refusal};
 
-/// Moves an inbox item to `handed_to_agent` or `read` and tells its sender. A stage that was reached changes nothing.
+/// Advances an inbox item to `handed_to_agent` or `read`, and sends its sender a receipt. Does
+/// nothing if the item has already reached that stage.
 ///
-/// In a session with hooks the receipt waits for their confirmation. Returns whether the stage moved.
+/// In a session with hooks, the receipt waits for the hooks' confirmation. Returns whether the
+/// stage advanced.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

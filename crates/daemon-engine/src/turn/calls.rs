@@ -22,7 +22,7 @@ impl Duty {
     }
 }
 
-/// Every call that its client may still wait for.
+/// The calls whose clients may still be waiting.
 ///
 /// A call is *open* until the turn that answers it has handled its input without a failure; it is *answered* until that
 /// turn is committed, and forgotten then.
@@ -71,12 +71,12 @@ impl Calls {
         orphans.into_keys().collect()
     }
 
-    /// The batch is on disk, and so are its answers.
+    /// Forgets the answered calls, because their batch was committed.
     pub(crate) fn committed(&mut self) {
         self.answered.clear();
     }
 
-    /// The batch is lost, and its answers with it.
+    /// Removes and returns the answered calls, because their batch and answers were lost.
     pub(crate) fn lost(&mut self) -> Vec<CallKey> {
         std::mem::take(&mut self.answered).into_iter().collect()
     }

@@ -1,7 +1,9 @@
-//! Whether the wall clock can be trusted. Nothing expires, and no mail is dropped for its date, while it cannot.
+//! Tracks whether the wall clock can be trusted. While it cannot, nothing expires and no mail is
+//! dropped for its date.
 //! Spec: §5
 //!
-//! There are two witnesses: the monotonic clock shows a step, and the relay accepts a `hello` only with the right time.
+//! There are two checks: the monotonic clock reveals a jump, and the relay accepts a `hello` only
+//! with the right time.
 
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::time::{Mono, Now};
@@ -9,20 +11,20 @@ use messaging_core::time::{Mono, Now};
 /// The state of the wall clock check.
 #[derive(Debug)]
 pub(crate) struct Clock {
-    /// Both clocks when the wall clock was last taken as right.
+    /// Both clocks' readings when the wall clock was last trusted.
     anchor: Now,
-    /// Since when the wall clock has been away from where the anchor puts it.
+    /// When the wall clock began to differ from the time that the anchor predicts.
     stepped: Option<Mono>,
     relay: Verdict,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
-    /// The first connection has not ended or been welcomed.
+    /// The first connection has not yet ended or been welcomed.
     Awaited,
-    /// The relay refused the last `hello` for its time.
+    /// The relay refused the last `hello` for its timestamp.
     Differs,
-    /// The relay agreed, or could not be asked.
+    /// The relay accepted the clock, or was unreachable.
     NoObjection,
 }
 
@@ -46,17 +48,17 @@ impl Clock {
         has_stepped
     }
 
-    /// The relay accepted a `hello` of this time.
+    /// Records that the relay accepted a `hello` with this time.
     pub(crate) fn confirm(&mut self, now: Now) {
         *self = Self { relay: Verdict::NoObjection, ..Self::new(now) };
     }
 
-    /// The relay refused a `hello` for its time.
+    /// Records that the relay refused a `hello` for its timestamp.
     pub(crate) fn contradict(&mut self) {
         self.relay = Verdict::Differs;
     }
 
-    /// The relay cannot be asked for now.
+    /// Records that the relay is currently unreachable.
     pub(crate) fn unheard(&mut self) {
         if self.relay == Verdict::Awaited {
             self.relay = Verdict::NoObjection;
@@ -68,7 +70,7 @@ impl Clock {
         self.stepped.is_some() || self.relay == Verdict::Differs
     }
 
-    /// Whether things may be ended or deleted for their age.
+    /// Whether records may be expired or deleted by age.
     pub(crate) fn may_expire(&self) -> bool {
         self.stepped.is_none() && self.relay == Verdict::NoObjection
     }

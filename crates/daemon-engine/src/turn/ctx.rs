@@ -19,9 +19,9 @@ use crate::turn::input::Out;
 pub(crate) struct Ctx<'w, 't> {
     /// The clocks, read once.
     pub(crate) now: Now,
-    /// Randomness.
+    /// The random source.
     pub(crate) rng: &'w mut dyn Random,
-    /// The rows.
+    /// The turn's database transaction.
     pub(crate) tx: &'w mut Tx<'t>,
     out: &'w mut Effects<Out>,
     answered: Vec<CallKey>,
@@ -35,12 +35,12 @@ impl<'w, 't> Ctx<'w, 't> {
         Self { now: turn.now, rng: turn.rng, tx: &mut turn.tx, out, answered, stirred }
     }
 
-    /// The wall clock.
+    /// Returns the wall clock time.
     pub(crate) fn wall(&self) -> Ms {
         self.now.wall
     }
 
-    /// The clock of timers.
+    /// Returns the monotonic time, for timers.
     pub(crate) fn mono(&self) -> Mono {
         self.now.mono
     }
@@ -56,22 +56,23 @@ impl<'w, 't> Ctx<'w, 't> {
         self.answered.push((conn, id));
     }
 
-    /// The calls that were answered in this turn.
+    /// Returns the calls that were answered in this turn.
     pub(crate) fn into_answered(self) -> Vec<CallKey> {
         self.answered
     }
 
-    /// Has the session's waiter checked after this input, because its news or state changed.
+    /// Schedules a check of the session's waiter after this input, because the session's news or
+    /// state changed.
     pub(crate) fn stir(&mut self, session: SessionId) {
         self.stirred.push(session);
     }
 
-    /// Whether this input stirred a session.
+    /// Whether this input scheduled a check for a session.
     pub(crate) fn is_stirred(&self, session: SessionId) -> bool {
         self.stirred.contains(&session)
     }
 
-    /// Takes the sessions that were stirred.
+    /// Removes and returns the sessions scheduled for a check.
     pub(crate) fn take_stirred(&mut self) -> Vec<SessionId> {
         std::mem::take(&mut self.stirred)
     }
@@ -81,24 +82,25 @@ impl<'w, 't> Ctx<'w, 't> {
         self.out.push(Out::Log(event));
     }
 
-    /// A fresh id of this moment.
+    /// Generates an id with the current time.
     pub(crate) fn ulid(&mut self) -> Ulid {
         random::ulid(self.now.wall, self.rng)
     }
 }
 
-/// Why a step stopped: a refusal that the caller is told, or a store failure that undoes the whole input.
+/// Why a step stopped: a refusal that is returned to the caller, or a database failure that undoes
+/// the whole input.
 ///
 /// A refusal undoes nothing, so a step checks everything before its first write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Halt {
     /// Nothing was done; the caller gets the refusal.
     Refused(Refusal),
-    /// Nothing was done: more has to be known of a person first. The call is made again then.
+    /// Nothing was done. The call is retried after these persons are looked up.
     NeedsLookup(Vec<HostedPerson>, Freshness),
     /// Nothing was done. The call is retried after a directory search.
     NeedsSearch(Query),
-    /// Nothing was done: this home's first keys are being written. The call is made again then.
+    /// Nothing was done. The call is retried once this home's first keys are written.
     NeedsKeys,
     /// A read or write failed.
     Store(StoreError),
@@ -126,18 +128,18 @@ impl From<StoreError> for Halt {
 }
 
 impl Halt {
-    /// A refusal with a reason and its default message.
+    /// Creates a refusal with a reason and its default message.
     pub(crate) fn because(code: Code, reason: Reason) -> Self {
         Self::Refused(reason.refusal(code))
     }
 
-    /// A refusal with `code` at `at`.
+    /// Creates a refusal with `code` and the message `at`.
     pub(crate) fn refused(code: Code, at: &'static str) -> Self {
         Self::Refused(Refusal::new(code, at))
     }
 }
 
-/// Keeps a store failure a failure, and hands a refusal over as a value.
+/// Splits a result: a database failure stays the outer error, and a refusal becomes the inner one.
 pub(crate) fn split_refusal<T>(step: CallResult<T>) -> Result<Result<T, Refusal>, StoreError> {
     match step {
         Ok(value) => Ok(Ok(value)),
@@ -154,14 +156,15 @@ pub(crate) fn split_refusal<T>(step: CallResult<T>) -> Result<Result<T, Refusal>
 /// A directory search.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Query {
-    /// Their whole address.
+    /// A full email address.
     Email(Email),
-    /// The start of a name, a handle or an address, within one's own organisation; and how many at most.
+    /// A prefix of a name, handle or address within the person's own organisation, and the maximum
+    /// number of results.
     Start(Str<1, 64>, u64),
 }
 
 impl std::fmt::Debug for Query {
-    // The query is a name or an address.
+    // Hide the query, because it is a name or an address.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Email(_) => "Email",

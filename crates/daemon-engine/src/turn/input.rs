@@ -20,7 +20,7 @@ pub struct ConnId(pub u64);
 /// Which local socket a connection came through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tier {
-    /// `agent.sock`: the methods of agents.
+    /// `agent.sock`: only the agent methods.
     Agent,
     /// `admin.sock`: every method.
     Admin,
@@ -37,27 +37,27 @@ impl Tier {
     }
 }
 
-/// A process of this machine. Ids are used again, so when it started belongs to it.
+/// A local process. Its start time is part of its identity, because process ids are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProcessId {
-    /// Its id.
+    /// The process id.
     pub pid: u32,
-    /// When it started, in ticks since the machine did.
+    /// The start time, in ticks since boot.
     pub start: u64,
 }
 
-/// The ancestors of a client's process, from the kernel and not from the client. Empty where the
-/// kernel does not tell.
+/// The ancestors of a client's process, as reported by the kernel rather than the client. Empty if
+/// the kernel does not report them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lineage {
     /// The client's own process.
     pub process: Option<ProcessId>,
-    /// The program that runs the agent, if the client is an agent's server or hook: the nearest ancestor that is no shell, or
-    /// the client itself when a person started it in a terminal.
+    /// The program that runs the agent, if the client is an agent's server or hook: the nearest
+    /// ancestor that is not a shell, or the client itself if a person started it in a terminal.
     pub host: Option<ProcessId>,
     /// Whether the client is a command that a person typed in a terminal.
     pub is_typed: bool,
-    /// Whether the client was seen to read a terminal.
+    /// Whether the client was found to read from a terminal.
     pub has_terminal: bool,
     /// Whether something outside this daemon shows that an agent started the client.
     pub shows_agent: bool,
@@ -69,65 +69,65 @@ pub struct Lineage {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkId(pub u64);
 
-/// Names one file write until its outcome is known.
+/// Identifies one file write until its outcome is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SaveToken(pub u64);
 
-/// Why a link ended or never began, in our own words.
+/// Why a link closed or failed to open, as classified locally.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkFault {
-    /// The relay closed it, or the network did.
+    /// The relay or the network closed the connection.
     Closed,
-    /// The address's host name has no address.
+    /// The host name did not resolve.
     Unresolved,
     /// Nothing answered at the address.
     Refused,
     /// Nothing answered in time.
     TimedOut,
-    /// An unencrypted address that is not on this machine.
+    /// The address is unencrypted and not on localhost.
     NotLoopback,
     /// The relay has no room for another connection.
     Full,
     /// The TLS handshake failed.
     Tls,
-    /// This machine has no certificates by which it could know a relay.
+    /// This device has no trusted root certificates to verify a relay with.
     NoRoots,
-    /// The relay's certificate is not one.
+    /// The relay's certificate is invalid.
     BadCertificate,
     /// The relay's certificate has an unknown issuer.
     UnknownIssuer,
     /// The relay's certificate is for another name.
     OtherName,
-    /// The relay's certificate is not valid at the time of this machine's clock.
+    /// The relay's certificate is not valid at this device's current time.
     NotAtThisTime,
-    /// The relay's certificate has expired, by this machine's clock.
+    /// The relay's certificate has expired, by this device's clock.
     Expired,
     /// The relay uses a CA certificate as its server certificate.
     CaAsServer,
-    /// A proxy is named in a way that is not understood.
+    /// The proxy's address is invalid.
     ProxyUnknown,
     /// The proxy does not answer.
     ProxySilent,
-    /// The proxy wants a user and a password, or others.
+    /// The proxy requires credentials, or rejected the given ones.
     ProxyPassword,
-    /// The proxy does not let this machine through.
+    /// The proxy refused the connection.
     ProxyRefused,
     /// The upgrade to a WebSocket was refused.
     Upgrade,
-    /// No frame and no answer to a ping in time.
+    /// Neither a frame nor a ping response arrived in time.
     Silent,
     /// A frame was larger than allowed.
     FrameTooLarge,
     /// The data is not WebSocket, or not text.
     Protocol,
-    /// The operating system refused.
+    /// The operating system reported an I/O error.
     Io,
     /// The server did not prove that it has the pinned key.
     OtherKey,
 }
 
 impl LinkFault {
-    /// The words that `daemon.status` and the log show.
+    /// Returns the text for `daemon.status` and the log.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -163,7 +163,7 @@ impl LinkFault {
     }
 }
 
-/// Everything that can happen to the engine.
+/// The engine's inputs.
 #[derive(Debug)]
 pub enum In {
     /// The first input: the store is open and loaded.
@@ -172,38 +172,38 @@ pub enum In {
     IpcOpened {
         /// The new connection.
         conn: ConnId,
-        /// Its socket.
+        /// The socket that the client connected to.
         tier: Tier,
         /// The client's ancestors.
         lineage: Lineage,
     },
-    /// A client's request, its shape checked.
+    /// A client sent a well-formed request.
     IpcRequest {
         /// The connection.
         conn: ConnId,
         /// The request.
         request: Request,
     },
-    /// A client is gone.
+    /// A client disconnected.
     IpcClosed {
-        /// Which.
+        /// The closed connection.
         conn: ConnId,
     },
     /// The WebSocket is open; no frame has come yet.
     LinkUp {
-        /// Which link.
+        /// The link that opened.
         link: LinkId,
     },
-    /// A text frame.
+    /// A text frame arrived from the relay.
     LinkFrame {
-        /// Which link.
+        /// The link that received the frame.
         link: LinkId,
-        /// Its text.
+        /// The frame's text.
         text: String,
     },
-    /// The link is gone, or never came up.
+    /// The link closed, or failed to open.
     LinkDown {
-        /// Which link.
+        /// The link that closed.
         link: LinkId,
         /// The close code, when one was received.
         close: Option<u16>,
@@ -212,23 +212,23 @@ pub enum In {
     },
     /// A requested file write has ended.
     Saved {
-        /// Which.
+        /// The write's token.
         token: SaveToken,
         /// Whether the write is durable.
         ok: bool,
     },
     /// An attempt to wake a client has ended.
     Woken {
-        /// Which.
+        /// The attempt's id.
         call: WakeId,
         /// The outcome.
         end: WakeEnd,
     },
     /// The judge's command has ended.
     Judged {
-        /// The question.
+        /// The question's id.
         call: JudgeId,
-        /// What it printed, or why it gave no answer.
+        /// The command's output, or why it gave none.
         output: Result<PeerText, WakeEnd>,
     },
     /// A worker's keeper and all processes of its command are gone.
@@ -240,23 +240,23 @@ pub enum In {
     UploadFailed {
         /// The file.
         id: messaging_core::file::FileId,
-        /// The cause, in our own words.
+        /// The cause, as a locally written text.
         why: String,
     },
     /// A request to the account service has ended.
     Answered {
-        /// Which.
+        /// The request's id.
         id: WebId,
         /// The response, if any.
         answer: Option<WebAnswer>,
     },
-    /// The machine slept, or its clock was set.
+    /// The device resumed from sleep, or its clock was set.
     Woke,
     /// A requested snapshot is complete, or has failed and is deleted.
     Snapshotted {
-        /// Which.
+        /// The snapshot's token.
         token: SaveToken,
-        /// The copy.
+        /// The snapshot, or `None` if it failed.
         copied: Option<Copied>,
     },
     /// The deadline passed.
@@ -274,7 +274,7 @@ pub enum Out {
         conn: ConnId,
         /// The line, with its line feed.
         line: Vec<u8>,
-        /// Whether it answers a request, which frees one of the connection's slots.
+        /// Whether the line answers a request, which frees one of the connection's slots.
         answers: bool,
     },
     /// Closes a client's connection.
@@ -282,90 +282,93 @@ pub enum Out {
         /// The connection.
         conn: ConnId,
     },
-    /// Opens a link. One that is still open is given up.
+    /// Opens a link, abandoning any that is still open.
     Dial {
-        /// The new link's name.
+        /// The new link's id.
         link: LinkId,
         /// The full connect address.
         url: RelayUrl,
         /// The only key to accept from the relay; without one, certificate authorities decide.
         relay_key: Option<Hash>,
-        /// The largest frame to accept, bytes.
+        /// The maximum frame size to accept, in bytes.
         max_frame: usize,
     },
     /// Sends a text frame.
     LinkSend {
-        /// On which link.
+        /// The link to send on.
         link: LinkId,
         /// The frame.
         text: String,
     },
     /// Closes a link.
     LinkClose {
-        /// Which.
+        /// The link to close.
         link: LinkId,
     },
     /// Writes `identity.json`, durably, and answers with [`In::Saved`].
     SaveIdentity {
-        /// Names the write.
+        /// Identifies the write.
         token: SaveToken,
         /// The keys to write.
         identity: Box<IdentityFile>,
     },
     /// Writes `pairing.json`, durably, and answers with [`In::Saved`].
     SavePairing {
-        /// Names the write.
+        /// Identifies the write.
         token: SaveToken,
-        /// The keys to write, and what they wait for.
+        /// The keys to write, and their purpose.
         pairing: Box<PairingFile>,
     },
-    /// Erases `pairing.json`, durably, and answers with [`In::Saved`]. One that is not there is erased.
+    /// Erases `pairing.json`, durably, and answers with [`In::Saved`]. A missing file counts as
+    /// erased.
     ErasePairing {
-        /// Names the act.
+        /// Identifies the operation.
         token: SaveToken,
     },
-    /// Writes these members of `config.json`, keeps the others, and answers with [`In::Saved`].
+    /// Writes these fields of `config.json`, keeps the others, and answers with [`In::Saved`].
     SaveConfig {
-        /// Names the write.
+        /// Identifies the write.
         token: SaveToken,
         /// The relay.
         relay: RelayUrl,
-        /// Its pin. `None` removes the old one.
+        /// The relay's pinned key. `None` removes the old one.
         relay_key: Option<Hash>,
-        /// This machine's person.
+        /// This device's person.
         person: PersonId,
-        /// This machine's label.
+        /// This device's label.
         label: Label,
     },
-    /// Writes the names of a personal team into `config.json`, keeps the other members, and answers with [`In::Saved`].
+    /// Writes a personal team's names into `config.json`, keeps the other fields, and answers with
+    /// [`In::Saved`].
     SaveNames {
-        /// Names the write.
+        /// Identifies the write.
         token: SaveToken,
-        /// This machine's person.
+        /// This device's person.
         person: PersonId,
-        /// This machine's label.
+        /// This device's label.
         label: Label,
     },
-    /// Writes the team's id into `config.json` and keeps the other members. Nothing waits for it: a write that fails is
-    /// repeated at the next start.
+    /// Writes the team's id into `config.json` and keeps the other fields. Nothing waits for the
+    /// result: a failed write is repeated at the next start.
     SaveTeam {
-        /// The id.
+        /// The team's id.
         team: Hash,
     },
-    /// Writes the directory realm into `config.json`, keeps the other members, and answers with [`In::Saved`].
+    /// Writes the directory realm into `config.json`, keeps the other fields, and answers with
+    /// [`In::Saved`].
     SaveRealm {
-        /// Names the write.
+        /// Identifies the write.
         token: SaveToken,
         /// The realm.
         realm: Box<Pins>,
     },
-    /// Asks a host to load a client again, within 10 s, and answers with [`In::Woken`].
+    /// Asks a host to reload a client, with a 10 s timeout, and answers with [`In::Woken`].
     Wake {
-        /// Names the attempt.
+        /// Identifies the attempt.
         call: WakeId,
         /// The host to call.
         host: WakeHost,
-        /// The envelopes that wait, at most 16.
+        /// The ids of the waiting envelopes, at most 16.
         ids: Vec<Ulid>,
     },
     /// Starts, restarts or stops the relay that this device hosts.
@@ -374,17 +377,17 @@ pub enum Out {
     Notify(Notification),
     /// Runs the judge's command, and answers with [`In::Judged`].
     Judge {
-        /// Names the question.
+        /// Identifies the question.
         call: JudgeId,
         /// The program and its arguments.
         argv: Vec<String>,
-        /// The time after which it is killed.
+        /// The timeout after which the command is killed.
         timeout_seconds: u16,
-        /// The line for its standard input, without the line feed.
+        /// The line for the command's standard input, without the line feed.
         question: PeerText,
     },
-    /// Checks that a worker's keeper lives. If not, kills the command's process group, and answers
-    /// with [`In::KeeperLost`] once that is empty.
+    /// Checks that a worker's keeper is alive. If not, kills the command's process group, and
+    /// answers with [`In::KeeperLost`] once the group is empty.
     CheckKeeper {
         /// The worker's task.
         task: Ulid,
@@ -393,48 +396,50 @@ pub enum Out {
         /// The leader of the command's group, once it has started.
         command: Option<ProcessId>,
     },
-    /// Asks the account service, within 10 s, and answers with [`In::Answered`].
+    /// Sends a request to the account service, with a 10 s timeout, and answers with
+    /// [`In::Answered`].
     Web {
-        /// Names the request.
+        /// Identifies the request.
         id: WebId,
         /// The request.
         ask: WebAsk,
     },
-    /// Copies the store and the configuration into `run/snapshot`, beside the owner's work, and answers with
-    /// [`In::Snapshotted`].
+    /// Copies the database and the configuration into `run/snapshot` in the background, and answers
+    /// with [`In::Snapshotted`].
     TakeSnapshot {
-        /// Names the copy.
+        /// Identifies the snapshot.
         token: SaveToken,
-        /// The time that its manifest names.
+        /// The time recorded in the snapshot's manifest.
         at: Ms,
     },
-    /// Deletes the copy, or ends one that is being made, and answers with [`In::Saved`]. One that is not there is deleted.
+    /// Deletes the snapshot, or cancels one in progress, and answers with [`In::Saved`]. A missing
+    /// snapshot counts as deleted.
     DropSnapshot {
-        /// Names the act.
+        /// Identifies the operation.
         token: SaveToken,
     },
     /// Starts, restarts or stops the tau hub, as its settings say.
     ReloadTau,
     /// Writes a line to the log.
     Log(LogEvent),
-    /// Everything is done: close the store and leave with status 0.
+    /// Closes the database and exits with status 0.
     Exit,
 }
 
-/// Something that waits for the person.
+/// A notification for the person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notification {
-    /// What happened.
+    /// The cause of the notification.
     pub kind: NotificationKind,
     /// The id that `messaging notices` shows.
     pub id: String,
     /// The sender, or the person that an alarm concerns.
     pub from: Option<PersonId>,
-    /// One line that says who wants what, safe to display.
+    /// A one-line summary that names the sender, safe to display.
     pub title: String,
     /// The daemon's explanation or, with `notify.preview`, the start of the message.
     pub text: Option<PeerText>,
-    /// When it happened.
+    /// When the event happened.
     pub at: Ms,
 }
 
@@ -444,7 +449,7 @@ pub struct Notification {
 pub enum NotificationKind {
     /// An agent wrote to the person, or asks for input.
     Agent,
-    /// A channel message names the person.
+    /// A channel message mentions the person.
     Mention,
     /// A person sent a direct message.
     Message,
@@ -454,14 +459,14 @@ pub enum NotificationKind {
     Alarm,
 }
 
-/// One question to the judge.
+/// Identifies one question to the judge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JudgeId(pub i64);
 
-/// The most bytes of the judge's output that are read.
+/// The maximum bytes read from the judge's output.
 pub const JUDGE_OUTPUT_BYTES: usize = 65_536;
 
-/// One attempt to wake a client.
+/// Identifies one attempt to wake a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WakeId(pub u64);
 
@@ -477,7 +482,7 @@ pub enum WakeHost {
         /// OpenCode's id of the session.
         session_id: String,
     },
-    /// A command that the machine's person named in `config.json`.
+    /// A command that the device's person configured in `config.json`.
     Command {
         /// The session's name.
         session: SessionName,
@@ -486,38 +491,38 @@ pub enum WakeHost {
     },
 }
 
-/// How an attempt ended.
+/// The outcome of a wake attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WakeEnd {
-    /// The host took it.
+    /// The host accepted the call.
     Done,
-    /// No connection, or one that broke before an answer. Tried again.
+    /// The connection failed, or broke before an answer. Retried.
     Unreachable,
-    /// No answer in time, or the command did not end in time. Tried again when it was a host.
+    /// The host did not answer in time, or the command did not exit in time. Retried for a host.
     TimedOut,
-    /// The host answered with a 5xx. Tried again.
+    /// The host answered with a 5xx status. Retried.
     ServerError,
-    /// The command asked for another try (status 75). Tried again.
+    /// The command requested a retry (exit status 75). Retried.
     AgainLater,
-    /// The host answered with anything else.
+    /// The host answered with any other status.
     Refused,
-    /// The host's registration is not there.
+    /// The host's registration file does not exist.
     NoRegistration,
     /// Another user can write the registration, or it is not a regular file.
     NotPrivate,
-    /// The registration is not what it should be.
+    /// The registration is malformed.
     Malformed,
-    /// The host's process is another one, or gone.
+    /// The registration belongs to another process, or the host's process has exited.
     OtherProcess,
-    /// The registration names another place than this machine.
+    /// The registration's address is not a loopback address.
     NotLoopback,
-    /// The command is not there or cannot be started.
+    /// The command does not exist or cannot be started.
     NotStarted,
     /// Another user can write the command, or it is not a regular file.
     UnsafeCommand,
-    /// The command ended with another status.
+    /// The command exited with another status.
     Failed,
-    /// The command was still running when its time was over.
+    /// The command was killed because it ran past its timeout.
     Killed,
 }
 
@@ -544,18 +549,18 @@ impl WakeEnd {
         }
     }
 
-    /// Whether the same call may be made again.
+    /// Whether the failure is transient, so that the call may be retried.
     pub(crate) const fn is_passing(self) -> bool {
         matches!(self, Self::Unreachable | Self::TimedOut | Self::ServerError | Self::AgainLater)
     }
 }
 
-/// A copy that is whole, as its manifest lists it.
+/// A complete snapshot, as listed in its manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Copied {
-    /// The folder it lies in.
+    /// The snapshot's folder.
     pub folder: String,
-    /// Its files.
+    /// The snapshot's files.
     pub files: Vec<SnapshotFile>,
 }
 

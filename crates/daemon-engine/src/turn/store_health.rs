@@ -8,9 +8,9 @@ use messaging_store::StoreError;
 /// The store's health as the engine saw it.
 #[derive(Debug, Default)]
 pub(crate) struct StoreHealth {
-    /// Memory may differ from the store.
+    /// Whether the in-memory state may differ from the database.
     stale: bool,
-    /// Something in the store cannot be read. This needs a repair.
+    /// Whether part of the database is unreadable, which needs a repair.
     damaged: bool,
     failing: Option<Failing>,
 }
@@ -22,7 +22,7 @@ struct Failing {
 }
 
 impl StoreHealth {
-    /// A write failed. Returns whether it is the first of a row.
+    /// Records a failed write. Returns whether it is the first in a run of failures.
     pub(crate) fn failed(&mut self, error: StoreError, now: Mono) -> bool {
         self.stale = true;
         self.damaged |= error == StoreError::Corrupt;
@@ -40,22 +40,22 @@ impl StoreHealth {
         self.damaged
     }
 
-    /// A commit's outcome is unknown.
+    /// Marks the in-memory state as stale, because a commit's outcome is unknown.
     pub(crate) fn doubt(&mut self) {
         self.stale = true;
     }
 
-    /// Whether memory has to be read again.
+    /// Whether the in-memory state must be reloaded.
     pub(crate) fn is_stale(&self) -> bool {
         self.stale
     }
 
-    /// Memory was read again.
+    /// Records that the in-memory state was reloaded.
     pub(crate) fn reloaded(&mut self) {
         self.stale = false;
     }
 
-    /// A write is on disk. Returns whether the store had failed before.
+    /// Records a successful write. Returns whether the database had been failing.
     pub(crate) fn recovered(&mut self) -> bool {
         self.failing.take().is_some()
     }
@@ -65,12 +65,12 @@ impl StoreHealth {
         self.failing.is_none_or(|failing| failing.until <= now)
     }
 
-    /// When timers may write again.
+    /// Returns when timers may write again.
     pub(crate) fn rest_until(&self) -> Mono {
         self.failing.map_or(Mono(0), |failing| failing.until)
     }
 
-    /// When the link may be dialled again.
+    /// Returns when the link may reconnect.
     pub(crate) fn next_try(&self, now: Mono) -> Mono {
         self.rest_until().max(now)
     }

@@ -1,9 +1,9 @@
-//! Holds receipts back until a session's hooks confirm that its model was sent the text.
+//! Delays receipts until a session's hooks confirm that the text was sent to the model.
 //! Spec: §11 "After-tool delivery"
 //!
-//! In a session with hooks an acknowledgement is an *offer*. The item's stage moves at once on
-//! this device, so that it is not shown twice, but its sender hears nothing yet. Confirming an
-//! offer sends the receipt. Retracting it makes the entry news again.
+//! In a session with hooks, an acknowledgement is an *offer*. The item's stage advances at once on
+//! this device, so that the item is not shown twice, but its sender gets no receipt yet. Confirming
+//! an offer sends the receipt. Retracting an offer returns the entry to the news.
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, Ulid};
@@ -18,7 +18,8 @@ use crate::store::sessions::{SessionId, SessionRow};
 use crate::transport::receipts;
 use crate::turn::ctx::Ctx;
 
-/// Offers an item that moved to `stage`; with none, a pointer to it.
+/// Records an offer for an item that moved to `stage`. With `None`, only a pointer to the item is
+/// offered.
 pub(crate) fn item(
     cx: &mut Ctx<'_, '_>,
     item: &InboxRow,
@@ -55,7 +56,7 @@ pub(crate) fn entries(
     Ok(())
 }
 
-/// Which offers of a session are meant. The default is all.
+/// A filter on a session's offers. The default selects all.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Selection<'a> {
     pub(crate) up_to: Option<u64>,
@@ -79,7 +80,7 @@ fn take(
     Ok(rows)
 }
 
-/// Sends the receipts of offers that the model got.
+/// Sends the receipts for offers that the model received.
 pub(crate) fn confirm(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -98,7 +99,7 @@ pub(crate) fn confirm(
     Ok(())
 }
 
-/// Makes news again of offers that the model may not have got.
+/// Returns offers to the news, because the model may not have received them.
 pub(crate) fn retract(
     cx: &mut Ctx<'_, '_>,
     session: SessionId,

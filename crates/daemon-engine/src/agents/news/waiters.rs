@@ -27,7 +27,8 @@ use crate::turn::input::ConnId;
 #[derive(Debug)]
 pub(crate) struct Waiters {
     by_session: BTreeMap<SessionId, Waiter>,
-    /// The sessions whose turn a waiter is starting, and until when that is believed. The turn's prompt shows all their mail.
+    /// The sessions for which a waiter is starting a turn, each with the deadline for that start.
+    /// The turn's prompt shows all the session's mail.
     waking: BTreeMap<SessionId, Mono>,
     /// Peer turns (`true`) have their own budget, so a guarded person cannot use up the other.
     budget: Windows<(SessionId, bool)>,
@@ -38,14 +39,14 @@ struct Waiter {
     reply: Reply,
     peer_turns: bool,
     reach: Reach,
-    /// When a spent budget has room again.
+    /// When an exhausted budget next allows a wake.
     retry: Option<Mono>,
 }
 
 /// The senders whose mail would wake a session now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reach {
-    /// Its own person's, and that of trusted persons.
+    /// The session's own person, and trusted persons.
     pub(crate) trusted: bool,
     /// Guarded persons, in a peer turn.
     pub(crate) guarded: bool,
@@ -62,7 +63,7 @@ impl Default for Waiters {
 }
 
 impl Waiters {
-    /// Makes a call the session's waiter, and ends the one before.
+    /// Registers a call as the session's waiter, and ends the previous waiter.
     pub(crate) fn add(
         &mut self,
         cx: &mut Ctx<'_, '_>,
@@ -83,7 +84,7 @@ impl Waiters {
         old.inspect(|old| old.reply.result(cx, &Waited::Replaced)).is_some()
     }
 
-    /// Gives a session its whole budget again. Returns whether its reach changed.
+    /// Resets a session's wake budget. Returns whether its reach changed.
     pub(crate) fn renew(&mut self, session: SessionId, now: Mono) -> bool {
         self.budget.reset(&(session, false));
         self.refresh(session, now)
@@ -94,7 +95,7 @@ impl Waiters {
         self.by_session.len()
     }
 
-    /// Whether a call waits for the session.
+    /// Whether the session has a waiter.
     pub(crate) fn has(&self, session: SessionId) -> bool {
         self.by_session.contains_key(&session)
     }
@@ -122,7 +123,8 @@ impl Waiters {
         self.by_session.retain(|_, waiter| !waiter.reply.is_for(call));
     }
 
-    /// When the next spent budget has room again, or a wake is overdue.
+    /// Returns the earliest time at which an exhausted budget allows a wake or a started wake times
+    /// out.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.by_session
             .values()
@@ -143,7 +145,8 @@ impl Waiters {
     }
 }
 
-/// Checks the waiters of sessions that this input changed, and those whose budget has room again.
+/// Checks the waiters of sessions that this input changed, and waiters whose budget allows a wake
+/// again.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     let stirred = cx.take_stirred();
@@ -167,7 +170,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         }
         let Some(outcome) = outcome(engine, cx, session)? else { continue };
         if let Waited::Wake { peer } = &outcome {
-            // `reach` said that the budget has room.
+            // Cannot fail: `reach` showed that the budget allows a wake.
             let _ = engine.waiters.budget.take((session, peer.is_some()), now);
         }
         if outcome == (Waited::Wake { peer: None }) {
@@ -181,7 +184,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// The answer to a session's waiter; none while it goes on waiting.
+/// Returns the response for a session's waiter, or `None` if it should keep waiting.
 fn outcome(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::store::tasks::Piece;
 
-/// Puts a piece in its place, and drops what it or a later one replaces.
+/// Inserts a piece in timestamp order, and drops the pieces that it or a later piece replaces.
 pub(super) fn put(pieces: &mut Vec<Piece>, piece: Piece) {
     let id = id(&piece.artifact).map(str::to_owned);
     let at = pieces.partition_point(|earlier| earlier.ts <= piece.ts);
@@ -26,7 +26,7 @@ pub(super) fn next(pieces: &[Piece], at: Ms) -> Ms {
     pieces.last().map_or(at, |last| at.max(last.ts.plus(1)))
 }
 
-/// The artifacts as their pieces make them, in the order in which they began.
+/// Assembles the pieces into artifacts, ordered by their first piece.
 pub(super) fn whole(pieces: &[Piece]) -> Vec<Value> {
     let mut artifacts: Vec<Value> = Vec::new();
     for piece in pieces {
@@ -39,7 +39,7 @@ pub(super) fn whole(pieces: &[Piece]) -> Vec<Value> {
     artifacts
 }
 
-/// How many artifacts the pieces make.
+/// Counts the distinct artifacts among the pieces.
 pub(super) fn count(pieces: &[Piece]) -> usize {
     let mut ids: Vec<Option<&str>> = pieces.iter().map(|piece| id(&piece.artifact)).collect();
     ids.sort_unstable();

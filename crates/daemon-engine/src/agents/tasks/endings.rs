@@ -15,7 +15,7 @@ use crate::store::{news, outbox as queue};
 use crate::transport::outbox;
 use crate::turn::ctx::{Ctx, split_refusal};
 
-/// Fails the tasks that waited too long: a day for input, or a week for their agent to look.
+/// Fails tasks that timed out: after a day without input, or a week unseen by their agent.
 pub(crate) fn time_out(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for row in tasks::abandoned(cx.tx, cx.wall().minus(TASK_INPUT_TIMEOUT_MS))? {
         end(engine, cx, row, TaskState::Failed, TIMED_OUT)?;
@@ -39,7 +39,8 @@ pub(crate) fn orphans(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// Fails the tasks that were asked of a removed device, or, if it is this one, of any other.
+/// Fails the tasks requested from a removed device. If this device was removed, fails those
+/// requested from any other.
 pub(crate) fn removed(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -48,7 +49,7 @@ pub(crate) fn removed(
     if engine.realm.successor(removed).is_some() {
         return Ok(());
     }
-    // Keys that are being replaced leave too, and their tasks go on.
+    // Key replacement also removes the old keys, but their tasks continue.
     let is_own =
         engine.is_me(removed) && engine.standing() == crate::realm::home::MemberStatus::Removed;
     unreachable(engine, cx, |device| if is_own { device != removed } else { device == removed })
@@ -67,7 +68,7 @@ fn unreachable(
     Ok(())
 }
 
-/// Cancels a blocked person's tasks on this device, and withdraws the results that have not gone out to them.
+/// Cancels a blocked person's tasks on this device, and withdraws the results not yet sent to them.
 pub(crate) fn blocked(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -103,9 +104,10 @@ fn end(
     executor::end(engine, cx, row, state, Some(json!([{"text": text}])))
 }
 
-/// The reason of a cancellation by the executor's person. A block gives the same, so that it is not announced.
+/// The reason given when the executor's person cancels a task. A block uses the same text, so that
+/// it is not revealed.
 pub(crate) const BY_PERSON: &str = "canceled by the agent's person";
-/// Fixed by §6.3.
+/// The exact text is specified in §6.3.
 const TIMED_OUT: &str = "timed out waiting for input";
 const UNTAKEN: &str = "the request expired before the agent saw it";
 const AGENT_GONE: &str = "the agent ended without finishing the task";

@@ -35,7 +35,7 @@ pub(crate) struct Report {
     /// The new state, and the parts of its message.
     pub(crate) state: Option<(TaskState, Option<Value>)>,
     pub(crate) artifact: Option<Artifact>,
-    /// Free members, of the status when there is one, else of the artifact.
+    /// Free-form metadata. It is attached to the status if there is one, otherwise to the artifact.
     pub(crate) metadata: Option<Map<String, Value>>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct Report {
 pub(crate) struct Artifact {
     /// The A2A artifact.
     pub(crate) value: Value,
-    /// Whether its parts follow those before.
+    /// Whether the parts are appended to the earlier ones.
     pub(crate) append: bool,
     /// Whether the executor marks this as the last piece.
     pub(crate) last_chunk: Option<bool>,
@@ -53,16 +53,16 @@ pub(crate) struct Artifact {
 /// The author of a report.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct By<'a> {
-    /// The session that works; none when the daemon speaks for it.
+    /// The executing session, or `None` if the daemon reports on its behalf.
     pub(crate) agent: Option<&'a SessionName>,
-    /// The session whose call this is.
+    /// The calling session.
     pub(crate) caller: Option<SessionId>,
 }
 
 /// The daemon itself.
 pub(crate) const DAEMON: By<'static> = By { agent: None, caller: None };
 
-/// Records a task that this machine was asked to do.
+/// Records a new task for this device to execute.
 pub(crate) fn begin(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -151,7 +151,7 @@ pub(crate) fn report(
     Ok(row)
 }
 
-/// The requester wants no more of a task. One that has ended stays as it is.
+/// Cancels a task at the requester's request. Does nothing if the task has ended.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -193,12 +193,11 @@ pub(crate) fn never_began(
 /// Sends the full state of tasks again after one of their updates expired, so that a requester who
 /// was offline for long still learns the result.
 ///
-/// Updates expire one by one, but one repetition covers them all.
+/// Updates expire one by one, but one resend covers them all.
 pub(crate) fn repeat(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for task in sent::unheard(cx.tx, cx.wall())? {
         let Some(row) = of(cx, &task)? else { continue };
-        // Only a repetition is dated later than the record. An old repetition may itself be
-        // expiring.
+        // Only a resend is dated later than the record. An old resend may itself be expiring.
         let since = row.updated_at.max(cx.wall().minus(TTL_MS / 2));
         if !sent::has_update_since(cx.tx, &task, since)? {
             split_refusal(say_again(engine, cx, &row))?.ok();
@@ -207,7 +206,7 @@ pub(crate) fn repeat(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     Ok(())
 }
 
-/// Sends a task's results and state again. A person who is blocked gets the state alone. Spec: §6.2
+/// Resends a task's results and state. A blocked person gets only the state. Spec: §6.2
 pub(super) fn say_again(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -254,8 +253,9 @@ pub(super) fn say_again(
     Ok(())
 }
 
-/// Ends a task from the daemon's side. A full record gets a shorter text, so this cannot fail for
-/// size. A running worker is stopped instead: its task ends when its processes are gone.
+/// Ends a task on the daemon's initiative. The text is omitted if the record is full, so the size
+/// limit cannot cause a failure. A running worker is stopped instead: its task ends when its
+/// processes have exited.
 pub(crate) fn end(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -351,9 +351,9 @@ fn status_change(
 /// How a change reaches the requester.
 enum Told {
     Sealed(Sealed),
-    /// The requester is a session of this machine.
+    /// The requester is a session on this device.
     Here,
-    /// The requester's machine is gone.
+    /// The requester's device is no longer a member.
     Nobody,
 }
 
@@ -395,7 +395,7 @@ fn seal(
     Ok(told)
 }
 
-/// The requester's machine. Task updates name no session.
+/// Returns the requester's device as the recipient. Task updates are not addressed to a session.
 fn target(row: &TaskRow) -> Recipient {
     Recipient {
         person: row.peer_person.clone(),
@@ -405,7 +405,7 @@ fn target(row: &TaskRow) -> Recipient {
     }
 }
 
-/// The record of a task that this machine executes.
+/// Loads the record of a task that this device executes.
 pub(crate) fn of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
     tasks::get(cx.tx, task, TaskRole::Executor)
 }

@@ -12,28 +12,28 @@ use crate::engine::DaemonEngine;
 use crate::store::tasks::{self, TaskRow};
 use crate::turn::ctx::{CallResult, Ctx};
 
-/// The messages of a task, with one more.
+/// Returns a task's follow-ups with `message` appended, and updates the record's size.
 ///
-/// Errors: `too_large` past the bounds of a record that may weigh `most` bytes.
+/// Errors: `too_large` if the record would exceed the message limit or `most` bytes.
 fn with(cx: &Ctx<'_, '_>, row: &mut TaskRow, message: &Value, most: u64) -> CallResult<Vec<Value>> {
     let mut messages = tasks::contents(cx.tx, row)?.follow_ups;
     messages.push(message.clone());
     row.bytes = row.bytes.saturating_add(super::length(message));
-    // The request is the first of them.
+    // The request counts as the first message.
     if messages.len() >= MOST_MESSAGES || row.bytes > most {
         return Err(Failure::new(Code::TooLarge, "the task has reached its size limit").into());
     }
     Ok(messages)
 }
 
-/// A further message of a session of this machine, for the record of the task it asked for.
+/// A follow-up from a session on this device, to be added to the requester's task record.
 pub(crate) struct Sent {
     row: TaskRow,
     messages: Vec<Value>,
 }
 
 impl Sent {
-    /// Makes room for a message that is about to be sent.
+    /// Checks that the record has room for a message that is about to be sent.
     ///
     /// Errors: `too_large`.
     pub(crate) fn prepare(cx: &Ctx<'_, '_>, mut row: TaskRow, message: &Value) -> CallResult<Self> {
@@ -41,7 +41,7 @@ impl Sent {
         Ok(Self { row, messages })
     }
 
-    /// Records it.
+    /// Stores the follow-up.
     pub(crate) fn write(mut self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
         self.row.updated_at = super::next_change(&self.row, cx.wall());
         tasks::set_follow_ups(cx.tx, &self.row, &self.messages)?;

@@ -23,12 +23,12 @@ use crate::store::tasks::{self, Contents, Delivery, Piece, TaskRow};
 use crate::transport::outbound::{self, Unsealed};
 use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
-/// The record of a task that a session of this machine asked for.
+/// Loads the record of a task that a session on this device requested.
 pub(crate) fn of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
     tasks::get(cx.tx, task, TaskRole::Requester)
 }
 
-/// Records a task that a session asks for by its call.
+/// Records a new task that a local session requests.
 pub(crate) fn begin(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -39,7 +39,8 @@ pub(crate) fn begin(
     subscriptions::task(engine, cx, row, None, Some(row.session))
 }
 
-/// The status of a request that was not sent, or not delivered. Fixed by §8.2.
+/// Builds the status of a request that was not sent or not delivered. The text is specified in
+/// §8.2.
 pub(crate) fn undelivered(
     cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
@@ -70,7 +71,7 @@ pub(crate) fn delivery(
     let at = cx.wall();
     let had_arrived = has_arrived(&row);
     row.delivery = Some(Delivery { stage: sent.stage, code: sent.code, at });
-    // A cancel overtook this request and found nothing.
+    // An earlier cancel overtook this request and found no task, so send the cancel again.
     if row.ended_here && row.state == TaskState::Canceled && has_arrived(&row) && !had_arrived {
         split_refusal(send_cancel(engine, cx, &row, None))?.ok();
     }
@@ -141,7 +142,8 @@ pub(crate) fn status(
     let Some(state) = state_of(&status) else { return Ok(Err(Code::InvalidRequest)) };
     let is_older = ts < row.touched_at && !state.is_terminal();
     if is_older || !standing(&row).may_become(state) {
-        // A repeated final state: artifacts dated before it are those that expired in transit.
+        // The final state was resent. Artifacts dated before it are resends of ones that expired in
+        // transit.
         if state.is_terminal() && state == standing(&row) && ts > row.touched_at {
             row.touched_at = ts;
             tasks::update(cx.tx, &row)?;
@@ -235,9 +237,11 @@ pub(crate) fn told_here(
     }
 }
 
-/// Asks the executor to end a task; the executor's status ends it here. Returns the record, and whether anything was asked.
+/// Asks the executor to cancel a task. The local record ends when the executor's status arrives.
+/// Returns the record, and whether the executor was asked.
 ///
-/// `caller` is none for the person. A task whose executor's machine was removed can only end here. Errors: those of sealing.
+/// `caller` is `None` if the person cancels. If the executor's device was removed, the task ends
+/// only locally. Errors: those of sealing.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -325,9 +329,9 @@ fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {
     row.status = status;
 }
 
-/// The record of a task that a session asked for.
+/// Loads the record of a task that `session` requested.
 ///
-/// Errors: `not_found` for a task that is not known here, `invalid_state` for one of another session.
+/// Errors: `not_found` for an unknown task, `invalid_state` for another session's task.
 pub(crate) fn owned(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<TaskRow> {
     match of(cx, task)? {
         Some(row) if row.session == session.id => Ok(row),
@@ -341,5 +345,5 @@ pub(crate) fn owned(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> Call
     }
 }
 
-/// The status text of a request that expired undelivered. Fixed by §8.2.
+/// The status text of a request that expired undelivered. Specified in §8.2.
 const EXPIRED: &str = "delivery failed: expired";

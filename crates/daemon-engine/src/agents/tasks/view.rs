@@ -16,7 +16,7 @@ use crate::clients::views;
 use crate::store::sent::{self, SentRow};
 use crate::store::tasks::{self, TaskRow};
 
-/// A task in full.
+/// Builds a task's full record.
 pub(crate) fn record(view: &View<'_>, row: &TaskRow) -> Result<TaskRecord, StoreError> {
     let contents = tasks::contents(view, row)?;
     let request = object(&contents.request)?;
@@ -57,7 +57,7 @@ pub(crate) fn record(view: &View<'_>, row: &TaskRow) -> Result<TaskRecord, Store
     })
 }
 
-/// A task in a list.
+/// Builds a task's list entry.
 pub(crate) fn item(row: &TaskRow) -> Result<TaskListItem, StoreError> {
     let agent = Some(&row.peer_agent);
     Ok(TaskListItem {
@@ -74,19 +74,19 @@ pub(crate) fn item(row: &TaskRow) -> Result<TaskListItem, StoreError> {
             code: delivery.code,
             at: delivery.at,
         }),
-        // A summary that a later release wrote differently is left out.
+        // A summary that a newer version wrote in another format is omitted.
         chain: row.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok()),
         created_at: row.created_at,
         updated_at: row.updated_at,
     })
 }
 
-/// The status as clients see it.
+/// Converts a stored status to its IPC type.
 pub(crate) fn status(status: &Value) -> Result<TaskStatus, StoreError> {
     TaskStatus::deserialize(status).map_err(|_| StoreError::Corrupt)
 }
 
-/// An A2A object of a record.
+/// Converts a record's JSON value to an A2A object.
 pub(crate) fn object(value: &Value) -> Result<A2aObject, StoreError> {
     match value {
         Value::Object(members) => Ok(A2aObject::new(members.clone())),
@@ -94,7 +94,7 @@ pub(crate) fn object(value: &Value) -> Result<A2aObject, StoreError> {
     }
 }
 
-/// The newest further messages with how far each got, oldest first.
+/// Returns the latest follow-ups with their delivery stages, oldest first.
 fn follow_ups(view: &View<'_>, row: &TaskRow) -> Result<Vec<FollowUp>, StoreError> {
     let mut sent = sent::follow_ups(view, &row.id, &row.request_id, TASK_FOLLOW_UPS)?;
     sent.reverse();

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 use super::WakeEnd;
 
-/// The largest registration file, bytes.
+/// The maximum size of a registration file, in bytes.
 pub const REGISTRATION_BYTES: usize = 4_096;
 
-/// An OpenCode service: which process it is and where it listens on this machine. It prints nothing of itself: it may hold
-/// a password.
+/// An OpenCode service's process id and loopback address. It cannot be printed, because it may
+/// contain a password.
 pub struct Registration {
     pid: i64,
     host: &'static str,
@@ -23,8 +23,9 @@ pub struct Registration {
 impl Registration {
     /// Reads a registration file.
     ///
-    /// Errors: `Malformed` when it is not wire JSON of at most 4 KiB with an integer `pid`, a string `url` and, if at all, a
-    /// string `password`; `NotLoopback` when `url` is not a bare `http` origin of this machine.
+    /// Errors: `Malformed` unless the file is wire JSON of at most 4 KiB with an integer `pid`, a
+    /// string `url` and an optional string `password`; `NotLoopback` if `url` is not a bare `http`
+    /// loopback origin.
     pub fn read(bytes: &[u8]) -> Result<Self, WakeEnd> {
         let value = json::parse(bytes, REGISTRATION_BYTES).map_err(|_| WakeEnd::Malformed)?;
         let member = |name| value.get(name);
@@ -39,7 +40,8 @@ impl Registration {
         Ok(Self { pid, host, port, password })
     }
 
-    /// Whether it is this process that wrote it. Whether the process is alive, the caller finds out.
+    /// Whether process `pid` wrote the registration. The caller must check that the process is
+    /// alive.
     #[must_use]
     pub fn is_of(&self, pid: u32) -> bool {
         self.pid == i64::from(pid)
@@ -57,7 +59,7 @@ impl Registration {
         self.port
     }
 
-    /// The `authorization` header; none without a password.
+    /// Returns the `authorization` header, or `None` without a password.
     #[must_use]
     pub fn authorization(&self) -> Option<String> {
         let password = self.password.as_ref()?;
@@ -66,7 +68,7 @@ impl Registration {
     }
 }
 
-/// Host and port of a bare `http` origin on this machine: no user, no path, no query, nothing but the origin.
+/// Returns the host and port of a bare `http` loopback origin, which has no user, path or query.
 fn loopback_origin(url: &str) -> Option<(&'static str, u16)> {
     let rest = url.strip_prefix("http://")?;
     let (host, rest) = HOSTS.iter().find_map(|host| Some((*host, rest.strip_prefix(host)?)))?;
@@ -82,7 +84,7 @@ fn loopback_origin(url: &str) -> Option<(&'static str, u16)> {
 
 const HOSTS: [&str; 3] = ["127.0.0.1", "[::1]", "localhost"];
 
-/// The path and query of the call.
+/// Builds the path and query of the wake request.
 #[must_use]
 pub fn wake_path(location: &str) -> String {
     let mut path = String::from("/api/rpc/messaging.opencode/wake?location[directory]=");
@@ -96,7 +98,7 @@ pub fn wake_path(location: &str) -> String {
     path
 }
 
-/// The body of the call.
+/// Builds the body of the wake request.
 #[must_use]
 pub fn wake_body(session_id: &str, ids: &[Ulid]) -> String {
     let ids: Vec<&str> = ids.iter().map(Ulid::as_str).collect();

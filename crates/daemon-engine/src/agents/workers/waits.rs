@@ -19,7 +19,7 @@ use crate::turn::ctx::Ctx;
 #[derive(Debug, Default)]
 pub(crate) struct Waits {
     open: Vec<Wait>,
-    /// A worker ended, or a call was added.
+    /// Whether a worker ended or a call was added since the last check.
     changed: bool,
 }
 
@@ -48,7 +48,7 @@ impl Waits {
         self.changed = true;
     }
 
-    /// Has every call checked after this input.
+    /// Schedules a check of every call after this input.
     pub(super) fn changed(&mut self) {
         self.changed = true;
     }
@@ -83,10 +83,10 @@ impl Waits {
     }
 }
 
-/// Answers the calls whose event has happened or whose time is over.
+/// Answers the calls whose event has happened or that have timed out.
 pub(super) fn answer(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let changed = std::mem::take(&mut engine.workers.waits.changed);
-    // After a store failure the calls that were taken out are answered `internal`.
+    // After a database failure, the calls removed here are answered `internal`.
     for wait in std::mem::take(&mut engine.workers.waits.open) {
         let is_late = wait.until.is_some_and(|until| until <= cx.mono());
         match &wait.event {
@@ -134,7 +134,7 @@ fn news(
     for row in workers::running(view)?.iter().filter(|row| row.push) {
         is_awaited |= sessions::parent(view, row.session)? == Some(session);
     }
-    // The person's mail ends a wait, but is no reason to begin one.
+    // Mail from the person ends a wait, but counts only while a worker is being awaited.
     if workers::has_news(view, session, own.filter(|_| is_awaited))? {
         return Ok(Some(WorkerNews::News));
     }

@@ -9,7 +9,7 @@ use crate::turn::ctx::{CallResult, Ctx};
 
 /// The name of the person's default mailbox, and its client kind.
 pub(crate) const NAME: &str = "cli";
-/// What the reserved session's key hash starts with. No key has such a hash.
+/// The prefix of the reserved session's key hash. No real key has such a hash.
 const RESERVED: &str = "reserved ";
 
 /// Adds a session that the first terminal of this name takes over. Returns false if the name is in use.

@@ -1,4 +1,4 @@
-//! Chooses a new session's name, and makes room for it among the ended ones.
+//! Chooses a new session's name, and ends finished sessions to make room for it.
 //! Spec: §8.2 "Sessions"
 
 use messaging_core::code::Code;
@@ -34,8 +34,8 @@ pub(super) fn name_for(
     Ok((free_name(cx, wished)?, None))
 }
 
-/// Returns the wished name, or its first numbered variant that is free. If none is, the oldest
-/// finished session among them gives up its name.
+/// Returns the requested name, or its first free numbered variant. If none is free, ends the oldest
+/// finished session among them and reuses its name.
 pub(super) fn free_name(cx: &mut Ctx<'_, '_>, wished: &SessionName) -> CallResult<SessionName> {
     let mut taken = Vec::new();
     for number in 1..=99 {
@@ -54,7 +54,7 @@ pub(super) fn free_name(cx: &mut Ctx<'_, '_>, wished: &SessionName) -> CallResul
     Ok(oldest.name)
 }
 
-/// Returns the name with `-number`, shortened so that it stays a name.
+/// Appends `-number` to the name, truncating the name to stay within the length limit.
 fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
     let suffix = format!("-{number}");
     let room = NAME_CHARS.saturating_sub(suffix.len());
@@ -65,7 +65,7 @@ fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
 
 /// Ends the oldest finished session if the device is full.
 ///
-/// If none is finished, the oldest kept subagent goes: it will not return to read its mail.
+/// If none is finished, ends the oldest kept subagent, which will not return to read its mail.
 ///
 /// Errors: `rate_limited` if every other session is running, or has unread mail or open tasks.
 pub(super) fn make_room(cx: &mut Ctx<'_, '_>) -> CallResult<()> {
@@ -84,7 +84,7 @@ pub(super) fn make_room(cx: &mut Ctx<'_, '_>) -> CallResult<()> {
     Ok(expire(cx, &oldest)?)
 }
 
-/// Sessions of one device, live and kept.
+/// The maximum number of sessions on one device, live and kept.
 const MAX_SESSIONS: u64 = 200;
 /// The longest session name.
 const NAME_CHARS: usize = 64;

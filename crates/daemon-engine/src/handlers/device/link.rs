@@ -1,4 +1,4 @@
-//! `device.link` and `device.approve*`: a device is let in by another one of its person.
+//! `device.link` and `device.approve*`: one of a person's devices approves a new one.
 //! Spec: §8.2 "Devices", §15.3 "Approving a device by link", §15.9, §8.9
 
 use messaging_core::code::Code;
@@ -16,7 +16,8 @@ use crate::handlers::{Answer, Call, Handled, field};
 use crate::membership::key_directory::{self, Act, Purpose};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Asks another device of the person to let this one in: the link, and what is compared, are the answer.
+/// Starts a request for another of the person's devices to approve this one. Returns the link and
+/// the values to compare.
 pub(in crate::handlers) fn link(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -37,7 +38,8 @@ pub(in crate::handlers) fn link(
     }))
 }
 
-/// Says what a link asks for, and what its device shows as well. The digits of the call are not looked at.
+/// Returns the device that a link asks to add, and the values that this device also shows. Ignores
+/// the call's digits.
 pub(in crate::handlers) fn approve_preview(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -54,7 +56,7 @@ pub(in crate::handlers) fn approve_preview(
     }))
 }
 
-/// Lets the device of a link in, once the person has compared what both show.
+/// Approves a link's device, once the person has compared the values on both devices.
 pub(in crate::handlers) fn approve(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

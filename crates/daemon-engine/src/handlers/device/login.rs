@@ -1,4 +1,5 @@
-//! `device.login*`: this device, or another one of its person, by a sign-in through the browser.
+//! `device.login*`: binds this device, or removes one of the person's devices, through a browser
+//! sign-in.
 //! Spec: §8.2 "Devices", §15.9 "Signing in through the browser"
 
 use messaging_ipc::params::Nothing;
@@ -14,7 +15,7 @@ use crate::membership::key_directory::login::Asker;
 use crate::membership::key_directory::{self, LoginFor};
 use crate::turn::ctx::Ctx;
 
-/// Has the person sign in. The answer is the page and the code; what comes of it, [`login_status`] and events tell.
+/// Starts a sign-in, and returns its page and code. [`login_status`] and events report the outcome.
 pub(in crate::handlers) fn login(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -36,7 +37,7 @@ pub(in crate::handlers) fn login(
     Ok(Answer::Later)
 }
 
-/// Where the last sign-in stands; on demand once that has changed.
+/// Returns the state of the last sign-in, optionally waiting for it to change.
 pub(in crate::handlers) fn login_status(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -47,7 +48,7 @@ pub(in crate::handlers) fn login_status(
     Ok(state.map_or(Answer::Later, Answer::Now))
 }
 
-/// Ends the sign-in that waits for its person, if there is one.
+/// Cancels the pending sign-in, if there is one.
 pub(in crate::handlers) fn login_cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

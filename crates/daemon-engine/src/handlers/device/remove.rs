@@ -1,4 +1,4 @@
-//! `device.remove*`: a device of the person is removed, this one or another.
+//! `device.remove*`: removes this device or another of the person's devices.
 //! Spec: §8.2 "Devices", §15.9
 
 use messaging_core::directory::UnbindReason;
@@ -10,7 +10,7 @@ use crate::handlers::{Answer, Call, Handled, field, not_found};
 use crate::membership::key_directory::{self, Act, Purpose};
 use crate::turn::ctx::Ctx;
 
-/// Says which device would go. Reason and token of the call are not looked at.
+/// Returns the device that would be removed. Ignores the call's reason and token.
 pub(in crate::handlers) fn remove_preview(
     engine: &mut DaemonEngine,
     _: &mut Ctx<'_, '_>,
@@ -29,7 +29,7 @@ pub(in crate::handlers) fn remove_preview(
     }))
 }
 
-/// Removes a device. This very one needs no token, and no reason.
+/// Removes a device. Removing this device needs neither a token nor a reason.
 pub(in crate::handlers) fn remove(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -50,7 +50,7 @@ pub(in crate::handlers) fn remove(
     Ok(Answer::Later)
 }
 
-/// Why another device is removed.
+/// Converts the reason for removing another device.
 pub(super) const fn reason(why: RemoveReason) -> UnbindReason {
     match why {
         RemoveReason::Removed => UnbindReason::Removed,

@@ -1,4 +1,4 @@
-//! `directory.erase*`: a person leaves the directory for good.
+//! `directory.erase*`: permanently erases a person from the directory.
 //! Spec: §8.2 `directory.erase`, §15.10 "Erasure", §15.9
 
 use messaging_core::code::Code;
@@ -13,7 +13,7 @@ use crate::membership::key_directory::login::Asker;
 use crate::membership::key_directory::{self, Act, LoginFor, Purpose};
 use crate::turn::ctx::{Ctx, Halt};
 
-/// Says what goes, what stays, and what it takes. The call's token is not looked at.
+/// Returns what an erasure deletes, keeps and requires. Ignores the call's token.
 pub(in crate::handlers) fn erase_preview(
     engine: &mut DaemonEngine,
     _: &mut Ctx<'_, '_>,
@@ -36,7 +36,7 @@ pub(in crate::handlers) fn erase_preview(
     }))
 }
 
-/// Erases the person: with a token at once, else by a sign-in.
+/// Erases the person: at once with a token, otherwise through a sign-in.
 pub(in crate::handlers) fn erase(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -68,7 +68,7 @@ pub(in crate::handlers) fn erase(
     Ok(Answer::Later)
 }
 
-/// Erasures of one person that the directory takes a day. Spec: §15.10
+/// The maximum number of erasures that the directory accepts per person per day. Spec: §15.10
 const PER_DAY: u64 = 10;
 /// Spec: §8.2
 const LOST: &str = "Your devices will be removed. Your profile, device log, keys and queued mail will be deleted from the directory \

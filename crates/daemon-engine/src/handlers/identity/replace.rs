@@ -1,4 +1,4 @@
-//! `identity.replace*`: new keys take the place of this device's.
+//! `identity.replace*`: replaces this device's keys with new ones.
 //! Spec: §8.2 `identity.replace`, §8.9, §15.9 "Replacing this device"
 
 use messaging_core::code::Code;
@@ -15,7 +15,8 @@ use crate::membership::key_directory::replacing::{self, Replacer};
 use crate::realm::home::{self, MemberStatus};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Says which device goes, why, and what it takes. Token and label of the call are not looked at.
+/// Returns which device would be replaced, why, and what that requires. Ignores the call's token
+/// and label.
 pub(in crate::handlers) fn replace_preview(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -48,7 +49,8 @@ pub(in crate::handlers) fn replace_preview(
     }))
 }
 
-/// The device that is replaced, the new one once it has keys, and the sign-ins that are still needed.
+/// Returns the device being replaced, the new device once it has keys, and the number of sign-ins
+/// still needed.
 fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>, u64)> {
     let client = engine.realm.directory().map(|directory| &directory.client);
     let unbound = Halt::refused(Code::NoIdentity, "this device was never bound to an account");
@@ -68,7 +70,7 @@ fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>,
     }
 }
 
-/// Begins a replacement, or goes on with it by a step.
+/// Starts a replacement, or advances it by one step.
 pub(in crate::handlers) fn replace(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -14,14 +14,14 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 /// An item of a session's inbox, or an envelope that the session sent.
 pub(super) struct Answered {
     pub(super) context: String,
-    /// The agent at its other end.
+    /// The message's peer agent.
     peer: Recipient,
-    /// Whether the session received it, and did not send it.
+    /// Whether the session received the message rather than sent it.
     is_received: bool,
 }
 
 impl Answered {
-    /// Errors: `not_found` when `reply_to` names nothing of this session.
+    /// Errors: `not_found` if `reply_to` matches no message of this session.
     pub(super) fn find(
         cx: &Ctx<'_, '_>,
         session: &SessionRow,
@@ -48,12 +48,13 @@ impl Answered {
         Ok(Some(Self { context: row.context_id, peer, is_received: false }))
     }
 
-    /// Whether the session received it from this agent.
+    /// Whether the session received the message from this agent.
     pub(super) fn was_received_from(&self, agent: &Recipient) -> bool {
         self.is_received && (self.peer.device, &self.peer.agent) == (agent.device, &agent.agent)
     }
 
-    /// Where a reply to the agent of that name goes: to its device, never to a namesake. None for a reply to another agent.
+    /// Pins a reply to the original peer's device, so that it never reaches an agent of the same
+    /// name elsewhere. Returns `None` if the reply is addressed to a different agent.
     ///
     /// Errors: `no_recipients` when the device was removed; `invalid_request` when the address names another device.
     pub(super) fn pin(

@@ -53,7 +53,7 @@ pub(in crate::handlers) fn reply(
     let draft = Draft::new(cx, session, &to, &params, &About::Nothing, context, place);
     let prepared = outbound::prepare(engine, cx, &draft.mail(&draft.payload()))?;
     let sent = outbound::send(engine, cx, prepared)?;
-    // The agent did not write it, so its refusal is no news.
+    // The agent did not write this reply, so it is not notified of a rejection.
     news::forget_sent(cx.tx, &sent)?;
     subscriptions::agent(&engine.ipc, cx, &session.name);
     Ok(())

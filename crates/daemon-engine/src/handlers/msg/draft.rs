@@ -1,4 +1,4 @@
-//! A message as it will be sent: its ids, its context, and what is sealed.
+//! Builds an outgoing message: its ids, its context and the payload to seal.
 //! Spec: §6.1
 
 use messaging_core::delegation::PROVENANCE;
@@ -13,14 +13,14 @@ use crate::store::sessions::SessionRow;
 use crate::transport::outbound::Mail;
 use crate::turn::ctx::Ctx;
 
-/// A message with everything that its call left out.
+/// An outgoing message, with defaults filled in for omitted parameters.
 pub(super) struct Draft<'a> {
     pub(super) session: &'a SessionRow,
     pub(super) to: &'a Recipient,
     pub(super) params: &'a Send,
     pub(super) message_id: String,
     pub(super) context_id: String,
-    /// The task that it asks for, or goes on with.
+    /// The task that the message requests or follows up.
     pub(super) task_id: Option<Ulid>,
     pub(super) reply_to: Option<Ulid>,
     place: CausalPosition,
@@ -43,7 +43,7 @@ impl<'a> Draft<'a> {
         };
         let (task_id, reply_to, context) = match about {
             About::Nothing => (None, None, None),
-            // What goes on with a task answers its request, unless the call names something else.
+            // A follow-up replies to its task's request, unless the call sets another `replyTo`.
             About::Task(row) => (Some(row.id), Some(row.request_id), Some(&row.context_id)),
             About::NewTask { .. } => (Some(cx.ulid()), None, None),
         };
@@ -55,7 +55,7 @@ impl<'a> Draft<'a> {
         Self { session, to, params, message_id, context_id, task_id, reply_to, place }
     }
 
-    /// The A2A message.
+    /// Builds the A2A message.
     pub(super) fn message(&self) -> Value {
         let params = self.params;
         let mut message = Map::new();
@@ -68,7 +68,7 @@ impl<'a> Draft<'a> {
         message.insert("parts".into(), messaging_core::file::with_note(json!(params.parts)));
         if let Some(metadata) = &params.metadata {
             let mut metadata = metadata.members().clone();
-            // Provenance is the receiver's word.
+            // Only the receiver may set provenance.
             metadata.remove(PROVENANCE);
             message.insert("metadata".into(), Value::Object(metadata));
         }
@@ -81,7 +81,7 @@ impl<'a> Draft<'a> {
         Value::Object(message)
     }
 
-    /// The payload of a message, as it is sealed.
+    /// Builds the payload to seal.
     pub(super) fn payload(&self) -> Value {
         let mut payload = Map::new();
         payload.insert("kind".into(), "message".into());
@@ -92,7 +92,7 @@ impl<'a> Draft<'a> {
         Value::Object(payload)
     }
 
-    /// The letter that carries a payload.
+    /// Builds the outgoing mail for a payload.
     pub(super) fn mail<'d>(&'d self, payload: &'d Value) -> Mail<'d> {
         Mail {
             session: self.session,

@@ -1,4 +1,5 @@
-//! A line that a session writes to a person or into a channel, and the wish that its person contact somebody.
+//! Sends a session's chat message to a person or a channel, optionally suggesting that its own
+//! person contact someone.
 //! Spec: §8.2 "msg.send", §6.8, §6.9
 
 use messaging_core::code::Code;
@@ -24,7 +25,7 @@ use crate::people::notices;
 use crate::store::suggestions;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Writes one line.
+/// Sends one chat message.
 pub(super) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -83,7 +84,7 @@ pub(super) fn send(
     Ok(Answer::Now(result))
 }
 
-/// The text and the files of a send that is a line and nothing else.
+/// Returns the text and files of a chat message, and rejects parameters that apply only to mail.
 fn content(params: &Send) -> CallResult<(&str, Vec<StoredFile>)> {
     if params.kind.unwrap_or(TaskOrMessage::Message) == TaskOrMessage::Task {
         return Err(field("kind", "a task can be sent only to an agent"));
@@ -117,7 +118,7 @@ fn content(params: &Send) -> CallResult<(&str, Vec<StoredFile>)> {
     })
 }
 
-/// Errors: `too_large` for more than a chat line holds.
+/// Errors: `too_large` if the text exceeds the chat message limit.
 pub(in crate::handlers) fn check_size(text: &str) -> CallResult<()> {
     if utf16_len(text) > CHAT_CHARS {
         return Err(Halt::refused(
@@ -128,9 +129,9 @@ pub(in crate::handlers) fn check_size(text: &str) -> CallResult<()> {
     Ok(())
 }
 
-/// Whether the wish is a suggestion that does not wait already.
+/// Returns whether the suggestion is new, rather than already pending.
 ///
-/// Errors: `rate_limited` when too many wait for the person.
+/// Errors: `rate_limited` if too many suggestions are pending.
 fn check_suggestion(cx: &Ctx<'_, '_>, agent: &SessionName, email: &str) -> CallResult<bool> {
     if suggestions::is_open(cx.tx, agent, email)? {
         return Ok(false);
@@ -158,7 +159,7 @@ fn result(params: &Send, id: Ulid, thread: Option<Ulid>) -> SendResult {
     }
 }
 
-/// Suggestions that may wait for the person.
+/// The maximum number of pending suggestions.
 const SUGGESTIONS: u64 = 100;
-/// Suggestions of one agent that may wait.
+/// The maximum number of pending suggestions per agent.
 const SUGGESTIONS_OF_AGENT: u64 = 10;

@@ -1,4 +1,4 @@
-//! A request to do a task: its chain, the requester's record, and the message.
+//! Builds and sends a task request: its delegation chain, the requester's record and the message.
 //! Spec: §6.1, §6.7, §8.2 "onBehalfOf"
 
 use messaging_core::code::{Code, Failure};
@@ -20,7 +20,8 @@ use crate::store::tasks::{self as rows, Contents, Delivery, TaskRow};
 use crate::transport::outbound;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Asks for a task. A chain that the recipient would refuse is not sent: the task is rejected here.
+/// Requests a task. If the recipient would refuse the delegation chain, nothing is sent and the
+/// task is rejected locally.
 ///
 /// Errors: those of [`outbound::prepare`]; nothing is written then.
 pub(super) fn send(
@@ -29,7 +30,7 @@ pub(super) fn send(
     draft: &Draft<'_>,
     parent: Option<&TaskRow>,
 ) -> CallResult<SentRow> {
-    // A request has its task's id from the start.
+    // A request's draft always has a task id.
     let task = draft.task_id.ok_or(Halt::Store(StoreError::Other))?;
     let held = match parent {
         Some(parent) => Some(rows::grants(cx.tx, parent)?.ok_or(StoreError::Corrupt)?),
@@ -52,7 +53,7 @@ pub(super) fn send(
     outbound::send(engine, cx, prepared)
 }
 
-/// Signs this hop, and verifies the whole as the recipient will.
+/// Signs this hop, and verifies the whole chain as the recipient will.
 fn chain(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,

@@ -1,4 +1,4 @@
-//! `contacts.list`, `device.list`, `device.status`, `daemon.*`: what this machine knows.
+//! Tests `contacts.list`, `device.list`, `device.status` and `daemon.*`.
 
 use serde_json::json;
 
@@ -70,7 +70,7 @@ fn a_change_of_somebodys_devices_is_shown_for_a_week() {
         contacts["reach"][0].get("devicesChangedAt").is_some()
     };
     assert!(shown(&mut bench));
-    // The clock jumps: a week of heartbeats would tell nothing more.
+    // Jump the clock, because simulating a week of heartbeats would add nothing.
     bench.now.wall = bench.now.wall.plus(WEEK_MS);
     assert!(!shown(&mut bench));
 }
@@ -131,7 +131,7 @@ fn status_follows_membership() {
     assert_eq!(answer, json!({"machine": machine, "self": true}));
     let status = bench.call(1, conn, "device.status", json!({})).unwrap();
     assert_eq!(status["binding"], "removed");
-    // A removed machine still reads what it has, and sends nothing.
+    // A removed device can still read its mail, but cannot send.
     let key = super::padded("after");
     let params = json!({"key": key, "agent": "cli"});
     bench.call(1, conn, "session.register", params).unwrap();
@@ -163,7 +163,7 @@ fn what_others_publish_never_makes_the_list_too_long_for_a_line() {
     let mut bench = Bench::connected(&names);
     let own = bench.session(0, "own", json!({}));
     bench.advance(3_000);
-    // Every name once and every feature as long as a line can make it.
+    // Unique names, and features that serialize to the maximum length.
     let feature = "\u{1}".repeat(64);
     for (at, label) in [(1, "desk"), (2, "pc"), (3, "srv"), (4, "x")] {
         let session = |n: usize| {

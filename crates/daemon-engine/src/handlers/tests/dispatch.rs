@@ -1,4 +1,4 @@
-//! The one order in which a request is refused.
+//! Tests the order of the checks that refuse a request.
 
 use serde_json::json;
 
@@ -16,17 +16,17 @@ fn refusals_come_in_the_order_of_the_specification() {
     let nonsense = json!({"nonsense": true});
     let unheld = json!({"key": padded("unheld")});
     let cases = [
-        // The tier comes before everything, known method or not.
+        // The tier is checked first, whether or not the method is known.
         (agent, "team.list", nonsense.clone(), "forbidden"),
         (agent, "nothing.at.all", nonsense.clone(), "forbidden"),
         (admin, "nothing.at.all", nonsense.clone(), "invalid_request"),
-        // Parameters come before the realm, the key and the identity.
+        // Parameters are checked before the realm, the key and the identity.
         (admin, "device.link", nonsense.clone(), "invalid_request"),
         (admin, "inbox.list", nonsense.clone(), "invalid_request"),
         (admin, "device.link", json!({}), "invalid_state"),
         (admin, "inbox.list", unheld.clone(), "not_found"),
         (agent, "inbox.list", unheld, "not_found"),
-        // A nested member that nobody declared is refused as well.
+        // An unknown nested field is refused too.
         (
             admin,
             "inbox.list",
@@ -76,7 +76,7 @@ fn a_daemon_that_stops_serves_three_methods() {
             Some(Err(error)) => {
                 assert_eq!((served, &error["data"]["code"]), (false, &json!("daemon_unavailable")));
             }
-            // After its last word the engine answers nothing.
+            // Once it has stopped, the engine answers nothing.
             None => panic!("{method} was not answered"),
         }
     }

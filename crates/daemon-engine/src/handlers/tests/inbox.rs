@@ -1,4 +1,4 @@
-//! Inbox and items: order, looking, acknowledging, reading.
+//! Tests the inbox: ordering, getting, acknowledging and reading items.
 
 use serde_json::{Value, json};
 
@@ -68,7 +68,7 @@ fn an_item_says_who_what_and_when() {
     assert_eq!(item["attachments"], 0);
     assert_eq!(item["stage"], "delivered");
     assert_eq!(item["messageId"], item["contextId"]);
-    // The hint was there, and the session is no push session.
+    // The wake hint was set, but the session is not a push session.
     assert_eq!(item["wake"], false);
 }
 
@@ -168,7 +168,7 @@ fn a_subscriber_hears_of_items_and_of_its_deliveries_while_it_holds_the_key() {
     bench.ask(&api, "item.read", json!({"id": sent[0]})).unwrap();
     bench.advance(2_000);
     assert_eq!(stages(&bench), ["relayed", "delivered", "read"]);
-    // A key that was given back is told nothing more.
+    // An unregistered key gets no more events.
     bench.ask(&api, "session.unregister", json!({})).unwrap();
     bench.advance(3_000);
     bench.send(&writer, "alice/api", "later");

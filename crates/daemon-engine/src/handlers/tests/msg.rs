@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use crate::tests::bench::{Bench, Session};
 
-/// Alice on two machines, Bob on one; `api` runs on both of Alice's, `only` on the first.
+/// Builds a team with Alice on two devices and Bob on one. `api` runs on both of Alice's, `only` on
+/// the first.
 fn team() -> (Bench, Session) {
     let names = [("alice", "laptop"), ("alice", "server"), ("bob", "desk")];
     let mut bench = Bench::connected(&names);
@@ -33,14 +34,14 @@ fn addresses_resolve_as_the_table_says() {
         ("alice/only@laptop", Ok("alice/only@laptop")),
         ("alice/api", Err("ambiguous_address")),
         ("alice/api@server", Ok("alice/api@server")),
-        // That machine answers for its sessions itself.
+        // With a label, the target device decides whether the session exists.
         ("alice/only@server", Ok("alice/only@server")),
         ("alice/nobody@laptop", Ok("alice/nobody@laptop")),
         ("alice/nobody", Err("unknown_session")),
         ("alice/api@phone", Err("no_recipients")),
         ("carol/api", Err("no_recipients")),
         ("carol/api@desk", Err("no_recipients")),
-        // This machine knows its own sessions.
+        // This device knows its own sessions.
         ("bob/sender", Ok("bob/sender@desk")),
         ("bob/nobody@desk", Err("unknown_session")),
         ("alice/*", Err("invalid_request")),
@@ -82,7 +83,7 @@ fn the_hint_is_the_first_rule_that_fits() {
     for (name, more, ..) in &sessions {
         bench.session(0, name, more.clone());
     }
-    // One that nobody holds and no host can wake; one whose host can.
+    // Two disconnected sessions: one that no host can wake, and one whose host can.
     let host = json!({"kind": "opencode", "location": "/a", "sessionID": "s", "pid": 9});
     let push = |more: Value| {
         let mut base = json!({"agent": "opencode", "tier": "push"});
@@ -102,13 +103,13 @@ fn the_hint_is_the_first_rule_that_fits() {
             let sent = send(&mut bench, &sender, &format!("alice/{name}"), json!({"wake": wake}));
             assert_eq!(sent.unwrap()["expect"], **expected, "{name} {wake}");
         }
-        // The directory says what a hinted send would.
+        // The contact list predicts the same as a send with a wake hint.
         let contacts = bench.call(1, sender.conn, "contacts.list", json!({})).unwrap();
         let entries = contacts["entries"].as_array().unwrap();
         let entry = entries.iter().find(|entry| entry["agent"] == **name).unwrap();
         assert_eq!(entry["expect"], **hinted, "{name}");
     }
-    // Nobody lists it: there is nothing to expect.
+    // No presence lists the session, so there is no prediction.
     let sent = send(&mut bench, &sender, "alice/unlisted@laptop", json!({})).unwrap();
     assert!(sent.get("expect").is_none());
 }
@@ -127,7 +128,7 @@ fn ids_default_to_fresh_ones_and_a_reply_joins_its_context() {
     assert_eq!(answer["contextId"], first["contextId"]);
     bench.advance(2_000);
     assert_eq!(bench.stage(&sender, first["envelopeId"].as_str().unwrap()), "replied");
-    // One's own sent message can be followed up.
+    // A session can reply to its own sent message.
     let more = send(&mut bench, &sender, "alice/replier", reply).unwrap();
     assert_eq!(more["contextId"], first["contextId"]);
     let own = json!({"messageId": "m-1", "contextId": "c-1"});
@@ -158,7 +159,7 @@ fn a_repeated_call_sends_once_and_another_content_is_refused() {
         send(&mut bench, &sender, "alice/api@server", json!({"idempotencyKey": "k"})),
         Err("invalid_request".into())
     );
-    // Another session's keys are its own.
+    // Idempotency keys are per session.
     let other = bench.session(2, "other", json!({}));
     let again = send(&mut bench, &other, "alice/only", json!({"idempotencyKey": "k"})).unwrap();
     assert_ne!(again["envelopeId"], first["envelopeId"]);
@@ -207,7 +208,7 @@ fn what_only_fits_elsewhere_is_refused_before_anything_is_stored() {
 fn a_message_at_the_limit_passes_and_one_over_is_too_large() {
     for (unit, weight) in [("x", 1), ("ä", 2), ("\"", 2), ("\u{1}", 6), ("😀", 4)] {
         let (mut bench, sender) = team();
-        // The frame of the payload around the text, measured with a text of nothing.
+        // Measure the payload's overhead with an empty text.
         let ids = json!({"messageId": "m", "contextId": "m", "wake": false});
         let frame = json!({"kind": "message", "message": {
             "messageId": "m", "contextId": "m", "role": "ROLE_USER", "parts": [{"text": ""}]}});

@@ -1,4 +1,4 @@
-//! `people.*`: who is in the team, on which devices, and what changed lately.
+//! Tests `people.*`: team members, their devices and recent device changes.
 
 use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
@@ -71,14 +71,14 @@ fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
     assert!(
         bob["deviceChanges"].as_array().unwrap().iter().all(|change| change["vouch"] == "roster")
     );
-    // Of oneself the alerts tell.
+    // Changes to one's own devices are reported as alerts instead.
     let alice = bench.call(0, conn, "people.get", json!({"person": "alice"})).unwrap();
     assert!(alice.get("deviceChanges").is_none() && alice.get("reach").is_none());
     assert_eq!(
         (&alice["person"]["relation"], &alice["devices"][0]["self"]),
         (&json!("self"), &json!(true))
     );
-    // Who founded the team was added by nobody.
+    // The team's creator does not count as an added device.
     let at_bob = connect(&mut bench, 1, Tier::Admin);
     let alice = bench.call(1, at_bob, "people.get", json!({"person": "alice"})).unwrap();
     assert_eq!(changes(&alice), Vec::<String>::new());

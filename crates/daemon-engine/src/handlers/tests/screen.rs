@@ -1,4 +1,4 @@
-//! What holds a credential is not sent, not stored, and not repeated.
+//! Tests that content with a credential is not sent, stored or echoed back.
 
 use messaging_core::secrets::testing::table;
 use messaging_core::{b64, secrets};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::events::LogEvent;
 use crate::tests::bench::{Bench, Session};
 
-/// A token of GitHub's form; put together here, so that no file holds one.
+/// Returns a token in GitHub's format. It is assembled here so that no source file contains one.
 fn token() -> String {
     format!("{}{}", "gh", "p_") + &"aB3dE5gH7jK9mN2pQ4sT6vW8xY0z".repeat(2)[..36]
 }
@@ -122,7 +122,7 @@ fn it_can_be_turned_off_for_everybody() {
     assert!(bench.ask(&alice, "msg.send", send).is_ok());
 }
 
-/// Every text that a daemon's store holds.
+/// Returns all text in a daemon's database.
 fn stored(bench: &Bench, at: usize) -> String {
     let view = bench.daemons[at].running.as_ref().unwrap().view();
     let names = view.rows("SELECT name FROM sqlite_schema WHERE type = 'table'", (), |row| {
@@ -141,7 +141,7 @@ fn stored(bench: &Bench, at: usize) -> String {
     text
 }
 
-/// Where in a call a text can stand, at several depths.
+/// Returns calls that carry `text` in each possible position, at several depths.
 fn places(text: &str) -> Vec<(&'static str, Value)> {
     let parts = |part: Value| json!([{"text": "a"}, part]);
     let send = |more: Value| {
@@ -181,14 +181,15 @@ fn no_kind_of_credential_gets_into_an_error_a_log_line_or_a_row_wherever_it_stan
                 assert!(!error.to_string().contains(&secret));
                 refused += 1;
             }
-            // The middle of it, which no name or word of ours holds.
+            // Use the middle of the secret, which appears in none of the product's own names or
+            // messages.
             let letters: Vec<char> = secret.chars().collect();
             let middle = letters.len() / 2;
             tails.push(letters[middle - 5..middle + 5].iter().collect::<String>());
         }
     }
     assert_eq!(refused, 14 * 2 * 7);
-    // A shape that is wrong is refused before, and says nothing of what it held.
+    // Malformed parameters are refused earlier, and the error does not echo their content.
     let (_, [secret, _], _) = table().swap_remove(3);
     for params in [
         json!({"to": secret, "parts": [{"text": "a"}]}),

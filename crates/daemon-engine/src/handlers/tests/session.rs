@@ -8,14 +8,15 @@ use crate::turn::input::{ConnId, In, Tier};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// A daemon in no team: sessions need none, and without a link days pass quickly.
+/// Starts a daemon without a team. Sessions need none, and without a relay connection days can be
+/// simulated quickly.
 fn alone() -> (Bench, u64) {
     let mut bench = Bench::homeless();
     let conn = connect(&mut bench, 0, Tier::Agent);
     (bench, conn)
 }
 
-/// The name that a registration got.
+/// Registers a session and returns its assigned name.
 fn name(bench: &mut Bench, conn: u64, key: &str, more: serde_json::Value) -> String {
     register(bench, conn, key, more).unwrap()["name"].as_str().unwrap().to_owned()
 }
@@ -64,7 +65,7 @@ fn suffixes_and_places_run_out() {
     }
     let full = register(&mut bench, conn, "k201", json!({"name": "one-too-many"}));
     assert_eq!(full, Err("rate_limited".into()));
-    // A key that has a place keeps it.
+    // A key that is already registered can register again.
     assert!(register(&mut bench, conn, "k7", json!({})).is_ok());
 }
 
@@ -76,7 +77,7 @@ fn a_key_registers_again_as_itself() {
     assert_eq!(name(&mut bench, second, "a", json!({"name": "ignored"})), "api");
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions"), 1);
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE repo IS NULL"), 1);
-    // It is kept only when the last connection is gone.
+    // The session becomes kept only when its last connection closes.
     bench.input(0, In::IpcClosed { conn: ConnId(conn) });
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE kept_at IS NULL"), 1);
     bench.input(0, In::IpcClosed { conn: ConnId(second) });
@@ -119,7 +120,7 @@ fn a_kept_name_goes_to_a_new_key_of_the_same_kind_with_what_is_not_read() {
     assert_eq!(inbox["items"][0]["preview"], "unread");
     let item = json!({"key": padded("successor"), "id": sent});
     assert_eq!(bench.call(0, conn, "item.read", item).unwrap()["kind"], "sent");
-    // What was read stays with the old key, which gets another name when it comes back.
+    // Read mail stays with the old key, which gets another name when it registers again.
     let old = connect(&mut bench, 0, Tier::Agent);
     let params = json!({"key": api.key, "agent": "codex", "name": "api"});
     assert_eq!(bench.call(0, old, "session.register", params).unwrap()["name"], "api-3");

@@ -1,4 +1,4 @@
-//! Who calls from an agent's shell, and what is refused there.
+//! Tests how calls from an agent's shell are detected, and which of them are refused.
 
 use messaging_ipc::methods::Method;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::turn::input::{ConnId, In, Lineage, ProcessId, Tier};
 const CLAUDE: ProcessId = ProcessId { pid: 40, start: 7 };
 const TERMINAL: ProcessId = ProcessId { pid: 30, start: 3 };
 
-/// A connection whose process descends from these, the first of which is no shell.
+/// Opens a connection from a process with these ancestors. The first ancestor is not a shell.
 fn connect(bench: &mut Bench, conn: u64, tier: Tier, ancestors: &[ProcessId]) -> u64 {
     let lineage = Lineage {
         host: ancestors.first().copied(),
@@ -21,7 +21,7 @@ fn connect(bench: &mut Bench, conn: u64, tier: Tier, ancestors: &[ProcessId]) ->
     conn
 }
 
-/// What a person's act comes to on a connection.
+/// Makes a call that only the person may make, and returns its result.
 fn act(bench: &mut Bench, conn: u64) -> Result<Value, String> {
     bench.call(0, conn, "channel.create", json!({"name": format!("c{conn}"), "persons": []}))
 }
@@ -56,7 +56,8 @@ fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
     bench.input(0, In::IpcClosed { conn: ConnId(server) });
     assert_eq!(act(&mut bench, early).unwrap_err(), "forbidden");
 
-    // The person's own terminal, in which the agent runs; a process that has the agent's number by now; and nobody in sight.
+    // Allowed: the person's own terminal, in which the agent runs; a process that has reused the
+    // agent's pid; and a client with no visible ancestors.
     let again = ProcessId { start: 8, ..CLAUDE };
     for (conn, ancestors) in [(903, &[TERMINAL][..]), (904, &[again, TERMINAL]), (905, &[])] {
         let conn = connect(&mut bench, conn, Tier::Admin, ancestors);
@@ -73,7 +74,7 @@ fn a_program_of_the_person_that_speaks_for_a_session_makes_nobody_an_agent() {
     register(&mut bench, desktop, "agent", json!({})).unwrap();
     let other = connect(&mut bench, 902, Tier::Admin, &[TERMINAL]);
     assert!(act(&mut bench, other).is_ok());
-    // Nor does a terminal's mailbox on the agents' socket.
+    // A terminal's mailbox on the agent socket does not mark its parent as an agent either.
     let mailbox = connect(&mut bench, 903, Tier::Agent, &[TERMINAL]);
     register(&mut bench, mailbox, "cli", json!({"agent": "cli"})).unwrap();
     assert!(bench.call(0, other, "channel.leave", json!({"name": "c902"})).is_ok());

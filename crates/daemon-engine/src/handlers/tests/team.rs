@@ -1,4 +1,4 @@
-//! `team.*` of a member: who may, what is refused, what follows.
+//! Tests `team.*` on a member device: permissions, refusals and effects.
 
 use serde_json::{Value, json};
 
@@ -103,7 +103,7 @@ fn a_team_keeps_an_admin_and_knows_its_machines() {
     ] {
         assert_eq!(bench.call(0, admin, method, params), Err(code.into()), "{method}");
     }
-    // With a second admin the first may go.
+    // With a second admin, the first can step down.
     let role = json!({"machine": bob, "role": "admin"});
     let answer = bench.call(0, admin, "team.role", role.clone()).unwrap();
     assert_eq!(answer["member"]["role"], "admin");
@@ -138,7 +138,7 @@ fn without_a_relay_an_admin_is_told_so() {
     assert_eq!(bench.answer(0, &id).unwrap(), Err("relay_unavailable".into()));
 }
 
-/// Bob becomes an admin and opens an invite; then Alice acts on Bob's machine.
+/// Makes Bob an admin and has him open an invite, so that Alice can then act on Bob's device.
 fn with_second_admin() -> (Bench, u64) {
     let (mut bench, admin, member) = team();
     let bob = bench.machine(1);
@@ -174,7 +174,7 @@ fn removing_or_demoting_an_admin_takes_its_invites_back() {
 fn the_invites_are_taken_back_even_when_the_daemon_died_in_between() {
     let (mut bench, admin) = with_second_admin();
     let bob = json!({"machine": bench.machine(1)});
-    // The relay takes the removal; its answer, and what should follow, are lost.
+    // The relay accepts the removal, but its response and the follow-up are lost.
     bench.relay.swallows = 1;
     let id = bench.begin(0, admin, "team.remove", bob);
     bench.settle();
@@ -191,7 +191,7 @@ fn the_invites_are_taken_back_even_when_the_daemon_died_in_between() {
 #[test]
 fn another_admins_removal_is_that_admins_to_follow_up() {
     let (mut bench, _) = with_second_admin();
-    // Carol is made an admin too, and sees Alice remove Bob: she stays quiet.
+    // Carol also becomes an admin and sees Alice remove Bob. She appends nothing.
     let conn = connect(&mut bench, 0, Tier::Admin);
     let carol = bench.machine(2);
     bench.call(0, conn, "team.role", json!({"machine": carol, "role": "admin"})).unwrap();
@@ -207,7 +207,7 @@ fn another_admins_removal_is_that_admins_to_follow_up() {
 fn a_home_that_runs_from_an_older_copy_admits_nobody_and_may_remove() {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let conn = connect(&mut bench, 0, Tier::Admin);
-    // Its own rekey published a key that it does not hold.
+    // The device's own rekey published a key whose private half it lacks.
     let keys =
         crate::identity::IdentityFile::generate(&mut messaging_core::testing::SeededRandom::new(3));
     let op = messaging_core::roster::Op::MemberRekey {

@@ -25,17 +25,17 @@ use crate::turn::ctx::{Ctx, split_refusal};
 /// Why an entry is appended.
 #[derive(Debug)]
 pub(crate) enum AppendPurpose {
-    /// An invite was opened; its ticket goes to the caller.
+    /// Creates an invite. Its ticket goes to the caller.
     Invite { reply: Reply, ticket: Pinned<InviteTicket> },
-    /// An invite was revoked.
+    /// Revokes an invite.
     Revoke { reply: Reply },
-    /// A machine was admitted without a ticket.
+    /// Admits a device without a ticket.
     Add { reply: Reply, machine: MachineId },
-    /// A machine's encryption key was cut off.
+    /// Revokes a device's encryption key.
     Rekey { reply: Reply, result: Prepared },
-    /// A machine's role was changed.
+    /// Changes a device's role.
     Role { reply: Reply, machine: MachineId },
-    /// A machine was removed.
+    /// Removes a device.
     Remove { reply: Reply, result: MachineRemoved },
     /// Publishes this device's new encryption key; the outcome goes to [`rotation`].
     Rotate,
@@ -65,12 +65,13 @@ impl AppendPurpose {
 #[derive(Debug)]
 pub(super) struct Errands {
     waiting: BTreeMap<AppendTicket, AppendPurpose>,
-    /// Former admins may have left invites open.
+    /// Whether former admins may have left invites open.
     untidy: bool,
 }
 
 impl Default for Errands {
-    /// A last process may have died between a removal and what must follow it.
+    /// Starts with a check for open invites, because the previous process may have died between a
+    /// removal and its revocations.
     fn default() -> Self {
         Self { waiting: BTreeMap::new(), untidy: true }
     }
@@ -82,7 +83,7 @@ impl Errands {
         self.waiting.retain(|_, errand| !errand.is_for(call));
     }
 
-    /// Keeps the errands whose entries still wait.
+    /// Keeps only the errands whose entries are still queued.
     pub(super) fn keep(&mut self, waits: impl Fn(AppendTicket) -> bool) {
         self.waiting.retain(|ticket, errand| {
             let kept = waits(*ticket);
@@ -102,7 +103,7 @@ impl Errands {
     }
 }
 
-/// Appends an entry. The purpose says who gets the outcome.
+/// Appends an entry. Its purpose determines who gets the outcome.
 pub(crate) fn append(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -113,7 +114,7 @@ pub(crate) fn append(
     engine.flows.errands.waiting.insert(ticket, errand);
 }
 
-/// An entry's end is known.
+/// Handles the outcome of an append.
 pub(crate) fn appended(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -127,7 +128,7 @@ pub(crate) fn appended(
                 rotation::refused(engine, cx, failure)
             }
             Some(reply) => reply.refuse(cx, failure.into()),
-            // A relay that was away is asked again; any other end needs no second try.
+            // Retry only if the relay was unavailable.
             None => engine.flows.errands.untidy |= failure.code == Code::RelayUnavailable,
         }
         return Ok(());
@@ -143,7 +144,7 @@ pub(crate) fn appended(
             }
         }
         AppendPurpose::Remove { reply, result } => reply.result(cx, &result),
-        // The roster names the key: that is what is waited for.
+        // No caller to answer. A rotation continues when it sees its key in the roster.
         AppendPurpose::Rotate | AppendPurpose::Tidy => {}
     }
     Ok(())
@@ -162,12 +163,13 @@ fn invited(cx: &mut Ctx<'_, '_>, reply: &Reply, pinned: &Pinned<InviteTicket>) {
                 expires: ticket.expires,
             },
         ),
-        // An address of the allowed length always leaves room for a ticket.
+        // Unreachable: a ticket always fits if the relay's address is within its length limit.
         None => reply.refuse(cx, Refusal::code(Code::Internal)),
     }
 }
 
-/// The roster has a new head: a removal or demotion by this machine is followed by the revocation of that admin's invites.
+/// Handles a new roster head. If this device removed or demoted an admin, schedules the revocation
+/// of that admin's invites.
 pub(crate) fn roster_changed(
     engine: &mut DaemonEngine,
     _: &mut Ctx<'_, '_>,
@@ -197,7 +199,7 @@ pub(super) fn tidy(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Invites that can still be used, made by machines whose admin's rights `me` took away.
+/// Returns the still usable invites of admins that `me` removed or demoted.
 fn orphans(roster: &Roster, me: &MachineId, now: Ms) -> Vec<Ulid> {
     let mut fallen = BTreeSet::new();
     for entry in roster.entries() {

@@ -1,4 +1,5 @@
-//! A machine without a place in a team talks to a relay: it founds, joins, or finds out whether it already did.
+//! Connects a non-member device (a guest) to a relay, to create a team, join one, or learn whether
+//! an earlier attempt succeeded.
 //! Spec: §4 "Invites", §7 "`join`", "Paging", §3
 //!
 //! ```text
@@ -9,10 +10,12 @@
 //!                     Resting ◀── the link went
 //! ```
 //!
-//! A claim has its keys already; it greets, syncs, and only then has them written as the home's (`Keeping`).
+//! A claim already has its keys. It sends a hello, syncs the roster, and only then saves the keys
+//! as the home's identity (`Keeping`).
 //!
-//! An entry whose answer was lost leaves the guest *unsettled*: on the next link it greets as a member, and the relay's word
-//! settles it. What a process that died had begun is settled the same way, by its [`Intent`].
+//! If the answer to an entry is lost, the guest is *unsettled*: on the next connection it sends a
+//! hello as a member, and the relay's response shows whether the entry arrived. An attempt
+//! interrupted by a crash is settled the same way, from its [`Intent`].
 
 mod claim;
 mod talk;
@@ -46,7 +49,7 @@ pub(crate) use claim::claim;
 pub(super) use claim::leave as leave_claim;
 pub(super) use talk::{challenged, heard, refusal};
 
-/// A guest and how far it is.
+/// The state of a create, join or claim in progress.
 #[derive(Debug)]
 pub(super) struct Guest {
     goal: Goal,
@@ -59,67 +62,68 @@ pub(super) struct Guest {
     /// The part of the roster that is verified so far.
     chain: Roster,
     step: Step,
-    /// An entry was sent and its answer is not known.
+    /// Whether an entry was sent and its outcome is unknown.
     unsettled: bool,
     /// An entry was sent on a lost connection. The relay may have it, or still get it, even after a
     /// later hello.
     under_way: bool,
-    /// Why the invite is of no use. Once that is known, it is asked whether it was this machine that used it.
+    /// Why the invite is unusable. Once this is set, the guest checks whether this device itself
+    /// used the invite.
     no_use: Option<Refusal>,
     /// When this guest began.
     since: Mono,
-    /// How often the redeem was signed again for a head that had moved.
+    /// How many times the redeem entry was signed again because the head had moved.
     conflicts: u32,
-    /// Dials since something came of one.
+    /// Connection attempts since the last one that made progress.
     idle_dials: u32,
-    /// Why the relay is about to hang up.
+    /// The error code that the relay sent before closing the connection.
     refused: Option<Code>,
 }
 
 /// The goal of a guest.
 #[derive(Debug)]
 pub(super) enum Goal {
-    /// To found a team with this entry.
+    /// Create a team with this genesis entry.
     Found { genesis: Value },
-    /// To join by a ticket.
+    /// Join with an invite ticket.
     Join { ticket: InviteTicket },
-    /// To be given the place of keys that wait, asking until then.
+    /// Join with pending keys that an admin admits, polling until `until`.
     Claim { until: Mono },
-    /// To find out what became of an earlier try.
+    /// Learn the outcome of an earlier attempt.
     Settle,
 }
 
-/// The step that a guest waits for.
+/// The guest's current step.
 #[derive(Debug)]
 enum Step {
-    /// Its keys are being written.
+    /// Writing the keys.
     Saving(SaveToken),
-    /// Time, before the next dial.
+    /// Waiting before the next connection attempt.
     Resting { until: Mono },
-    /// The challenge; the link keeps the time.
+    /// Waiting for the relay's challenge. The link handles the timeout.
     Dialing,
-    /// A page of the chain.
+    /// Waiting for a page of the roster.
     Paging { req: Req, talk: Talk },
-    /// The answer to an entry that would make the chain `next`.
+    /// Waiting for the answer to an entry. `next` is the roster with that entry applied.
     Appending { req: Req, next: Box<Roster>, talk: Talk },
-    /// The welcome.
+    /// Waiting for the relay's welcome.
     Greeting { talk: Talk },
-    /// A page of the chain, as a member.
+    /// Waiting for a page of the roster, as a member.
     Syncing { req: Req, head: RosterHead, talk: Talk },
-    /// The verified chain gives it its place; its keys are being written.
+    /// The verified roster lists this device, and its keys are being written.
     Keeping(SaveToken),
     /// The device is a member, and its configuration is being written.
     Configuring(SaveToken),
 }
 
-/// One connection's conversation.
+/// The state of one guest connection.
 #[derive(Clone, Debug)]
 struct Talk {
     challenge: Challenge,
     since: Mono,
     /// Frames sent so far. A relay accepts eight before a hello.
     frames: u32,
-    /// When the answer to the last one is late.
+    /// The deadline for the answer to the last frame.
     by: Mono,
 }
 
@@ -154,12 +158,12 @@ impl Guest {
         Self { unsettled: true, under_way: true, ..self }
     }
 
-    /// Whether a caller waits for it.
+    /// Whether a caller is waiting for the result.
     pub(super) fn is_awaited(&self) -> bool {
         self.reply.is_some()
     }
 
-    /// When it wants to be looked at.
+    /// Returns the guest's next deadline.
     pub(super) fn deadline(&self) -> Option<Mono> {
         let step = match &self.step {
             Step::Resting { until } => Some(*until),
@@ -197,7 +201,7 @@ pub(super) fn begin(
     Ok(())
 }
 
-/// Goes on with a guest whose keys are written.
+/// Continues with a guest whose keys are already saved.
 pub(super) fn proceed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -216,7 +220,7 @@ pub(super) fn make_room(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Settles what an earlier process, or an earlier call, left open.
+/// Resumes an attempt that an earlier process or call left unsettled.
 pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if engine.flows.guest.is_some() || engine.standing() != MemberStatus::Outside {
         return Ok(());
@@ -235,12 +239,12 @@ pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
             engine.flows.guest = Some(guest);
             Ok(())
         }
-        // Its keys were never written, so nothing was ever sent.
+        // The attempt's keys were never written, so nothing was sent.
         None => Intent::forget(cx),
     }
 }
 
-/// A file write has ended.
+/// Handles the result of a file write.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -279,7 +283,7 @@ pub(super) fn saved(
     }
 }
 
-/// Does what is due.
+/// Handles the guest's timeouts and reconnects.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     let Some(mut guest) = engine.flows.guest.take() else { return Ok(()) };
@@ -314,7 +318,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// The guest's link is gone.
+/// Handles the loss of the guest connection.
 pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     match engine.flows.guest.take() {
         Some(guest) => lost(engine, cx, guest),
@@ -330,7 +334,7 @@ fn dial(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, mut guest: Guest) {
     engine.flows.guest = Some(guest);
 }
 
-/// A conversation ended before its end.
+/// Handles a connection that closed before the guest finished.
 fn lost(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -342,7 +346,8 @@ fn lost(
             engine.flows.guest = Some(guest);
             return Ok(());
         }
-        // A relay hangs up on a guest after eight frames or ten seconds: what was fetched is kept.
+        // A relay disconnects a guest after eight frames or ten seconds. Reconnect, and keep the
+        // pages fetched so far.
         Step::Paging { .. } | Step::Syncing { .. } if guest.idle_dials == 0 => {
             dial(engine, cx, guest);
             return Ok(());
@@ -353,16 +358,17 @@ fn lost(
         return claim::lost(engine, cx, guest, until);
     }
     match &guest.step {
-        // The relay does not know this machine: what was sent has not arrived, or not yet.
+        // The relay does not know this device, so the entry has not arrived, at least not yet.
         Step::Greeting { .. } if is_stranger => {
             guest.unsettled = false;
             if matches!(guest.goal, Goal::Settle) {
                 if recovery::is_needed(engine) {
-                    // It keeps asking: a relay that lost the team gets it back from the other members.
+                    // Keep retrying: a relay that lost the team gets it back from the other
+                    // members.
                     engine.link.report(cx, TURNED_AWAY);
                 } else if cx.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
-                    // The relay accepts an entry only within the clock skew of its time, which may
-                    // have been ahead. After that it cannot arrive.
+                    // The relay accepts an entry only within the clock skew of its timestamp, which
+                    // may itself have been ahead. After twice the skew it can no longer arrive.
                     return end(&mut engine.flows, cx, guest);
                 }
                 guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
@@ -413,8 +419,8 @@ fn fail(
     }
     let claims = matches!(guest.goal, Goal::Claim { .. });
     if guest.under_way && !claims {
-        // The caller has been told of a failure, but the truth must be found, or the team may have
-        // an orphaned member.
+        // The caller got a failure, but the real outcome must still be settled, or the team may
+        // have an orphaned member.
         guest.goal = Goal::Settle;
         guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
         engine.flows.guest = Some(guest);
@@ -423,10 +429,10 @@ fn fail(
     end(&mut engine.flows, cx, guest)
 }
 
-/// Forgets a guest that has no place in the team.
+/// Drops a guest that did not become a member.
 fn end(flows: &mut Flows, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), StoreError> {
     if let Goal::Claim { .. } = guest.goal {
-        // It began nothing, but may have interrupted the settling of an earlier try.
+        // A claim sends no entry, but it may have interrupted the settling of an earlier attempt.
         flows.look = true;
         return Ok(());
     }
@@ -439,7 +445,7 @@ fn end(flows: &mut Flows, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), Stor
     Intent::forget(cx)
 }
 
-/// The chain names this machine: it is the home's realm from now on.
+/// Adopts the verified roster, which lists this device, as the home's realm.
 fn adopt(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -489,9 +495,9 @@ fn welcome(realm: &mut Realm, cx: &mut Ctx<'_, '_>, guest: Guest) {
     }
 }
 
-/// How long a caller waits, ms.
+/// How long a caller waits, in ms.
 const ANSWER_MS: u64 = 25_000;
-/// Before the first dial after a lost one, doubling, ms.
+/// The initial reconnect delay, in ms. It doubles with each attempt.
 const REST_MS: u64 = 1_000;
 const LONGEST_REST_MS: u64 = 30_000;
 /// Failed connections in a row before the caller gets an error.

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::store::kv;
 use crate::turn::ctx::Ctx;
 
-/// The membership that this device is about to get. It holds no secret; the invite's stays in the
-/// caller's ticket.
+/// The membership that this device is about to get. It contains no secret: the invite's secret
+/// stays in the caller's ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Intent {
     pub(super) relay: RelayUrl,
@@ -18,12 +18,12 @@ pub(super) struct Intent {
     pub(super) team: Hash,
     pub(super) person: PersonId,
     pub(super) label: Label,
-    /// The machine whose keys are in `identity.json`.
+    /// The device whose keys are in `identity.json`.
     pub(super) machine: MachineId,
 }
 
 impl Intent {
-    /// The stored intent.
+    /// Loads the stored intent.
     pub(super) fn load(view: &View<'_>) -> Result<Option<Self>, StoreError> {
         match kv::get(view, kv::INTENT)? {
             Some(text) => serde_json::from_str(&text).map(Some).map_err(|_| StoreError::Corrupt),
@@ -31,13 +31,13 @@ impl Intent {
         }
     }
 
-    /// Stores it in the place of any other.
+    /// Stores this intent, replacing any other.
     pub(super) fn store(&self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
         let text = serde_json::to_string(self).map_err(|_| StoreError::Other)?;
         kv::set(cx.tx, kv::INTENT, &text)
     }
 
-    /// Forgets the stored intent.
+    /// Deletes the stored intent.
     pub(super) fn forget(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
         kv::delete(cx.tx, kv::INTENT)
     }

@@ -20,7 +20,7 @@ use crate::realm::home::Home;
 use crate::realm::home::MemberStatus;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Begins to found a team.
+/// Starts creating a team.
 pub(crate) fn found(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -46,14 +46,14 @@ pub(crate) fn found(
     Ok(())
 }
 
-/// The keys of a new team's founder: those that were prepared for it, else the home's.
+/// Returns the keys for a new team's creator: the prepared ones if any, otherwise the home's.
 pub(super) fn founders_keys(home: &Home, cx: &mut Ctx<'_, '_>) -> CallResult<IdentityFile> {
     let prepared = pairing::founding_keys(home)?.map(|held| held.identity());
     Ok(prepared.unwrap_or_else(|| own_keys(home, cx)))
 }
 
-/// The keys that the home has, or new ones. Existing keys are used again and never overwritten: they may be the only copy
-/// of an admin's.
+/// Returns the home's keys, or generates new ones. Existing keys are reused and never overwritten,
+/// because they may be the only copy of an admin's keys.
 pub(super) fn own_keys(home: &Home, cx: &mut Ctx<'_, '_>) -> IdentityFile {
     home.keys.clone().unwrap_or_else(|| IdentityFile::generate(cx.rng))
 }
@@ -76,7 +76,7 @@ pub(super) fn genesis(
     sign_genesis(team, &founder, now, &keys.identity.signing)
 }
 
-/// Begins to join a team. A join that was left unfinished goes on with the keys it began with.
+/// Starts joining a team. An unfinished join resumes with its original keys.
 pub(crate) fn join(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -118,7 +118,7 @@ pub(crate) fn join(
     Ok(())
 }
 
-/// A home founds or joins once, and one call at a time.
+/// Checks that the home is not in a team, and that no other create or join is in progress.
 pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     let words = match engine.standing() {
         MemberStatus::Outside if engine.flows.guest.as_ref().is_some_and(Guest::is_awaited) => {

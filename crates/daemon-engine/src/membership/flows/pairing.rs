@@ -34,7 +34,7 @@ enum Act {
 }
 
 impl Keeping {
-    /// Whether it will answer a call.
+    /// Whether this operation will answer the call.
     pub(super) fn is_for(&self, call: &CallKey) -> bool {
         self.reply.is_for(call)
     }
@@ -77,7 +77,7 @@ pub(crate) fn pair(
     Ok(None)
 }
 
-/// Drops the keys that wait. A claim that waits with them ends.
+/// Discards the pending keys, and ends any claim that uses them.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -101,7 +101,7 @@ fn keep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, reply: Reply, purpose: 
     engine.flows.keeping = Some(Keeping { token, reply, act: Act::Write(pairing) });
 }
 
-/// A file write has ended.
+/// Handles the result of a file write.
 pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
     let Some(Keeping { reply, act, .. }) =
         engine.flows.keeping.take_if(|keeping| keeping.token == token)
@@ -131,7 +131,7 @@ pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
     }
 }
 
-/// This machine has its place: keys that still wait are dropped. Should that fail, the next start does it.
+/// Erases the pending keys once this device is a member. If that fails, the next start retries.
 pub(crate) fn outgrown(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let settled = engine.standing() == MemberStatus::Member;
     if settled && engine.home.pairing.take().is_some() {
@@ -140,9 +140,9 @@ pub(crate) fn outgrown(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// The keys that a team is founded with: those that wait for it.
+/// Returns the pending keys for creating a team, if any.
 ///
-/// Errors: `invalid_state` while keys wait for an admin.
+/// Errors: `invalid_state` if the pending keys are for admission by an admin.
 pub(super) fn founding_keys(home: &Home) -> CallResult<Option<&PairingFile>> {
     match &home.pairing {
         Some(PairingFile { purpose: Purpose::Pair(_), .. }) => Err(pairing_waits()),
@@ -150,9 +150,9 @@ pub(super) fn founding_keys(home: &Home) -> CallResult<Option<&PairingFile>> {
     }
 }
 
-/// The keys that an admin may have admitted.
+/// Returns the pending keys that an admin may have admitted.
 ///
-/// Errors: `invalid_state` without any, and while founding keys wait.
+/// Errors: `invalid_state` if there are none, or if the pending keys are for creating a team.
 pub(super) fn waiting(home: &Home) -> CallResult<(&PairingFile, &Place)> {
     match &home.pairing {
         Some(held) => Ok((held, held.place().ok_or_else(founding_waits)?)),

@@ -31,11 +31,11 @@ pub(super) struct Creation {
     token: SaveToken,
     reply: Reply,
     created: Created,
-    /// The keys being written and their roster; none once the settings are being written.
+    /// The keys being written and their roster. `None` once the settings are being written.
     unsaved: Option<Box<(IdentityFile, Roster)>>,
 }
 
-/// Begins to create a personal team.
+/// Starts creating a personal team.
 ///
 /// Errors: `invalid_state` in a home that has a team, or had one on a relay.
 pub(crate) fn create_personal(
@@ -81,7 +81,7 @@ pub(super) fn saved(
         return Ok(());
     };
     match unsaved {
-        // The team works without the names in the settings.
+        // Succeed even if this write failed: the team works without the names in the settings.
         None => reply.result(cx, &created),
         Some(_) if !ok => {
             reply.refuse(cx, Refusal::new(Code::Internal, "the keys could not be saved"));

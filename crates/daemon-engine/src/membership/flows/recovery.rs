@@ -1,8 +1,9 @@
 //! Recovers a device whose home has `identity.json` and `config.json`, but no database.
 //! Spec: §8.9
 //!
-//! The device greets the relay with its keys and verifies the roster from its first entry, as after an interrupted join. The
-//! team's id in the settings is what the roster is checked against, so the relay cannot substitute another team.
+//! The device sends the relay a hello with its keys, and verifies the roster from its first entry,
+//! as after an interrupted join. The roster is checked against the team id in the settings, so the
+//! relay cannot substitute another team.
 
 use messaging_core::ids::PersonId;
 use messaging_store::StoreError;
@@ -14,7 +15,7 @@ use crate::realm::home::MemberStatus;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
 
-/// Keeps the team's id in the settings.
+/// Saves the team's id in the settings.
 pub(crate) fn record_team(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let team = engine.realm.team().and(engine.realm.id()).copied();
     if let Some(team) = team.filter(|team| engine.config.team_id != Some(*team)) {
@@ -23,7 +24,7 @@ pub(crate) fn record_team(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Whether the home's keys and settings belong to a team on a relay that its database does not know.
+/// Whether the home has keys and settings for a team on a relay, but its database has no team.
 pub(super) fn is_needed(engine: &DaemonEngine) -> bool {
     engine.standing() == MemberStatus::Outside
         && engine.home.keys.is_some()
@@ -31,7 +32,7 @@ pub(super) fn is_needed(engine: &DaemonEngine) -> bool {
         && engine.config.person.is_some()
 }
 
-/// The place that the settings record.
+/// Builds the intent from the membership recorded in the settings.
 pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
     let config = &engine.config;
     Some(Intent {

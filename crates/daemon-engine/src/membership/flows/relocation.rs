@@ -1,4 +1,5 @@
-//! Gives a team a relay: its first, or another one. Nothing changes until the relay has welcomed this device as a member.
+//! Sets or changes a team's relay. Nothing changes until the new relay has welcomed this device as
+//! a member.
 //! Spec: §4, §7 "Connecting"
 //!
 //! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
@@ -7,8 +8,8 @@
 //! Dialing ──▶ Offering (the founder hands in the genesis) ──▶ Greeting ──▶ Saving ──▶ answer
 //! ```
 //!
-//! The member's link then hands in the rest of the chain, as for any relay that lacks entries. Each step can be repeated, so
-//! nothing is stored before the last.
+//! The member's connection then uploads the rest of the roster, as for any relay that lacks
+//! entries. Each step can be repeated, so nothing is stored before the last one.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl, Req};
@@ -27,7 +28,7 @@ use crate::transport::link;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
 
-/// A change of relay under way.
+/// A relay change in progress.
 #[derive(Debug)]
 pub(super) struct Relocation {
     reply: Reply,
@@ -44,16 +45,17 @@ enum Stage {
         req: Req,
         challenge: Challenge,
     },
-    /// `refused` is why the relay did not take the genesis. It matters only if the relay lacks the team.
+    /// `refused` is why the relay rejected the genesis. It matters only if the relay lacks the
+    /// team.
     Greeting {
         refused: Option<Refusal>,
     },
     Saving(SaveToken),
 }
 
-/// Begins to move the team to a relay. The present link rests meanwhile.
+/// Starts moving the team to a relay. The current connection is closed in the meantime.
 ///
-/// Errors: `invalid_state` while another change is under way.
+/// Errors: `invalid_state` if another change is in progress.
 pub(crate) fn set_relay(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -158,7 +160,7 @@ impl Relocation {
         engine.flows.relocation = Some(self);
     }
 
-    /// Refuses the call, and goes back to the relay that the team had.
+    /// Fails the call, and reconnects to the team's previous relay.
     fn fail(self, engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, refusal: Refusal) {
         self.reply.refuse(cx, refusal);
         engine.link.forget_error();
@@ -175,7 +177,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Gives up on a relay that cannot be reached, or hung up before its welcome.
+/// Gives up on a relay that is unreachable, or that disconnected before its welcome.
 pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if let Some(relocation) = engine.flows.relocation.take_if(|it| it.deadline().is_some()) {
         let words =
@@ -184,7 +186,7 @@ pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Switches to the new relay once the settings name it.
+/// Switches to the new relay once the settings are saved.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -211,7 +213,7 @@ pub(super) fn saved(
     Ok(())
 }
 
-/// Explains a refused genesis; none when the relay has the team already.
+/// Converts a rejected genesis to an error. Returns `None` if the relay already has the team.
 fn genesis_refused(nack: &Nack) -> Option<Refusal> {
     Some(match nack.code {
         Code::RosterConflict => return None,
@@ -223,5 +225,5 @@ fn genesis_refused(nack: &Nack) -> Option<Refusal> {
 const NOT_ALLOWED: &str =
     "the relay does not let this device create a team, or is too old to accept an existing one";
 const UNKNOWN: &str = "the relay does not know this team or this device";
-/// How long a caller waits, ms.
+/// How long a caller waits, in ms.
 const ANSWER_MS: u64 = 25_000;

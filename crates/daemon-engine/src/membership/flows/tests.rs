@@ -1,4 +1,4 @@
-//! Founding, joining, and what a crash, a lost answer or a hostile relay makes of them.
+//! Tests creating and joining a team, including crashes, lost answers and a hostile relay.
 
 mod pairing;
 mod personal;
@@ -37,7 +37,7 @@ fn found(bench: &mut Bench) -> Result<Value, String> {
     bench.call(0, CONN, "team.create", founding())
 }
 
-/// A founded team of one, and a machine that is in none.
+/// Builds a one-person team, and a device that is in no team.
 fn team_and_newcomer() -> (Bench, usize) {
     let mut bench = Bench::homeless();
     connect(&mut bench, 0);
@@ -160,7 +160,7 @@ fn a_relay_that_says_nothing_is_not_waited_for_for_ever() {
     let id = bench.begin(0, CONN, "team.create", founding());
     bench.advance(60_000);
     assert_eq!(bench.answer(0, &id), Some(Err("relay_unavailable".into())));
-    // The genesis may have arrived: that is still found out.
+    // The genesis may have arrived, so the intent is kept until that is settled.
     assert!(intends(&bench, 0));
     bench.relay.silent = false;
     bench.advance(2 * messaging_core::limits::CLOCK_SKEW_MS + 60_000);
@@ -237,7 +237,8 @@ fn tickets_that_do_not_admit_say_why() {
     let code = join(&mut bench, at, &tampered.encode().unwrap(), "desk").unwrap_err();
     assert_eq!(code, "invite_invalid");
 
-    // The invite is another person's: the relay lets the holder read, the chain does not let it in.
+    // The invite is for another person. The relay lets its holder read the roster, but the roster
+    // rejects the redeem.
     let stolen = InviteTicket { person: "mallory".parse().unwrap(), ..good.clone() };
     let code = join(&mut bench, at, &stolen.encode().unwrap(), "desk").unwrap_err();
     assert_eq!(code, "invite_invalid");
@@ -306,7 +307,7 @@ fn a_long_history_is_read_over_several_connections() {
     }
     bench.settle();
     let ticket = ticket(&mut bench, "bob");
-    // Six pages, three frames a connection.
+    // Six pages, at three frames per connection.
     bench.relay.guest_frames = 3;
     let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     bench.advance(20_000);
@@ -334,7 +335,7 @@ fn a_redeem_that_loses_a_race_is_signed_again() {
 fn a_hostile_relay_gets_nobody_into_its_history() {
     let (mut bench, at) = team_and_newcomer();
     let real = ticket(&mut bench, "bob");
-    // A page that promises more and brings nothing; one that does not follow.
+    // First an empty page that promises more, then a page that does not follow the previous one.
     bench.relay.page_twist = Some(PageTwist::EndlessEmpty);
     assert_eq!(join(&mut bench, at, &real, "desk"), Err("roster_conflict".into()));
     bench.relay.page_twist = Some(PageTwist::FromGenesis);
@@ -350,7 +351,7 @@ fn a_hostile_relay_gets_nobody_into_its_history() {
     assert!(join(&mut bench, at, &real, "desk").is_ok());
 }
 
-/// A team with an open invite of the same id and secret.
+/// Builds another team with an open invite of the same id and secret.
 fn other_team(ticket: &str, bench: &Bench) -> Roster {
     let ticket = InviteTicket::decode(ticket).unwrap();
     let (mut roster, keys) = crate::tests::bench::team(&[("alice", "laptop")]);
@@ -420,7 +421,7 @@ fn a_join_that_was_refused_while_its_redeem_was_under_way_makes_no_ghost() {
         let ticket = ticket(&mut bench, "bob");
         bench.relay.slow_entries = true;
         bench.relay.slower = 1;
-        // After its hello is refused it asks for the chain once more.
+        // After its hello is refused, the joiner requests the roster again.
         bench.relay.page_nacks.extend([None, Some(code)]);
         let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
         bench.advance(120_000);
@@ -442,7 +443,7 @@ fn a_member_whose_first_look_at_the_chain_is_refused_is_no_ghost() {
         while bench.relay.swallows > 0 {
             assert!(bench.step());
         }
-        // Somebody else's entry makes it ask for more than it has.
+        // Another member's entry makes the joiner request more of the roster.
         let other = self::ticket(&mut bench, "carol");
         bench.relay.page_nacks.push_back(Some(code));
         bench.advance(120_000);
@@ -483,7 +484,8 @@ fn a_joiner_that_was_told_to_wait_becomes_a_member_by_itself() {
     assert!(!intends(&bench, at));
 }
 
-/// Begins a join that the relay takes, and is gone before it says so. Returns the ticket.
+/// Starts a join that the relay accepts, but the relay goes down before answering. Returns the
+/// ticket.
 fn join_unanswered(bench: &mut Bench, at: usize) -> String {
     let ticket = ticket(bench, "bob");
     bench.relay.swallows = 1;
@@ -518,7 +520,7 @@ fn a_joiner_that_died_is_a_member_although_its_ticket_has_expired_since() {
     let ticket = join_unanswered(&mut bench, at);
     outlive(&mut bench, &ticket);
     restart(&mut bench, at);
-    // The person repeats the command before the daemon has found out by itself.
+    // The person repeats the command before the daemon has settled the join by itself.
     bench.relay.up = true;
     let joined = join(&mut bench, at, &ticket, "desk").unwrap();
     assert_eq!(joined["device"], json!(bench.daemons[at].keys.machine()));
@@ -543,7 +545,7 @@ fn a_joiner_that_died_before_it_was_in_is_told_that_its_invite_is_of_no_use() {
             outlive(&mut bench, &ticket);
         }
         bench.relay.up = true;
-        // Not `relay_unavailable`: the person would try again for ever.
+        // Not `relay_unavailable`, which would make the person retry forever.
         assert_eq!(join(&mut bench, at, &ticket, "desk"), Err("invite_invalid".into()));
         assert_eq!(standing(&bench, at), MemberStatus::Outside);
         let next = self::ticket(&mut bench, "bob");
@@ -605,7 +607,7 @@ fn a_founder_may_die_at_any_step() {
         restart(&mut bench, 0);
         bench.advance(40_000);
         if standing(&bench, 0) == MemberStatus::Outside {
-            // Nothing is half done: the genesis was never taken, and a new call founds a team.
+            // Nothing is half done: the genesis was never accepted, and a new call creates a team.
             bench.relay.roster = Roster::new();
             let id = bench.begin(0, CONN, "team.create", founding());
             bench.advance(60_000);
@@ -658,12 +660,12 @@ fn an_intent_without_its_keys_is_forgotten() {
     connect(&mut bench, 0);
     bench.begin(0, CONN, "team.create", founding());
     assert!(intends(&bench, 0));
-    // It dies before its keys are written.
+    // The daemon dies before its keys are written.
     restart(&mut bench, 0);
     assert!(!intends(&bench, 0));
     bench.advance(60_000);
     assert!(bench.relay.heard.is_empty());
-    // Keys of another try are no reason to think that anything was sent.
+    // Keys from another attempt do not imply that anything was sent.
     bench.begin(0, CONN, "team.create", founding());
     bench.daemons[0].keys = IdentityFile::generate(&mut SeededRandom::new(1_234));
     bench.daemons[0].has_keys = true;

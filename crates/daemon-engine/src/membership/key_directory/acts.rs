@@ -24,10 +24,10 @@ use crate::membership::rotation;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
 
-/// Why this device does something at the directory.
+/// The purpose of a directory operation.
 #[derive(Debug)]
 pub(crate) enum Purpose {
-    /// It is bound, or vouched for again.
+    /// Binds this device, or has it vouched for again.
     Bind(Reply),
     /// Publishes the new encryption key; the outcome goes to [`rotation`].
     Rotate,
@@ -37,13 +37,14 @@ pub(crate) enum Purpose {
     Approve(Reply, Label),
     /// Removes a device, possibly this one.
     Remove(Reply),
-    /// Its person signs in. Who asked is shown the code, and looks for the rest in `device.login.status`.
+    /// Signs the person in. The caller gets the code, and follows the progress in
+    /// `device.login.status`.
     Login(Option<Asker>),
-    /// Its keys are replaced.
+    /// Replaces this device's keys.
     Replace(Replacer),
-    /// Its person is erased.
+    /// Erases this device's person.
     Erase(Reply),
-    /// A search that a call has waited for since this time.
+    /// Searches for a parked call, which has waited since the given time.
     Find(ParkedCall, Mono),
     /// Updates the host's wake ticket at the relay.
     Wake(waking::Word),
@@ -74,13 +75,13 @@ impl Acts {
         self.0.retain(|_, purpose| !purpose.reply().is_some_and(|reply| reply.is_for(call)));
     }
 
-    /// The sign-ins.
+    /// Returns the sign-in jobs.
     pub(super) fn logins(&self) -> Vec<JobId> {
         let logins = self.0.iter().filter(|(_, purpose)| matches!(purpose, Purpose::Login(_)));
         logins.map(|(job, _)| *job).collect()
     }
 
-    /// There is a code: who asked for it. It is shown once.
+    /// Takes the caller that is waiting for a sign-in code, so that the code is shown only once.
     pub(super) fn shown(&mut self) -> Option<Asker> {
         self.0.values_mut().find_map(|purpose| match purpose {
             Purpose::Login(asker) => asker.take(),
@@ -89,7 +90,7 @@ impl Acts {
     }
 }
 
-/// Starts a directory operation. The purpose says who gets the outcome.
+/// Starts a directory operation. Its purpose determines who gets the outcome.
 ///
 /// Errors: the client's immediate refusals.
 pub(crate) fn begin(
@@ -98,7 +99,7 @@ pub(crate) fn begin(
     act: Act,
     purpose: Purpose,
 ) -> Result<Result<(), Refusal>, StoreError> {
-    // A change of the account is not begun only to wait for a relay that is down.
+    // Fail an account change at once if the relay is down, instead of queuing it.
     let is_change =
         matches!(purpose, Purpose::Approve(..) | Purpose::Remove(_) | Purpose::Erase(_));
     if is_change && parked::given_up_at(&engine.link, cx.mono()) <= cx.mono() {
@@ -109,7 +110,8 @@ pub(crate) fn begin(
     let begun = step(engine, cx, &mut out, |client, step| client.begin(step, act));
     let begun = match begun {
         Some(Ok(job)) => {
-            // It may have ended within this very step.
+            // Record the job before carrying out the effects, because it may have ended within this
+            // step.
             engine.key_directory.acts.0.insert(job, purpose);
             Ok(())
         }
@@ -120,7 +122,7 @@ pub(crate) fn begin(
     Ok(begun)
 }
 
-/// The searches, each with the time at which its caller stops waiting.
+/// Lists the searches, each with its caller's deadline.
 fn searches(engine: &DaemonEngine) -> impl Iterator<Item = (JobId, Mono)> {
     engine.key_directory.acts.0.iter().filter_map(|(job, purpose)| match purpose {
         Purpose::Find(_, since) => Some((*job, parked::given_up_at(&engine.link, *since))),
@@ -128,7 +130,7 @@ fn searches(engine: &DaemonEngine) -> impl Iterator<Item = (JobId, Mono)> {
     })
 }
 
-/// When the next search is given up.
+/// Returns when the next search times out.
 pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     searches(engine).map(|(_, by)| by).min()
 }
@@ -143,7 +145,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// An act has ended.
+/// Handles the outcome of a directory operation.
 pub(super) fn ended(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -203,9 +205,9 @@ fn done(
             let devices = if let Done::Erased { devices, .. } = done { devices } else { 0 };
             reply.result(cx, &Erased::Done { person: person.into(), devices: devices as u64 });
         }
-        // The realm names the key: that is what is waited for.
+        // No caller to answer. A rotation continues when it sees its key in the realm.
         (Purpose::Rotate | Purpose::Link | Purpose::Wake(_), _) => {}
-        // New keys have no token yet: it was for others.
+        // The new keys have no token yet. This token was for other keys.
         (Purpose::Bind(reply), None) => {
             let words =
                 "this device's keys are being replaced, and the token is not for the new keys";
@@ -218,7 +220,7 @@ fn done(
     Ok(())
 }
 
-/// Whether something at the directory is done for this device's rotation.
+/// Whether a directory operation for this device's key rotation is in progress.
 pub(crate) fn rotates(key_directory: &KeyDirectory) -> bool {
     key_directory.acts.0.values().any(|purpose| matches!(purpose, Purpose::Rotate))
 }

@@ -19,9 +19,10 @@ use crate::realm::Realm;
 use crate::store::{channels, grants};
 use crate::turn::ctx::{CallResult, Ctx, Halt, Query};
 
-/// Finds out who a person is. In a team that is known.
+/// Ensures that a person has been looked up. In a team, no lookup is needed.
 ///
-/// Errors: [`Halt::NeedsLookup`] until they were read for this call; then why they could not be.
+/// Errors: [`Halt::NeedsLookup`] until the person has been looked up for this call; then the
+/// lookup's error.
 pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
     meet_all(engine, [person], Freshness::Usual)?;
     match engine.key_directory.parked.learned.read.get(person) {
@@ -30,9 +31,9 @@ pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
     }
 }
 
-/// Looks up several persons. Those who cannot be read stay unknown.
+/// Looks up several persons. Those whose lookup fails stay unknown.
 ///
-/// Errors: [`Halt::NeedsLookup`] until they were read for this call.
+/// Errors: [`Halt::NeedsLookup`] until they have been looked up for this call.
 fn meet_all<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
@@ -77,9 +78,9 @@ fn members(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
     Ok(channels::all(view)?.into_iter().flat_map(|held| held.record.persons).collect())
 }
 
-/// Searches the directory and verifies each result. Persons who cannot be read are left out.
+/// Searches the directory and verifies each result. Persons whose lookup fails are omitted.
 ///
-/// Errors: [`Halt::NeedsSearch`] and [`Halt::NeedsLookup`] until that was done for this call; the
+/// Errors: [`Halt::NeedsSearch`] and [`Halt::NeedsLookup`] until both are done for this call; the
 /// directory's refusal or timeout.
 pub(crate) fn find(engine: &DaemonEngine, query: Query) -> CallResult<Vec<PersonId>> {
     let Some(found) = &engine.key_directory.parked.learned.found else {
@@ -101,7 +102,7 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
         let held = engine.realm.profile(person).email;
         held.is_some_and(|held| held.as_untrusted() == email.as_str())
     };
-    // Their address may be newer than what is held of them.
+    // A person's address may be newer than their cached record.
     let tried = &engine.key_directory.parked.learned.read;
     let older = found.iter().filter(|person| !has(person) && !tried.contains_key(*person));
     let older: Vec<_> = older.filter_map(|it| HostedPerson::parse(it.as_str()).ok()).collect();

@@ -29,16 +29,16 @@ pub(super) struct Joining {
     last: u64,
 }
 
-/// A relay was asked which directory it serves.
+/// A pending query for the directory that a relay serves.
 #[derive(Debug)]
 struct Asked {
     reply: Reply,
     url: RelayUrl,
-    /// The realm that is to be joined; none to be shown one.
+    /// The realm to join, or `None` to only show the directory.
     realm: Option<Hash>,
 }
 
-/// A realm that the settings are to name.
+/// A realm that is being saved to the settings.
 #[derive(Debug)]
 struct Saving {
     token: SaveToken,
@@ -53,9 +53,9 @@ impl Joining {
     }
 }
 
-/// Asks a relay which directory it serves; with `realm`, to join it if it is that one.
+/// Asks a relay which directory it serves. With `realm`, joins that directory if it matches.
 ///
-/// Errors: `invalid_state` to join when this home is in a realm, or on its way into one.
+/// Errors: `invalid_state` for a join if this home is already in a realm or joining one.
 pub(crate) fn ask(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -68,7 +68,7 @@ pub(crate) fn ask(
     }
     let joining = &mut engine.key_directory.joining;
     joining.last += 1;
-    // The realm's client numbers its own from 1 on.
+    // Set a marker bit, because the realm's client numbers its own requests from 1.
     let id = WebId(OWN | joining.last);
     cx.emit(Out::Web { id, ask: Pins::ask(&url) });
     joining.asked.insert(id, Asked { reply, url, realm });
@@ -131,7 +131,7 @@ fn refusal(failure: Failure) -> Refusal {
     Refusal::new(failure.code, words)
 }
 
-/// The settings were written: this home is in its realm from now on.
+/// Enters the realm once the settings are saved.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -165,5 +165,5 @@ fn shown(pins: &Pins) -> Directory {
     }
 }
 
-/// The bit of the requests that were begun here.
+/// The id bit that marks this module's requests.
 const OWN: u64 = 1 << 63;

@@ -1,8 +1,8 @@
 //! Creates the keys of a directory home, at its first start and on replacement.
 //! Spec: §8.9, §15.9, §3
 //!
-//! Keys count once their file is written. Their predecessor is recorded before that, so a process
-//! that finds unknown keys treats them as the new ones.
+//! Keys take effect once their file is written. Their predecessor is recorded before that, so a
+//! process that finds unknown keys treats them as the new ones.
 
 use messaging_core::code::Code;
 use messaging_core::time::Mono;
@@ -23,12 +23,12 @@ use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
 
-/// Keys that are being made, and who waits for the first ones.
+/// The keys being created, and the calls that wait for the home's first keys.
 #[derive(Debug, Default)]
 pub(super) struct Making {
     written: Option<(SaveToken, Box<IdentityFile>)>,
     waiting: Vec<ParkedCall>,
-    /// The file could not be written: not again before.
+    /// The earliest time to retry after a failed file write.
     rest_until: Mono,
 }
 
@@ -38,7 +38,7 @@ impl Making {
     }
 }
 
-/// Puts a call aside until this home has keys.
+/// Parks a call until this home has keys.
 pub(crate) fn park(key_directory: &mut KeyDirectory, call: ParkedCall) {
     key_directory.making.waiting.push(call);
 }
@@ -50,10 +50,11 @@ pub(crate) fn are_due(engine: &DaemonEngine) -> bool {
         && (engine.home.machine.is_none() || engine.realm.awaits_keys())
 }
 
-/// Checks that this device may be bound, as far as its keys go.
+/// Checks that this device's keys allow it to be bound.
 ///
-/// Errors: [`Halt::NeedsKeys`] until there are any; `invalid_state` for missing keys, and for a home that runs from an older copy: until
-/// those are replaced no second device is made beside the old one by accident.
+/// Errors: [`Halt::NeedsKeys`] until keys exist; `invalid_state` for missing keys or a home
+/// restored from an older backup. Those keys must be replaced first, so that a second device is not
+/// created beside the old one by accident.
 pub(crate) fn check(engine: &DaemonEngine) -> CallResult<()> {
     if engine.home.machine.is_none() {
         return Err(Halt::NeedsKeys);
@@ -61,7 +62,7 @@ pub(crate) fn check(engine: &DaemonEngine) -> CallResult<()> {
     rotation::refuse_alarmed(engine)
 }
 
-/// Adopts saved keys that the store does not name yet, after a crash or a failed write.
+/// Adopts saved keys that the database does not record yet, after a crash or a failed write.
 pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let known = engine.home.machine.as_ref();
     let found = engine.home.keys.as_ref().filter(|keys| known != Some(keys.machine()));
@@ -71,7 +72,7 @@ pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     }
 }
 
-/// Makes keys when some are due.
+/// Generates keys if the home needs new ones.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     resume(engine, cx)?;
     let making = &engine.key_directory.making;
@@ -85,13 +86,14 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// When to make keys again that could not be written.
+/// Returns when to retry generating keys after a failed write.
 pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     let making = &engine.key_directory.making;
     (making.written.is_none() && are_due(engine)).then_some(making.rest_until)
 }
 
-/// A file write has ended. Keys that are on the disk are this home's; others are made again.
+/// Handles the result of a key file write. Saved keys are adopted. After a failure, new keys are
+/// generated later.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -114,7 +116,7 @@ pub(super) fn saved(
     Ok(())
 }
 
-/// These keys are this home's.
+/// Adopts saved keys as this home's identity.
 fn settle(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -135,7 +137,7 @@ fn settle(
         outbox::abandon(engine, cx)?;
         rotation::replaced(engine, cx);
     }
-    // The client learns of them by this step.
+    // This step passes the new keys to the client.
     drive(engine, cx, |client, step| client.tick(step))?;
     notices::watch(engine, cx)?;
     for call in std::mem::take(&mut engine.key_directory.making.waiting) {
@@ -144,5 +146,5 @@ fn settle(
     replacing::made(engine, cx)
 }
 
-/// After a write that failed, ms.
+/// The delay after a failed write, in ms.
 const REST_MS: u64 = 60_000;

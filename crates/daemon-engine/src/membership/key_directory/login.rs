@@ -56,7 +56,7 @@ impl Asker {
     }
 }
 
-/// The calls that wait for a change, each until then at the latest.
+/// The calls that wait for a change of the sign-in, each with its deadline.
 #[derive(Debug, Default)]
 pub(super) struct Waiting(Vec<(Reply, Mono)>);
 
@@ -80,7 +80,8 @@ pub(crate) fn begin(
     acts::begin(engine, cx, act, acts::Purpose::Login(Some(asker)))
 }
 
-/// Ends the sign-in that waits for its person. One that was approved does what it was for.
+/// Cancels a sign-in that is waiting for the person. One that is already approved runs to
+/// completion.
 pub(crate) fn cancel(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for job in engine.key_directory.acts.logins() {
         drive(engine, cx, |client, step| client.cancel(step, job))?;
@@ -108,7 +109,7 @@ pub(crate) fn look(
     Some(view(&engine.home, client.login()))
 }
 
-/// A sign-in went on.
+/// Handles a change in the sign-in's state.
 pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &LoginState) {
     let (word, code) = match state {
         LoginState::Idle | LoginState::Starting { .. } => return,
@@ -142,7 +143,7 @@ pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &Logi
     }
 }
 
-/// Answers the calls that waited long enough.
+/// Answers the calls whose wait has timed out.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let now = cx.mono();
     let Some(client) = engine.realm.directory().map(|directory| &directory.client) else { return };
@@ -156,12 +157,12 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// When the next call has waited long enough.
+/// Returns when the next waiting call times out.
 pub(super) fn deadline(key_directory: &KeyDirectory) -> Option<Mono> {
     key_directory.logins.0.iter().map(|(_, until)| *until).min()
 }
 
-/// A sign-in as a client of this daemon sees it. One that has no code yet is none.
+/// Converts a sign-in's state to its IPC form. A sign-in without a code yet is reported as idle.
 fn view(home: &Home, state: &LoginState) -> shapes::LoginState {
     match state {
         LoginState::Idle | LoginState::Starting { .. } => shapes::LoginState::Idle,
@@ -189,7 +190,8 @@ fn failed(purpose: shapes::LoginPurpose, code: Code, words: &str) -> shapes::Log
     shapes::LoginState::Failed { purpose, code, message: words.to_owned() }
 }
 
-/// The entry that something at the directory ended with: whose log it is in, the device that it is about, and its number.
+/// Returns the log entry that a directory operation produced: its person, its device and its
+/// sequence number.
 pub(super) fn entry(home: &Home, done: &Done) -> Option<(HostedPerson, MachineId, u64)> {
     match done {
         Done::Entry { person, device, seq }

@@ -25,7 +25,7 @@ use crate::transport::link::Link;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// A call put aside as it came, to be made again.
+/// A call stored unchanged, to be retried.
 pub(crate) struct ParkedCall {
     pub(crate) reply: Reply,
     pub(crate) method: Method,
@@ -52,22 +52,22 @@ pub(super) struct Learned {
     late: BTreeMap<PersonId, Freshness>,
 }
 
-/// A call that waits until persons were read.
+/// A call that waits for directory lookups.
 #[derive(Debug)]
 struct Parked {
     call: ParkedCall,
     /// Persons still to be looked up.
     waits: BTreeSet<HostedPerson>,
     learned: Learned,
-    /// When it was put aside.
+    /// When the call was parked.
     since: Mono,
 }
 
-/// The calls that wait, and what one learned that is made again.
+/// The parked calls, and the lookup results of the call being retried.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     calls: Vec<Parked>,
-    /// While a call is made again: what it waited for.
+    /// The lookup results of the call being retried.
     pub(super) learned: Learned,
     /// Persons written to since this process started. A first message needs a fresher record.
     written: BTreeSet<PersonId>,
@@ -83,10 +83,11 @@ impl Waiting {
     }
 }
 
-/// Checks that what is held of persons is new enough to seal to: in a team it always is.
+/// Checks that these persons' cached records are fresh enough to encrypt to. In a team they always
+/// are.
 ///
-/// Errors: [`Halt::NeedsLookup`] until they were read for this call; then `directory_unavailable`, or why they could not be read, when
-/// nothing is held of one.
+/// Errors: [`Halt::NeedsLookup`] until they have been looked up for this call; then
+/// `directory_unavailable` or the lookup's error, if a person has no cached record.
 pub(crate) fn check<'p>(
     engine: &mut DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -113,7 +114,7 @@ pub(crate) fn check<'p>(
             Some(Err(failure)) if !engine.realm.has(person) => {
                 return Err(unread(failure).into());
             }
-            // An older view is sealed to, and what is sealed waits until it was looked at again.
+            // Encrypt to the older record. The envelope is sent only after a successful lookup.
             Some(_) => {
                 late.insert((*person).clone(), wanted);
             }
@@ -215,7 +216,7 @@ pub(super) fn found(
     again(engine, cx, call, Learned { found: Some(found), ..Learned::default() })
 }
 
-/// Makes a call again that has learned something.
+/// Retries a call with its lookup results.
 fn again(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -228,7 +229,7 @@ fn again(
     done
 }
 
-/// Does what is due.
+/// Retries the parked calls that have timed out.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if deadline(engine).is_some_and(|at| at <= cx.mono()) {
         return resume(engine, cx);
@@ -247,20 +248,22 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
         .min()
 }
 
-/// When a call that has waited for the directory `since` goes on without it.
+/// Returns when a call that has waited for the directory from `since` continues without it.
 pub(super) fn given_up_at(link: &Link, since: Mono) -> Mono {
     let down = link.silent_since().map(|at| at.plus(RECONNECT_MS).max(since));
     let late = since.plus(WAIT_MS);
     down.map_or(late, |down| down.min(late))
 }
 
-/// Why such a call has no answer.
+/// Returns the error for a call whose wait for the directory timed out.
 pub(super) fn unanswered(link: &Link) -> Failure {
     let at = if link.silent_since().is_some() { "relay" } else { "directory" };
     Failure::new(Code::DirectoryUnavailable, at)
 }
 
-/// How long a call waits for a relay that is connected, ms. A search and a read together end before a client's 30 s.
+/// How long a call waits while the relay is connected, in ms. A search plus a lookup must finish
+/// within a client's 30 s timeout.
 const WAIT_MS: u64 = 12_000;
-/// How long a relay may be unreachable before calls stop waiting for it, ms: enough for a start, or one reconnect.
+/// How long a relay may be unreachable before calls stop waiting for it, in ms. Long enough for
+/// startup or one reconnect.
 const RECONNECT_MS: u64 = 3_000;

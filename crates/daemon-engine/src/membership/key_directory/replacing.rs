@@ -39,7 +39,7 @@ impl Waiting {
     }
 }
 
-/// A replacement that is over.
+/// A completed replacement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub(crate) person: HostedPerson,
@@ -59,7 +59,7 @@ impl Ended {
     }
 }
 
-/// Begins a replacement, or goes on with it.
+/// Starts or continues a replacement.
 pub(crate) fn go_on(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -80,7 +80,7 @@ pub(crate) fn go_on(
     Ok(())
 }
 
-/// Returns a recent replacement of this device that no caller has been told of.
+/// Returns a recent replacement of this device that has not been reported to any caller.
 pub(crate) fn untold(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -119,7 +119,7 @@ pub(super) fn went_on(
     Ok(())
 }
 
-/// The host brings a token by itself; elsewhere a person signs in.
+/// Obtains a token for the new keys: asks the host for one, or without a host starts a sign-in.
 fn wants_token(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -137,7 +137,7 @@ fn wants_token(
     Ok(())
 }
 
-/// Remembers the end of a replacement that has no caller, for the next one who asks.
+/// Stores the result of a replacement that has no caller, for the next caller.
 pub(super) fn note(tx: &mut Tx<'_>, done: &Done, now: Ms) -> Result<(), StoreError> {
     let Some(ended) = Ended::of(done, now) else { return Ok(()) };
     let text = serde_json::to_string(&ended).map_err(|_| StoreError::Other)?;
@@ -152,7 +152,7 @@ pub(super) fn made(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
     Ok(())
 }
 
-/// The new keys could not be written.
+/// Fails the waiting calls, because the new keys could not be written.
 pub(super) fn failed(key_directory: &mut KeyDirectory, cx: &mut Ctx<'_, '_>) {
     for asked in std::mem::take(&mut key_directory.replacing.0) {
         asked.reply.refuse(cx, Refusal::code(Code::Internal));

@@ -34,7 +34,8 @@ pub(super) fn begin(
     kv::set(cx.tx, kv::PREDECESSOR, &text)
 }
 
-/// Whether what goes to a person waits for the old device's removal: all of it then, so that it keeps its order.
+/// Whether mail to a person must wait for the old device's removal. If any must, all of it waits,
+/// to keep its order.
 pub(super) fn holds_back(
     realm: &Realm,
     view: &View<'_>,

@@ -22,9 +22,9 @@ use crate::turn::ctx::Ctx;
 /// The progress of the latest request.
 #[derive(Debug, Default)]
 pub(super) struct Waking {
-    /// Its number.
+    /// The request's sequence number.
     wish: u64,
-    /// The request was sent and is not answered yet.
+    /// Whether the request was sent and is not yet answered.
     is_out: bool,
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn arm(
     tell(engine, cx, Some((reply, arm.awaiting.len() as u64)))
 }
 
-/// Forgets the ticket here and at the relay. Nothing happens when neither has one.
+/// Deletes the ticket locally and at the relay. Does nothing if neither has one.
 pub(crate) fn disarm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     kv::delete(cx.tx, kv::WAKE_PENDING)?;
     if kv::get(cx.tx, kv::WAKE_ARMED)?.is_some() {
@@ -77,7 +77,7 @@ pub(super) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     if engine.key_directory.waking.is_out { Ok(()) } else { tell(engine, cx, None) }
 }
 
-/// This device was removed: the relay has forgotten its ticket.
+/// Deletes the ticket state after this device's removal, because the relay has dropped the ticket.
 pub(super) fn forget(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     kv::delete(tx, kv::WAKE_PENDING)?;
     kv::delete(tx, kv::WAKE_ARMED)
@@ -101,7 +101,7 @@ fn tell(
         Word { wish: engine.key_directory.waking.wish, arms: matches!(act, Act::Arm(_)), asker };
     engine.key_directory.waking.is_out = true;
     match acts::begin(engine, cx, act, Purpose::Wake(word.clone()))? {
-        // From now on the relay may have it, whatever becomes of the answer.
+        // From now on the relay may have the ticket, even if its answer is lost.
         Ok(()) if word.arms && kv::get(cx.tx, kv::WAKE_ARMED)?.is_none() => {
             kv::set(cx.tx, kv::WAKE_ARMED, HELD)
         }
@@ -110,7 +110,7 @@ fn tell(
     }
 }
 
-/// The relay answered, or could not be asked.
+/// Handles the relay's answer, or the failure to reach the relay.
 pub(super) fn ended(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -144,7 +144,7 @@ pub(super) fn ended(
     }
     engine.key_directory.waking.is_out = false;
     match (arms, refused) {
-        // It is sent again after the next welcome.
+        // The request is sent again after the next welcome.
         _ if is_silent => Ok(()),
         (true, None) => {
             kv::delete(cx.tx, kv::WAKE_PENDING)?;

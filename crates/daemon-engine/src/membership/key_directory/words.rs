@@ -76,7 +76,7 @@ pub(crate) const NOT_VOUCHED: &str = "this device was approved by another device
 mod tests {
     use super::*;
 
-    /// Whatever the client of the realm names as wrong, and a member that nobody has words for.
+    /// Every failure location that the realm's client reports, plus one that has no message.
     const NAMED: [&str; 31] = [
         "",
         "alarm",

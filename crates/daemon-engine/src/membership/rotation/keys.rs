@@ -1,4 +1,4 @@
-//! What a rotation makes of the keys of `identity.json`, step by step.
+//! Computes the new contents of `identity.json` for each step of a rotation.
 //! Spec: §4 "Encryption-key rotation"
 
 use messaging_core::ids::EncKey;
@@ -9,12 +9,13 @@ use messaging_core::time::Ms;
 
 use crate::identity::{IdentityFile, PendingKey, RetainedKey};
 
-/// The keys with a new one that waits to be published.
+/// Returns the keys with a new pending key added.
 pub(super) fn with_pending(keys: &IdentityFile, secret: EncSecret, now: Ms) -> IdentityFile {
     IdentityFile { pending: Some(PendingKey { secret, at: now }), ..keys.clone() }
 }
 
-/// The keys once the realm names `named`, which waited or was retired here: the current key is retired from now on.
+/// Returns the keys with `named`, a pending or retired key that the realm lists, made current. The
+/// previous current key is retired.
 pub(super) fn promoted(keys: &IdentityFile, named: &EncKey, now: Ms) -> Option<IdentityFile> {
     let mut next = keys.clone();
     let secret = match next.pending.take_if(|pending| pending.secret.public() == named) {
@@ -29,7 +30,8 @@ pub(super) fn promoted(keys: &IdentityFile, named: &EncKey, now: Ms) -> Option<I
     Some(next)
 }
 
-/// The keys without the one that waited. When it may have been published all the same it is kept as a retired one.
+/// Returns the keys without the pending key. If it may have been published anyway, it is kept as a
+/// retired key.
 pub(super) fn undone(keys: &IdentityFile, may_be_out: bool, now: Ms) -> IdentityFile {
     let mut next = keys.clone();
     if let Some(pending) = next.pending.take()
@@ -40,7 +42,8 @@ pub(super) fn undone(keys: &IdentityFile, may_be_out: bool, now: Ms) -> Identity
     next
 }
 
-/// The keys without those whose time is over; none when there is nothing to erase. A key that the realm names stays.
+/// Returns the keys without the expired ones, or `None` if there is nothing to erase. The key that
+/// the realm lists is never erased.
 pub(super) fn erased(keys: &IdentityFile, named: &EncKey, now: Ms) -> Option<IdentityFile> {
     let stays = |key: &RetainedKey| key.until > now || key.secret.public() == named;
     if keys.retained.iter().all(stays) {
@@ -51,7 +54,7 @@ pub(super) fn erased(keys: &IdentityFile, named: &EncKey, now: Ms) -> Option<Ide
     Some(next)
 }
 
-/// Newest first; the oldest one makes room, should there be too many.
+/// Adds a key to the front of the retired keys, dropping the oldest if there are too many.
 fn retire(keys: &mut IdentityFile, secret: EncSecret, now: Ms) {
     keys.retained.insert(0, RetainedKey { secret, until: now.plus(WINDOW_MS) });
     keys.retained.truncate(RETAINED_KEYS);
@@ -79,7 +82,7 @@ mod tests {
         assert!(next.pending.is_none());
         assert_eq!(next.retained[0].secret.public(), first.identity.enc.public());
         assert_eq!(next.retained[0].until, Ms(10 + WINDOW_MS));
-        // The realm names the older one after all.
+        // The realm turns out to list the older key.
         let back = promoted(&next, first.identity.enc.public(), Ms(20)).unwrap();
         assert_eq!(back.identity.enc.public(), first.identity.enc.public());
         assert_eq!(back.retained.len(), 1);

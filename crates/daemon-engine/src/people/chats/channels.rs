@@ -33,7 +33,7 @@ use crate::store::rooms::{self, RoomKey};
 use crate::store::{kv, lines, notices};
 use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
 
-/// Creates a channel with the own person and these others.
+/// Creates a channel whose members are this device's person and `others`.
 ///
 /// Errors: `invalid_request` for a name in use, too many channels or an invalid member list;
 /// `not_found` for a person without a device; `rate_limited`.
@@ -74,8 +74,8 @@ pub(crate) fn create(
 
 /// Invites persons to a channel. Members get the change, and newcomers the whole record.
 ///
-/// Errors: `not_found` for an unknown channel or a person without a device; `invalid_request` for a
-/// member, or past the limit; `rate_limited`.
+/// Errors: `not_found` for an unknown channel or a person without a device; `invalid_request` for
+/// an existing member or too many members; `rate_limited`.
 pub(crate) fn invite(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -111,7 +111,7 @@ pub(crate) fn invite(
     Ok(room)
 }
 
-/// Removes persons from a channel, and tells them too.
+/// Removes persons from a channel. The removed persons are notified too.
 ///
 /// Errors: `not_found` for an unknown channel or a non-member; `forbidden` unless the caller is the
 /// creator or an admin; `invalid_request` for oneself; `rate_limited`.
@@ -156,9 +156,10 @@ pub(crate) fn remove(
     Ok(room)
 }
 
-/// Leaves a channel: every member hears it, one's own other machines too, and nothing of it stays here.
+/// Leaves a channel and deletes it locally. Notifies every member, including this person's other
+/// devices.
 ///
-/// Errors: `not_found` for a channel that is not held; `rate_limited` for the pace.
+/// Errors: `not_found` for an unknown channel; `rate_limited` past the sending rate limit.
 pub(crate) fn leave(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -221,7 +222,7 @@ pub(super) fn resend_record(
     Ok(())
 }
 
-/// Sends a machine the whole record of a channel. Returns whether the pace allows it.
+/// Sends a device a channel's full record. Returns whether the rate limit allowed it.
 fn offer(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -284,7 +285,7 @@ fn sealed(
     Ok(post::seal(engine, cx, None, all))
 }
 
-/// Files this machine's own notice of its change, and sends it.
+/// Stores a local note about this device's change, and sends the change.
 fn tell(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -299,7 +300,7 @@ fn tell(
     Ok(())
 }
 
-/// The line about a change that `by` made.
+/// Stores a note in the channel about a change that `by` made.
 fn notice(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -332,13 +333,13 @@ fn notice(
 
 /// The outcome of an incoming operation.
 pub(crate) enum Applied {
-    /// It is done.
+    /// The operation is complete.
     Done,
-    /// A line is to be filed in this room.
+    /// The caller must store the chat message in this room.
     Post(RoomKey),
 }
 
-/// Judges an operation that `sender` sent, and applies it. A refusal has written nothing.
+/// Checks and applies an operation from `sender`. A rejection writes nothing.
 pub(crate) fn apply(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -443,12 +444,12 @@ fn forget(
     Ok(())
 }
 
-/// Deletes some of the lines that channels left behind. Returns whether there may be more.
+/// Deletes a batch of messages from deleted channels. Returns whether there may be more.
 pub(crate) fn forget_rest(cx: &mut Ctx<'_, '_>) -> Result<bool, StoreError> {
     Ok(lines::forget_left(cx.tx, LINES_AT_ONCE)? == LINES_AT_ONCE)
 }
 
-/// A machine left the realm: a person who is out of it is in no channel any more.
+/// Removes a person from every channel, if a device's removal has left them outside the realm.
 pub(crate) fn drop_gone(
     realm: &Realm,
     cx: &mut Ctx<'_, '_>,
@@ -465,7 +466,7 @@ pub(crate) fn drop_gone(
     Ok(())
 }
 
-/// Persons in a sentence.
+/// Formats a list of persons for a sentence.
 fn names(realm: &Realm, persons: &[PersonId]) -> String {
     list(persons.iter().map(|person| realm.who(person)).collect())
 }
@@ -478,9 +479,9 @@ fn list(persons: Vec<String>) -> String {
     }
 }
 
-/// Lines of a channel that are deleted in one turn.
+/// The number of a channel's messages deleted per turn.
 const LINES_AT_ONCE: usize = 1_000;
-/// Persons that a sentence names.
+/// The maximum number of persons named in a sentence.
 const SHOWN: usize = 5;
 
 #[cfg(test)]

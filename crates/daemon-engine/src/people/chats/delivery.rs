@@ -41,7 +41,7 @@ pub(crate) fn advance(
     }
 }
 
-/// Tells a chat message's subscribers that the relay deferred one of its copies.
+/// Notifies a chat message's subscribers that the relay deferred one of its copies.
 pub(crate) fn put_off(ipc: &Ipc, cx: &mut Ctx<'_, '_>, envelope: &Ulid) -> Result<(), StoreError> {
     let Some(copy) = copies::get(cx.tx, envelope)? else { return Ok(()) };
     let row = lines::get(cx.tx, &copy.line)?;
@@ -51,7 +51,7 @@ pub(crate) fn put_off(ipc: &Ipc, cx: &mut Ctx<'_, '_>, envelope: &Ulid) -> Resul
     changed(ipc, cx, &row)
 }
 
-/// Adds to a line why it waits, or why it was refused.
+/// Adds to a chat message the reason why it is waiting or was refused.
 pub(crate) fn explain(cx: &Ctx<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
     match line.state {
         Some(LineState::Sent) => line.waiting = outbox::waiting(cx, &line.id)?,
@@ -66,7 +66,7 @@ pub(crate) fn explain(cx: &Ctx<'_, '_>, line: &mut ChatLine) -> Result<(), Store
     Ok(())
 }
 
-/// Applies a receipt that `from` signed. Returns whether it is about a copy that was sent there.
+/// Applies a receipt that `from` signed. Returns whether it refers to a copy sent to that device.
 pub(crate) fn receipt(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -106,7 +106,8 @@ fn repair_channel(
     let Some(row) = lines::get(cx.tx, line)? else { return Ok(()) };
     let RoomKey::Channel(channel) = &row.room else { return Ok(()) };
     let copies = copies::of_line(cx.tx, line)?;
-    // No other device could confirm it.
+    // If all copies went to the author's own devices, no other person's device can confirm the
+    // message.
     let is_alone = copies.iter().all(|copy| copy.person == row.person);
     let lacks =
         |copy: &&CopyRow| copy.state == CopyState::Rejected && copy.code == Some(Code::NotFound);
@@ -121,7 +122,7 @@ fn repair_channel(
         let is_due = if copy.envelope == *settled {
             is_alone || first.is_some()
         } else {
-            // It refused the message before the first confirmation came.
+            // This device refused the message before the first confirmation arrived.
             !is_alone && second.is_none() && first.is_some_and(|word| word.envelope == *settled)
         };
         if is_due {
@@ -131,7 +132,7 @@ fn repair_channel(
     Ok(())
 }
 
-/// A machine is no member any more: what waits for it will not come.
+/// Rejects the unsettled copies addressed to a device that is no longer a member.
 pub(crate) fn gone(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -168,7 +169,7 @@ fn settle(
     review(engine, cx, &copy.line, &copy.person)
 }
 
-/// Looks at a line again after a copy to `person` changed.
+/// Re-evaluates a chat message after a copy to `person` changed.
 pub(super) fn review(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -185,7 +186,8 @@ pub(super) fn review(
     }
 }
 
-/// Returns a chat message's delivery state: delivered to all, failed for some, or pending.
+/// Updates a chat message's delivery state from its copies: delivered to all, refused by some, held
+/// or pending.
 fn state(
     ipc: &Ipc,
     cx: &mut Ctx<'_, '_>,
@@ -225,14 +227,14 @@ fn state(
     changed(ipc, cx, &row)
 }
 
-/// Whether a person gets no copy: all their devices refused it, or they declined the request on
-/// one.
+/// Whether a person will not get the message: all their devices refused it, or they declined the
+/// request on one.
 fn has_refused(copies: &[&CopyRow]) -> bool {
     copies.iter().all(|copy| copy.state.failed())
         || copies.iter().any(|copy| copy.code == Some(Code::Declined))
 }
 
-/// Whether every copy that may still come to something waits for its person.
+/// Whether there are unsettled copies, and all of them await the recipient's approval.
 fn is_held(copies: &[&CopyRow]) -> bool {
     let mut open = copies.iter().filter(|copy| !copy.state.is_settled()).peekable();
     open.peek().is_some() && open.all(|copy| copy.state == CopyState::Held)
@@ -277,5 +279,5 @@ fn refused_change(
     file(engine, cx, line).map(drop)
 }
 
-/// The most copies that expire in one turn.
+/// The maximum number of copies that expire in one turn.
 const AT_ONCE: u32 = 500;

@@ -12,7 +12,7 @@ fn one_form(c: char) -> char {
     match c {
         // Greek final sigma folds to the ordinary sigma.
         'ς' => 'σ',
-        // The index of the store ends a text at its first zero.
+        // The search index truncates a text at its first NUL.
         '\0' => ' ',
         c => c,
     }

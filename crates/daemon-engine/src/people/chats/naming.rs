@@ -12,7 +12,7 @@ use crate::engine::DaemonEngine;
 use crate::store::lines;
 use crate::turn::ctx::Ctx;
 
-/// Writes a person's name where a notice line has their id.
+/// Replaces a person's id with their name in channel notes.
 pub(crate) fn name(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -31,7 +31,8 @@ pub(crate) fn name(
 
 /// Replaces each word `id` by `name`; `None` if nothing changes.
 fn named(text: &str, id: &str, name: &str) -> Option<String> {
-    // A person chooses their name: one with an id in it would have the line grow each time.
+    // People choose their own names. A name containing an id would make the note grow on each
+    // replacement.
     if name.split(BETWEEN).any(|word| HostedPerson::parse(word).is_ok()) {
         return None;
     }

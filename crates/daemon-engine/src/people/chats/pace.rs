@@ -13,13 +13,13 @@ use messaging_core::limits::{A2H_PER_DAY, A2H_PER_HOUR};
 use messaging_core::time::Mono;
 use messaging_core::window::Windows;
 
-/// The paces.
+/// The chat rate limiters.
 #[derive(Debug)]
 pub(crate) struct Pace {
     machines: BTreeMap<MachineId, TokenBucket>,
-    /// Lines of this machine's agents, by the person they go to.
+    /// Messages from this device's agents, by recipient.
     agents_out: Agents,
-    /// Lines of others' agents, by the person whose they are.
+    /// Messages from other persons' agents, by the agents' person.
     agents_in: Agents,
 }
 
@@ -36,7 +36,8 @@ impl Default for Pace {
 }
 
 impl Pace {
-    /// How long until one more envelope may go to each of these machines, ms; 0 for now.
+    /// Returns the wait in ms until one more envelope may be sent to each of these devices, or 0
+    /// for no wait.
     pub(crate) fn wait<'m>(
         &self,
         machines: impl IntoIterator<Item = &'m MachineId>,
@@ -46,14 +47,15 @@ impl Pace {
         machines.into_iter().map(wait).max().unwrap_or(0)
     }
 
-    /// Counts one envelope to a machine.
+    /// Counts one envelope sent to a device.
     pub(crate) fn count(&mut self, machine: MachineId, now: Mono) {
         let fresh = || TokenBucket::new(PER_MACHINE_A_MINUTE, MINUTE_MS, now);
-        // The wait was asked for; what goes out all the same leaves the bucket empty.
+        // The caller has checked the wait. An envelope sent regardless leaves the bucket empty.
         let _ = self.machines.entry(machine).or_insert_with(fresh).take(1, now);
     }
 
-    /// How long until this machine's agents may write to each of these persons, ms; 0 for now.
+    /// Returns the wait in ms until this device's agents may write to each of these persons, or 0
+    /// for no wait.
     pub(crate) fn agents_wait<'p>(
         &self,
         persons: impl IntoIterator<Item = &'p PersonId>,
@@ -62,12 +64,12 @@ impl Pace {
         persons.into_iter().map(|person| self.agents_out.wait(person, now)).max().unwrap_or(0)
     }
 
-    /// Counts a line of this machine's agents to a person.
+    /// Counts a message from this device's agents to a person.
     pub(crate) fn count_agents(&mut self, person: &PersonId, now: Mono) {
         self.agents_out.count(person, now);
     }
 
-    /// Counts a line of another person's agents. Returns whether it may be filed.
+    /// Counts a message from another person's agents. Returns whether it is within the limit.
     pub(crate) fn take_agents(&mut self, person: &PersonId, now: Mono) -> bool {
         let fits = self.agents_in.wait(person, now) == 0;
         if fits {
@@ -76,7 +78,7 @@ impl Pace {
         fits
     }
 
-    /// Forgets machines to which the whole pace is free again.
+    /// Drops the buckets that have fully refilled.
     pub(crate) fn forget_full(&mut self, now: Mono) {
         self.machines.retain(|_, bucket| !bucket.is_full(now));
     }
@@ -94,13 +96,13 @@ impl Agents {
     }
 
     fn count(&mut self, person: &PersonId, now: Mono) {
-        // Both were asked; neither refuses.
+        // The caller has checked both windows, so neither call fails.
         let _ = self.hour.take(person.clone(), now);
         let _ = self.day.take(person.clone(), now);
     }
 }
 
-/// Ten below the receiver's limit.
+/// The envelopes per minute to one device: ten below the receiver's limit.
 const PER_MACHINE_A_MINUTE: u64 = 50;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;

@@ -28,16 +28,16 @@ use crate::transport::outbound::{self, Sealed, Unsealed};
 use crate::transport::outbox;
 use crate::turn::ctx::{CallResult, Ctx};
 
-/// A line that the person, or one of their agents, writes.
+/// An outgoing chat message from the person or one of their agents.
 pub(crate) struct Draft<'a> {
     pub(crate) room: &'a RoomKey,
     pub(crate) text: &'a str,
     pub(crate) files: &'a [StoredFile],
-    /// The first line of its thread.
+    /// The first message of its thread.
     pub(crate) thread: Option<Ulid>,
-    /// The session that writes; none when the person does.
+    /// The authoring session, or `None` if the person is the author.
     pub(crate) agent: Option<&'a SessionName>,
-    /// Whether it is a contact request.
+    /// Whether the message is a contact request.
     pub(crate) asks: bool,
 }
 
@@ -47,16 +47,17 @@ impl Draft<'_> {
         [json!({"text": self.text})].into_iter().chain(files).collect()
     }
 
-    /// Returns what a repeated call must send again: the text alone, or the parts if there are files.
+    /// Returns the content that a retry must match: the text alone, or the parts if there are
+    /// files.
     pub(crate) fn content(&self) -> Value {
         if self.files.is_empty() { self.text.into() } else { file::by_content(self.parts()) }
     }
 }
 
-/// Writes a line: it is filed, and goes to every machine that the room has.
+/// Stores a chat message, and sends it to every device in the room.
 ///
-/// Errors: `no_identity`, `not_member`; `not_found` for a channel that is gone; `rate_limited` for the pace of agents, the pace
-/// of a machine and a full outbox. Nothing is written then.
+/// Errors: `no_identity`, `not_member`; `not_found` for a deleted channel; `rate_limited` for the
+/// agents' rate limit, a device's rate limit or a full outbox. Nothing is written then.
 pub(crate) fn write(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -88,7 +89,7 @@ pub(crate) fn write(
         }
     }
     check_pace(engine, cx, &targets)?;
-    // An agent's message is paced even if it goes to no other device.
+    // An agent's message is rate limited even if it goes to no other device.
     let stays_here = draft.agent.is_some() && targets.is_empty();
     if stays_here {
         let wait = engine.pace.wait([&device], cx.mono());
@@ -141,7 +142,7 @@ pub(crate) fn write(
     Ok(row)
 }
 
-/// The current machines of these persons, but for this one.
+/// Returns these persons' current devices, except this one.
 pub(crate) fn machines<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
@@ -155,9 +156,9 @@ pub(crate) fn machines<'p>(
         .collect()
 }
 
-/// Whether one more envelope may go to each of these machines now.
+/// Checks that one more envelope may be sent to each of these devices now.
 ///
-/// Errors: `rate_limited`, with when to try again.
+/// Errors: `rate_limited`, with the retry delay.
 pub(super) fn check_pace(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -197,7 +198,7 @@ pub(super) fn payload(id: &Ulid, text: &str, thread: Option<&Ulid>, conv: Option
     Value::Object(payload)
 }
 
-/// One envelope to one machine, or why there is none.
+/// A sealed envelope for one device, or the error from sealing it.
 pub(super) struct Copy {
     to: Recipient,
     sealed: Result<Sealed, Code>,
@@ -228,7 +229,7 @@ pub(super) fn seal(
         .collect()
 }
 
-/// Queues the copies of a line or of a change, and records them with it.
+/// Queues the copies of a chat message or channel change, and records them for delivery tracking.
 pub(super) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -262,7 +263,7 @@ pub(super) fn send(
     Ok(())
 }
 
-/// Queues copies that nothing is recorded of.
+/// Queues copies without tracking their delivery.
 pub(super) fn send_unrecorded(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

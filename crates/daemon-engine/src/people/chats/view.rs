@@ -17,12 +17,12 @@ use crate::store::lines::LineRow;
 use crate::store::rooms::{self, RoomKey};
 use crate::turn::ctx::{CallResult, Halt};
 
-/// The names of channels, each looked up once.
+/// A cache of channel names.
 #[derive(Debug, Default)]
 pub(crate) struct Names(BTreeMap<Ulid, Option<ChannelName>>);
 
 impl Names {
-    /// A room by its name here; none for a channel that is gone.
+    /// Returns a room with its local name, or `None` for a deleted channel.
     pub(crate) fn room(
         &mut self,
         view: &View<'_>,
@@ -54,9 +54,9 @@ pub(crate) fn addressees(view: &View<'_>, room: &Room) -> Result<Vec<PersonId>, 
     })
 }
 
-/// The room that a client names, to write in.
+/// Resolves a conversation for writing.
 ///
-/// Errors: `not_found` for a person without a device, and a channel that is not held.
+/// Errors: `not_found` for a person without a device, or an unknown channel.
 pub(crate) fn find(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
     match room {
         Room::Dm(person) if realm.has(person) => Ok(RoomKey::Dm(person.clone())),
@@ -84,7 +84,7 @@ pub(crate) fn known(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<R
     find(realm, view, room)
 }
 
-/// A line as clients see it.
+/// Converts a chat message row to its IPC type.
 pub(crate) fn line(row: LineRow, conversation: Room) -> ChatLine {
     ChatLine {
         id: row.id,
@@ -108,14 +108,14 @@ pub(crate) fn line(row: LineRow, conversation: Room) -> ChatLine {
     }
 }
 
-/// A room that this machine holds, with its newest line.
+/// A stored room, with its newest message's sequence number and time.
 struct Held {
     key: RoomKey,
     channel: Option<ChannelRow>,
     last: Option<(u64, messaging_core::time::Ms)>,
 }
 
-/// The rooms, those with the newest lines first.
+/// Lists the rooms, most recently active first.
 fn held(view: &View<'_>) -> Result<Vec<Held>, StoreError> {
     let mut all = Vec::new();
     for person in rooms::dm_persons(view)? {
@@ -130,7 +130,7 @@ fn held(view: &View<'_>) -> Result<Vec<Held>, StoreError> {
     Ok(all)
 }
 
-/// At most `limit` conversations, newest first.
+/// Lists at most `limit` conversations, newest first.
 pub(crate) fn conversations(
     view: &View<'_>,
     limit: usize,
@@ -138,7 +138,7 @@ pub(crate) fn conversations(
     held(view)?.into_iter().take(limit).map(|held| show(view, held)).collect()
 }
 
-/// One conversation; none for a channel that is gone.
+/// Returns one conversation, or `None` for a deleted channel.
 pub(crate) fn conversation(
     view: &View<'_>,
     key: &RoomKey,
@@ -186,7 +186,7 @@ fn show(view: &View<'_>, held: Held) -> Result<ConversationView, StoreError> {
     })
 }
 
-/// How many lines from others are not read, over every room.
+/// Counts the unread chat messages from others, across all rooms.
 pub(crate) fn unread(view: &View<'_>) -> Result<u64, StoreError> {
     let mut unread = 0;
     for held in held(view)? {

@@ -30,11 +30,11 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// The subject of an answer.
 pub(crate) enum Answered {
-    /// Asks of one person, oldest first, the one that was named among them.
+    /// One person's held requests, oldest first, including the one that was answered.
     Asks { person: PersonId, rows: Vec<HeldRow> },
-    /// A person's message request: they have no other.
+    /// A person's message request. Each person has at most one.
     Contact(ContactRow),
-    /// An own agent's suggestion.
+    /// A suggestion from one of the person's own agents.
     Suggestion(SuggestionRow),
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn find(
     Err(Halt::refused(Code::NotFound, "no pending request has that id"))
 }
 
-/// Carries an answer out and gives the ids it settled.
+/// Applies an answer, and returns the ids of the requests that it settled.
 ///
 /// Errors: as [`find`] and [`grants::prepare`]; then nothing is done. A request that cannot be delivered any more is
 /// refused with its code, and counts as answered.
@@ -145,7 +145,7 @@ fn settle(
     row: &HeldRow,
     answer: Answer,
 ) -> Result<(), StoreError> {
-    // Only what is delivered is opened: what is damaged can be declined.
+    // Load the contents only for delivery, so that a damaged request can still be declined.
     let contents = match answer {
         Answer::Once | Answer::Always => {
             Some(held::contents(cx.tx, row)?.ok_or(StoreError::Corrupt)?)

@@ -36,7 +36,7 @@ pub(crate) fn tell(
     send(engine, cx, person, "card", &json!({"card": card.raw()}))
 }
 
-/// Sends a card to a grant's subject, unless that is a channel or the own person.
+/// Sends a card to a grant's subject, unless that is a channel or this device's own person.
 pub(crate) fn tell_about(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -81,7 +81,7 @@ fn sign(
         grant_id: grant.as_ref().map(|grant| grant.id),
         can: card_can(relation, grant.as_deref(), now),
     };
-    // One that breaks a rule, which none of ours does, is not sent.
+    // An invalid card is not sent. Cards built here are always valid.
     Ok(draft.sign(&ready.keys.identity.signing).ok())
 }
 
@@ -90,7 +90,7 @@ fn exchanges(relation: Relation, policy: &EffectivePolicy) -> bool {
     relation != Relation::Stranger && policy.chat != EffectiveChat::Blocked
 }
 
-/// Sends one datum about cards to each current device of a person.
+/// Sends a card, or a request for one, to each of a person's current devices.
 fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -191,7 +191,7 @@ fn take(
     if !is_own(&engine.realm, from, &card.by) {
         return Ok(Err(engine.realm.stranger()));
     }
-    // One of a device that was removed counts as absent, whatever its number.
+    // A stored card from a removed device counts as absent, whatever its sequence number.
     let held = held(&engine.realm, cx.tx, from)?;
     if held.is_none_or(|held| card.seq > held.seq) {
         cards::put(cx.tx, &card, now)?;
@@ -199,7 +199,7 @@ fn take(
     Ok(Ok(()))
 }
 
-/// The card of a person, while the device that signed it is one of theirs.
+/// Returns a person's stored card, if its signer is still one of their devices.
 fn held(
     realm: &Realm,
     view: &View<'_>,
@@ -208,7 +208,8 @@ fn held(
     Ok(cards::get(view, person)?.filter(|card| is_own(realm, person, &card.by)))
 }
 
-/// A person refused what this machine sent them: their card is not what they think any more, and they are asked afresh.
+/// Handles a person's refusal of this device's message: deletes their outdated card and requests a
+/// new one.
 pub(crate) fn rejected(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -238,7 +239,7 @@ pub(crate) fn says(
     Ok(held(realm, view, person)?.map(|card| shown(&card, now)))
 }
 
-/// The persons whose cards are held and count.
+/// Lists the persons who have a valid stored card.
 pub(crate) fn persons(realm: &Realm, view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
     let all = cards::all(view)?.into_iter();
     let counting = all.filter(|card| is_own(realm, &card.from, &card.by));

@@ -15,11 +15,12 @@ use crate::realm;
 use crate::store::grants;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Signs the grant that replaces what is held about a subject; nothing is written.
+/// Signs a grant that replaces the stored one for a subject. Writes nothing.
 ///
-/// Its time is after that of the grant it replaces, and of the last that lapsed, also when the clock went back: otherwise a block would lose to what it
-/// was set against. Errors: `not_found` for a person who is not in the realm; `invalid_request` for a rule of §6.9;
-/// `rate_limited` for one grant too many.
+/// The grant is dated after the one it replaces and after the last lapsed one, even if the clock
+/// went back. Otherwise a block could lose to the grant that it was meant to override. Errors:
+/// `not_found` for a person who is not in the realm; `invalid_request` for a violation of §6.9;
+/// `rate_limited` past the maximum number of grants.
 pub(crate) fn prepare(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -46,8 +47,8 @@ pub(crate) fn prepare(
     Ok(draft.sign(&ready.keys.identity.signing)?)
 }
 
-/// Stores a grant prepared in this turn, and sends it to the person's other devices and a card to
-/// its subject.
+/// Stores a grant prepared in this turn, sends it to the person's other devices, and sends a card
+/// to its subject.
 pub(crate) fn keep(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -72,8 +73,9 @@ pub(super) fn keep_untold(
     requests::said(engine, cx, grant)
 }
 
-/// Sends what this device dated ahead again when its time has come: until then the others took it for one from the future.
-/// So it is with what was signed while the clock was ahead, or right after (§6.9).
+/// Resends this device's future-dated grants once their time has come, because the other devices
+/// rejected them until then. This affects grants signed while the clock was ahead, or just after
+/// (§6.9).
 pub(crate) fn tell_again(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -25,7 +25,7 @@ use crate::store::sessions::SessionId;
 use crate::transport::receipts;
 use crate::turn::ctx::Ctx;
 
-/// An ask that the person is to answer.
+/// A request that needs the person's approval.
 pub(crate) struct Asked<'a> {
     pub(crate) envelope: &'a Envelope,
     /// The envelope as it arrived.
@@ -34,15 +34,15 @@ pub(crate) struct Asked<'a> {
     pub(crate) payload: &'a Value,
     /// The payload, parsed.
     pub(crate) message: &'a MessagePayload,
-    /// The agent that asks.
+    /// The sending agent.
     pub(crate) from: &'a SessionName,
-    /// The agent that is asked.
+    /// The receiving agent.
     pub(crate) to: &'a SessionName,
     pub(crate) kind: ItemKind,
     pub(crate) session: SessionId,
 }
 
-/// Holds a request for approval and tells its sender. No agent sees it.
+/// Holds a request for approval, and sends its sender a receipt. No agent sees the request.
 ///
 /// Refuses with `rate_limited`, writing nothing, past the limit for one sender or for all.
 pub(crate) fn keep(
@@ -53,7 +53,7 @@ pub(crate) fn keep(
     present(engine, cx, &row(asked, cx.wall()), asked.wire, asked.payload)
 }
 
-/// Does as [`keep`] for a request whose row is built.
+/// Like [`keep`], for a request whose row is already built.
 pub(crate) fn present(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -107,7 +107,7 @@ fn shown(asked: &Asked<'_>) -> Shown {
 }
 
 /// Cancels a task that waits for approval or for the judge, with its follow-ups, and confirms that
-/// to the requester. Returns whether one waited.
+/// to the requester. Returns whether there was such a task.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -124,7 +124,8 @@ pub(crate) fn cancel(
     Ok(!rows.is_empty())
 }
 
-/// Drops what ended unanswered. Its sender's own clock settles the other side.
+/// Deletes the requests that expired unanswered. Each sender expires its own record by its own
+/// clock.
 pub(crate) fn expire(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     held::expire(cx.tx, now).map(drop)

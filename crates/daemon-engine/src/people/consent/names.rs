@@ -17,7 +17,7 @@ use crate::realm::Device;
 use crate::store::grants::{self, Lapsed, LapsedLevels};
 use crate::turn::ctx::Ctx;
 
-/// Lets a person's permissions lapse if this was their last device.
+/// Makes a person's permissions lapse if this was their last device.
 pub(crate) fn left(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -32,7 +32,8 @@ pub(crate) fn left(
     }
 }
 
-/// Lets lapse what was granted to a name before it last left: a grant that another device sent late, or an older version kept.
+/// Makes grants lapse that predate a name's last departure. Another device may have sent one late,
+/// or an older version may have kept it.
 pub(super) fn review(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let departures = engine.realm.team().map(departures).unwrap_or_default();
     for (person, left_at) in departures {
@@ -68,7 +69,7 @@ pub(crate) fn came(
     alert(engine, cx, format!("came{machine}"), person, text)
 }
 
-/// When each name last had no device left.
+/// Returns when each name last lost its final device.
 fn departures(roster: &Roster) -> BTreeMap<PersonId, Ms> {
     let mut members = BTreeMap::new();
     let mut departures = BTreeMap::new();

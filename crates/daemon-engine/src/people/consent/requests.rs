@@ -34,15 +34,16 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// The consent decision on a contact request.
 pub(crate) enum Taken {
-    /// It waits for approval, and its sender is told.
+    /// The request waits for approval, and its sender gets a receipt.
     Held,
-    /// Its sender may write: it is a line like any other.
+    /// The sender may already write, so the request is treated as an ordinary chat message.
     Line,
-    /// It is refused; nothing was written.
+    /// The request is refused. Nothing was written.
     Refused(Code),
 }
 
-/// Judges a message request, and holds a stranger's for the person. No agent hears of it.
+/// Applies consent to a message request, and holds a stranger's request for approval. No agent sees
+/// it.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -135,7 +136,7 @@ fn accept(
     receipts::send(engine, cx, &row.device, &receipt)
 }
 
-/// Declines a request, and tells the sender unless they have left.
+/// Declines a request, and notifies the sender unless they have left.
 pub(super) fn decline(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -163,10 +164,11 @@ pub(super) fn text(view: &View<'_>, row: &ContactRow) -> Result<Option<String>, 
     Ok(words(view, row)?.map(|(_, said)| said.texts().collect()))
 }
 
-/// Sends a contact request to each of a person's devices, and lets their answer through.
+/// Sends a contact request to each of a person's devices, and grants them chat so that their answer
+/// is accepted.
 ///
 /// Errors: `invalid_state` for a blocked person; `rate_limited` while the last request is
-/// unanswered, past the daily limit, or by chat pacing. Nothing is written then.
+/// unanswered, past the daily limit, or past the chat rate limit. Nothing is written then.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -200,7 +202,7 @@ pub(crate) fn send(
         Some(grant) if contacts::of_person(cx.tx, person, now)?.is_some() => {
             grants::keep(engine, cx, &grant)?;
         }
-        // Otherwise the receiver would drop a stranger's card. Spec: §6.9
+        // Send no card, because the receiver would drop a stranger's card. Spec: §6.9
         Some(grant) => grants::keep_untold(engine, cx, &grant)?,
         None => {}
     }

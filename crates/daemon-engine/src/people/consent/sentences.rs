@@ -136,11 +136,11 @@ fn trust(levels: &Levels, policy: &EffectivePolicy, now: Ms) -> String {
     }
 }
 
-/// A day in UTC, as `2026-01-31`.
+/// Formats a UTC date like `2026-01-31`.
 fn day(at: Ms) -> String {
     let text = Timestamp::of(at).to_string();
     text.split('T').next().unwrap_or_default().to_owned()
 }
 
-/// The most of an email, UTF-16 units.
+/// The maximum length of a displayed email address, in UTF-16 units.
 const EMAIL_UNITS: usize = 100;

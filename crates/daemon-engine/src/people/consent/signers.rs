@@ -18,15 +18,15 @@ use crate::realm::home::Home;
 use crate::store::grants::{self, Lapsed, LapsedLevels};
 use crate::turn::ctx::Ctx;
 
-/// Does what [`Consent::look`](super::Consent::look) asked for.
+/// Runs the checks that `Consent::mark_due` scheduled.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.consent.due || engine.ready().is_err() {
         return Ok(());
     }
     engine.consent.due = false;
     if std::mem::take(&mut engine.consent.parted) {
-        // Devices may disagree on whether the removed device's grant replaced an older one. Sending
-        // what is left of each makes them converge.
+        // Devices may disagree on whether the removed device's grant replaced an older one. They
+        // converge when each sends all its remaining grants.
         grants::tell_all_again(cx.tx)?;
     }
     super::names::review(engine, cx)?;
@@ -86,7 +86,7 @@ fn sign_anew(
     let mut kept = 0;
     let mut lapsed = 0;
     for orphan in orphans {
-        // A clock that is behind the grant's time signs it at that time.
+        // If the clock is behind the grant's timestamp, sign with that timestamp.
         let at = cx.wall().max(orphan.ts);
         // A replaced device is not lost, so its grants do not lapse.
         let is_replaced = ready.realm.successor(&orphan.by).is_some();
@@ -104,14 +104,16 @@ fn sign_anew(
             None => {
                 grants::delete(cx.tx, &orphan.subject)?;
                 gone = true;
-                // A device that missed it still holds the grant that it replaced.
+                // Announce the lapse, because a device that missed this grant still has the one
+                // that it replaced.
                 again.extend(sign_lapse(&orphan, &ready.keys.identity.signing, at));
             }
         }
         lapsed += u64::from(!levels.is_empty());
         about.push(orphan.subject.clone());
         if gone || !levels.is_empty() {
-            // Also of a clear, of which nothing waits: what it withdrew must not come back.
+            // Also record a lapsed clear, although it has nothing to review: the permissions that
+            // it withdrew must not come back.
             let said = LapsedLevels { ts: orphan.ts, id: orphan.id, levels };
             let subject = orphan.subject.clone();
             grants::review(cx.tx, &Lapsed { subject, said, at: cx.wall() })?;
@@ -121,8 +123,8 @@ fn sign_anew(
     Ok((again, about))
 }
 
-/// Sends every grant to each of the person's devices that was never sent them, or not for so long that what it was sent
-/// since may have expired on the way.
+/// Sends all grants to each of the person's devices that never got a snapshot, or got it so long
+/// ago that later updates may have expired in transit.
 fn snapshots(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     let told = grants::peers(cx.tx)?;
@@ -143,5 +145,5 @@ fn snapshots(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), Stor
     Ok(())
 }
 
-/// How long a snapshot is good for: less than what is sent lives, ms (6 days).
+/// The interval between snapshots, in ms (6 days). It is shorter than an envelope's lifetime.
 const AGAIN_MS: u64 = 6 * 86_400_000;

@@ -35,7 +35,7 @@ pub(crate) fn tell(
     Ok(())
 }
 
-/// The person's other current devices.
+/// Returns the person's other current devices.
 pub(super) fn others(engine: &DaemonEngine) -> Vec<Recipient> {
     let Some((machine, person)) = engine.own() else { return Vec::new() };
     let devices = engine.realm.devices_of(&person).filter(|member| member.machine != machine);
@@ -92,7 +92,7 @@ pub(crate) fn receive(
         }
     }
     super::names::review(engine, cx)?;
-    // One of them may be about this person themself.
+    // One of the grants may set this person's own discoverability.
     key_directory::say_discoverable(engine, cx)?;
     if again.is_empty() { Ok(()) } else { tell(engine, cx, Sync::Grant, &again) }
 }
@@ -135,7 +135,7 @@ fn lapse(
     let said = LapsedLevels { ts: lapsed.ts, id: lapsed.id, levels: Levels::default() };
     let subject = lapsed.subject.clone();
     grants::review(cx.tx, &Lapsed { subject, said, at: cx.wall() })?;
-    // The grant itself waits for this machine to see that its signer was removed.
+    // The lapsed grant itself stays until this device sees that its signer was removed.
     let Some(held) = held.filter(|held| (held.ts, held.id) < place) else { return Ok(None) };
     if held.levels().widening().is_empty() && !held.is_clear() {
         return Ok(None);
@@ -154,7 +154,7 @@ fn lapse(
 /// Returns what remains of a grant, given the last lapsed grant for its subject.
 ///
 /// An older grant's permissions do not come back. Its restrictions do, even if a lost device lifted
-/// them: blocks never lapse. This device signs a partial grant.
+/// them, because blocks never lapse. This device signs the restrictions as a partial grant.
 fn standing(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -178,8 +178,8 @@ fn standing(
     Ok(part.ok().and_then(|part| part.grant))
 }
 
-/// Keeps a grant when it counts for more than the one held for its subject. Returns what came back with it of what had
-/// been replaced by something that lapsed.
+/// Stores a grant if it takes precedence over the stored one for its subject. Returns the restored
+/// grant if the grant that had replaced it has lapsed.
 fn merge(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -194,7 +194,7 @@ fn merge(
     if !counts(&engine.realm, own, &grant) {
         return Ok(Err(engine.realm.stranger()));
     }
-    // One from the future would win over every later change.
+    // A future-dated grant would override every later change.
     if grant.ts > cx.wall().plus(CLOCK_SKEW_MS) {
         return Ok(Err(Code::Expired));
     }

@@ -26,7 +26,7 @@ use crate::store::held::HeldRow;
 use crate::store::inbox::ItemKind;
 use crate::store::suggestions::SuggestionRow;
 
-/// A grant.
+/// Converts a grant to its IPC view.
 pub(crate) fn grant(view: &View<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
     Ok(GrantView {
         subject: subject(view, &grant.subject)?,
@@ -42,7 +42,7 @@ pub(crate) fn grant(view: &View<'_>, grant: &ConsentGrant) -> Result<GrantView, 
     })
 }
 
-/// Lists the lapsed grants, without trust that has expired since.
+/// Converts a lapsed grant to a review item, omitting trust that has since expired.
 pub(crate) fn lapsed(view: &View<'_>, lapsed: &Lapsed, now: Ms) -> Result<ReviewItem, StoreError> {
     let Levels { chat, agent_mail, ask, trusted_until, discoverable } = lapsed.said.levels;
     Ok(ReviewItem {
@@ -65,7 +65,7 @@ fn subject(view: &View<'_>, subject: &Subject) -> Result<GrantSubject, StoreErro
     })
 }
 
-/// The sentence of a grant that was prepared and is not kept.
+/// Describes a prepared grant that is not stored, in one sentence.
 pub(crate) fn sentence(
     realm: &Realm,
     view: &View<'_>,
@@ -92,12 +92,14 @@ pub(crate) fn sentence(
     Ok(sentences::grant(&grant.subject, &who, &levels, &policy, channel.as_ref(), now))
 }
 
-/// The label of a sender's device. Of an erased person nothing is known any more: theirs is called as one without a name.
+/// Returns the label of a sender's device. Nothing is known about an erased person, so their device
+/// gets a generic label.
 fn label(realm: &Realm, device: &MachineId) -> Option<Label> {
     realm.label_of(device).or_else(|| Label::parse("device").ok())
 }
 
-/// A held ask; none for one of which nothing whole is left to show. It can still be declined.
+/// Converts a held request to its IPC view. Returns `None` if its stored data is damaged. It can
+/// still be declined.
 pub(crate) fn held(realm: &Realm, row: HeldRow) -> Option<RequestView> {
     let (shown, label) = row.shown.clone().zip(label(realm, &row.device))?;
     let view = HeldAsk {
@@ -147,7 +149,7 @@ pub(crate) fn contact(
     }))
 }
 
-/// A suggestion.
+/// Converts a suggestion to its IPC view.
 pub(crate) fn suggestion(row: SuggestionRow) -> RequestView {
     RequestView::Suggestion {
         id: row.id,
@@ -157,7 +159,7 @@ pub(crate) fn suggestion(row: SuggestionRow) -> RequestView {
     }
 }
 
-/// The sentence that identifies a sender in a directory, where anybody can choose any name.
+/// Returns the sentence that identifies a sender in a directory, where anybody can choose any name.
 fn verified(realm: &Realm, person: &PersonId) -> String {
     if !person.is_hosted() {
         return String::new();

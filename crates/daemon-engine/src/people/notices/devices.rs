@@ -95,7 +95,7 @@ fn text(change: &Change) -> String {
     }
 }
 
-/// A device by its label, and its kind where the realm says it.
+/// Formats a device's label, with its kind if the realm records one.
 fn named(device: &NoticeDevice) -> String {
     let kind = match device.kind {
         None => return format!("'{}'", device.label),

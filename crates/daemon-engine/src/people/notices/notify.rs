@@ -1,4 +1,4 @@
-//! Decides which notices interrupt the person, and words them.
+//! Decides which notices become notifications that interrupt the person, and builds their text.
 //! Spec: §8.5
 
 use messaging_core::consent::{Arrived, Decision};

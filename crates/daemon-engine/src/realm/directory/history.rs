@@ -13,23 +13,23 @@ use super::Directory;
 use crate::realm::{Change, DeviceSpan, Event};
 
 impl Directory {
-    /// Every device of the persons held, and those they had, by its id.
+    /// Returns every current or former device of the cached persons, by id.
     pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
         let persons = self.client.view().into_iter().flat_map(|view| view.persons());
         persons.flat_map(|(_, held)| stays(held)).collect()
     }
 
-    /// The log of this home's person.
+    /// Returns the device log of this home's person.
     fn own_log(&self) -> Option<&VerifiedPerson> {
         self.verified(&self.own()?)
     }
 
-    /// The number of its newest entry.
+    /// Returns the sequence number of that log's newest entry.
     pub(in crate::realm) fn last_place(&self) -> Option<u64> {
         self.own_log()?.log.head().map(|head| head.seq.0)
     }
 
-    /// The number of the entry that bound a device of this home's person.
+    /// Returns the sequence number of the entry that bound a device of this home's person.
     pub(in crate::realm) fn admitted(&self, own: &MachineId) -> Option<u64> {
         let binds =
             |entry: &LogEntry| entry.device() == own && matches!(entry.op(), LogOp::Bind { .. });
@@ -37,8 +37,8 @@ impl Directory {
         entries.iter().map(|logged| &logged.entry).find(|entry| binds(entry)).map(|it| it.seq().0)
     }
 
-    /// Lists the events after `place` about the own person's other devices, except entries that
-    /// `own` signed.
+    /// Lists the events after `place` about the other devices of this home's person, except entries
+    /// that `own` signed.
     pub(in crate::realm) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
         let Some(held) = self.own_log() else { return Vec::new() };
         let new = held.log.entries_after(Some(LogSeq(place)));
@@ -64,7 +64,7 @@ impl Directory {
                     }
                     device(NoticeChange::Added, entry, stays.get(entry.device())?)
                 }
-                // Vouching again tells nothing new.
+                // A repeated attestation is not reported.
                 LogOp::Attest { .. } if !vouched.insert(*entry.device()) => return None,
                 LogOp::Attest { .. } => {
                     device(NoticeChange::Vouched, entry, stays.get(entry.device())?)
@@ -92,7 +92,7 @@ fn is_replacement(entry: &LogEntry) -> bool {
     matches!(entry.op(), LogOp::Unbind { reason: UnbindReason::Replaced })
 }
 
-/// The devices that the account service vouched for up to an entry.
+/// Returns the devices that the account service had vouched for up to an entry.
 fn vouched_before(held: &VerifiedPerson, place: u64) -> BTreeSet<MachineId> {
     let entries = held.log.entries().iter().take_while(|logged| logged.entry.seq().0 <= place);
     entries
@@ -118,7 +118,7 @@ fn device(change: NoticeChange, entry: &LogEntry, stay: &DeviceSpan) -> NoticeDe
     }
 }
 
-/// The devices that a person has and had.
+/// Returns a person's current and former devices.
 fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceSpan> {
     let mut stays: BTreeMap<MachineId, DeviceSpan> = BTreeMap::new();
     for logged in held.log.entries() {
@@ -168,7 +168,7 @@ fn vouched_by(entry: &LogEntry, stays: &BTreeMap<MachineId, DeviceSpan>) -> (Vou
     }
 }
 
-/// How the device of an entry came to be vouched for.
+/// Returns how an entry's device was vouched for.
 fn way(logged: &Logged) -> Option<Via> {
     match (&logged.claims, logged.entry.authority()) {
         (Some(claims), _) => Some(match claims.minted_by()? {

@@ -18,21 +18,21 @@ use crate::turn::input::ConnId;
 /// The authorisation of a call, beyond its socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// Everything that the method has to give.
+    /// Full access to the method.
     Whole,
     /// The host's own view, limited to counts and wake-ups, until the grant expires.
     Host {
-        /// When, by both clocks: one that is set back prolongs nothing.
+        /// The expiry on both clocks, so that setting one back does not extend the grant.
         until: Now,
     },
 }
 
 impl Supervisor {
-    /// Admits a call by its grant, before its parameters are read. The methods of agents need none, and a grant beside one is
-    /// not looked at.
+    /// Authorises a call by its grant, before its parameters are parsed. Agent methods need no
+    /// grant, and ignore one if given.
     ///
-    /// The grant is spent with this, also when the call is refused later. Cost: one signature check. Errors: `grant_required`
-    /// and `grant_invalid`, both logged.
+    /// This spends the grant, even if the call is refused later. Cost: one signature check. Errors:
+    /// `grant_required` and `grant_invalid`, both logged.
     pub(crate) fn admit(
         &mut self,
         cx: &mut Ctx<'_, '_>,
@@ -81,7 +81,8 @@ impl Supervisor {
         }
     }
 
-    /// Spends a grant on a connection. One of host scope may come again there, and nowhere else.
+    /// Spends a grant on a connection. A host-scope grant can be reused, but only on that
+    /// connection.
     fn spend(
         &mut self,
         cx: &mut Ctx<'_, '_>,
@@ -115,7 +116,7 @@ fn refusal(code: Code, reason: &'static str) -> Refusal {
     }
 }
 
-/// The class as grants write it.
+/// Returns the class's name in grants.
 const fn class(class: Class) -> &'static str {
     match class {
         Class::View => "view",

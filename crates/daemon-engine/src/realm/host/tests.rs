@@ -1,4 +1,5 @@
-//! A daemon under a host: which calls its grants admit, and which sessions its tickets register.
+//! Tests a daemon under a host: which calls its grants authorise, and which sessions its tickets
+//! register.
 
 use messaging_core::directory::testing::Issuer;
 use messaging_core::host_grant::params_digest;
@@ -21,7 +22,7 @@ const HOUR: u64 = 3_600 * S;
 struct Rig {
     bench: Bench,
     signer: Issuer,
-    /// Connections so far, and grants.
+    /// A counter for connection ids and grant ids.
     count: u64,
 }
 
@@ -59,7 +60,7 @@ impl Rig {
         self.bench.now.wall.0 / S
     }
 
-    /// The claims of a grant for one call.
+    /// Builds the claims of a grant for one call.
     fn claims(&mut self, method: &str, class: &str, params: &Value) -> Value {
         self.count += 1;
         let now = self.now();
@@ -91,7 +92,7 @@ impl Rig {
         self.bench.answer(0, &id).unwrap()
     }
 
-    /// A call that the person wants.
+    /// Makes a call with a valid grant from the person.
     fn granted(&mut self, conn: u64, method: &str, class: &str, params: &Value) -> Answer {
         let claims = self.claims(method, class, params);
         let grant = self.grant(&claims);
@@ -122,7 +123,7 @@ impl Rig {
         self.call(conn, "inbox.list", &json!({"key": padded(key)}), None)
     }
 
-    /// Why grants and tickets were refused so far.
+    /// Returns the logged reasons for refused grants and tickets.
     fn reasons(&self) -> Vec<&'static str> {
         let reason = |event: &LogEvent| match event {
             LogEvent::GrantRefused { reason, .. } | LogEvent::TicketRefused { reason } => {
@@ -223,7 +224,7 @@ fn a_grant_for_anything_else_is_refused_with_its_reason_before_the_parameters_ar
         assert_eq!(refused(rig.call(conn, "grant.set", &params, Some(&grant))), "grant_invalid");
         assert_eq!(rig.reasons().pop(), Some(reason));
     }
-    // With the right one the parameters are read, and the grant is used up by that.
+    // With a valid grant the parameters are parsed, and that spends the grant.
     let grant = rig.grant(&good);
     assert_eq!(refused(rig.call(conn, "grant.set", &params, Some(&grant))), "invalid_request");
     assert_eq!(refused(rig.call(conn, "grant.set", &params, Some(&grant))), "grant_invalid");
@@ -242,7 +243,7 @@ fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_ow
         assert_eq!(refused(rig.call(conn, name, &nonsense, None)), "grant_required", "{name}");
         match refused(rig.call(conn, name, &nonsense, Some(&own))).as_str() {
             "grant_invalid" => {}
-            // The parameters were read.
+            // The grant was accepted, so the parameters were parsed.
             "invalid_request" => taken.push(name),
             other => panic!("{name}: {other}"),
         }
@@ -272,7 +273,7 @@ fn a_clock_that_is_set_back_makes_no_grant_good_again_and_none_longer() {
     let claims = rig.claims("person.send", "chat", &params);
     let used = rig.grant(&claims);
     rig.call(conn, "person.send", &params, Some(&used)).unwrap();
-    // An hour too late, and right again: a sweep came in between.
+    // Set the clock an hour ahead and back again, with a sweep in between.
     rig.bench.now.wall = rig.bench.now.wall.plus(HOUR);
     rig.restart();
     rig.bench.now.wall = rig.bench.now.wall.minus(HOUR);
@@ -286,7 +287,7 @@ fn a_clock_that_is_set_back_makes_no_grant_good_again_and_none_longer() {
     rig.bench.now.wall = rig.bench.now.wall.minus(HOUR);
     rig.bench.advance(601 * S);
     assert_eq!(rig.bench.engine(0).ipc.notice_followers(rig.bench.now).count(), 0);
-    // By this clock it is not issued yet.
+    // By this clock the grant has not been issued yet.
     assert_eq!(refused(rig.call(conn, "notice.list", &json!({}), Some(&own))), "grant_invalid");
 }
 
@@ -347,7 +348,7 @@ fn notices_for_a_host_end_with_its_grant() {
     assert!(follows(&rig));
     rig.bench.advance(3 * S);
     assert!(!follows(&rig));
-    // The person's own subscription has no end.
+    // The person's own subscription does not expire.
     rig.granted(conn, "notice.subscribe", "view", &json!({})).unwrap();
     rig.bench.advance(HOUR);
     assert!(follows(&rig));
@@ -368,7 +369,7 @@ fn a_session_needs_a_ticket_and_gets_its_name() {
         assert_eq!(refused(rig.register_with(conn, "a", &woken)), "invalid_request");
         let terminal = json!({"ticket": ticket, "agent": "cli"});
         assert_eq!(refused(rig.register_with(conn, "a", &terminal)), "forbidden");
-        // A ticket is not spent.
+        // A ticket can be reused.
         assert_eq!(rig.register(conn, "a", &ticket).unwrap()["name"], "builder");
     }
     assert_eq!(rig.reasons(), ["absent", "malformed", "name", "absent", "malformed", "name"]);
@@ -389,20 +390,21 @@ fn names_and_keys_stay_with_their_agent() {
     assert_eq!(refused(rig.register(second, "a", &renamed)), "ticket_invalid", "one name a key");
     assert_eq!(refused(rig.register(second, "b", &builder)), "invalid_state", "it is live");
 
-    // Mail that it read stays with its own record.
+    // Mail that the session has read stays with its own record.
     let bob = rig.bench.session(1, "api", json!({}));
     let mail = json!({"to": "alice/builder", "parts": [{"text": "hi"}]});
     rig.bench.ask(&bob, "msg.send", mail).unwrap();
     let id = rig.inbox(first, "a").unwrap()["items"][0]["id"].clone();
     rig.call(first, "item.read", &json!({"key": padded("a"), "id": id}), None).unwrap();
 
-    // Once it is kept, the agent's next engine takes the name over, and nobody else's does.
+    // Once the session is kept, the same agent's next engine can take over the name, but another
+    // agent's cannot.
     rig.bench.input(0, In::IpcClosed { conn: ConnId(first) });
     assert_eq!(refused(rig.register(second, "b", &foreign)), "ticket_invalid");
     let taken = json!({"ticket": builder, "agent": "claude-code"});
     let taken = rig.register_with(second, "b", &taken).unwrap();
     assert_eq!((&taken["name"], &taken["takenOver"]), (&json!("builder"), &json!(true)));
-    // The key of the session that ended, and with it that mail, is still its agent's.
+    // The ended session's key, and its read mail, still belong to the same agent.
     assert_eq!(refused(rig.register(second, "a", &own)), "ticket_invalid");
 }
 
@@ -424,7 +426,7 @@ fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
     rig.bench.advance(301 * S);
     let kept = "SELECT count(*) FROM sessions WHERE name = 'builder' AND kept_at IS NOT NULL";
     for _ in 0..2 {
-        // Before the next sweep, and after it.
+        // Check both before and after the next sweep.
         for conn in [first, second] {
             assert_eq!(refused(rig.inbox(conn, "a")), "ticket_invalid");
         }
@@ -435,7 +437,7 @@ fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
     let session = rig.bench.engine(0).ipc.session(ConnId(first), &hash("a")).unwrap();
     assert_eq!(rig.bench.engine(0).ipc.subscribers(session).count(), 0);
 
-    // One engine renews, and both go on as before.
+    // One engine renews the ticket, and both connections work again.
     let fresh = rig.ticket("agt_1", "builder", 600);
     assert_eq!(rig.register(second, "a", &fresh).unwrap()["takenOver"], false);
     for conn in [first, second] {

@@ -17,10 +17,10 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 pub(crate) const LAPSED: &str = "the session's ticket expired: register again with a new ticket";
 
 impl Supervisor {
-    /// The session that a registration's ticket names, and whose it is.
+    /// Verifies a registration's ticket, and returns the session's name and owner.
     ///
-    /// Cost: one signature check. Errors: `ticket_required` and `ticket_invalid`, both logged; `invalid_request` with a host to
-    /// wake, `forbidden` for a terminal's mailbox.
+    /// Cost: one signature check. Errors: `ticket_required` and `ticket_invalid`, both logged;
+    /// `invalid_request` if the call names a host to wake; `forbidden` for a terminal's mailbox.
     pub(crate) fn ticket(
         &self,
         cx: &mut Ctx<'_, '_>,
@@ -36,15 +36,15 @@ impl Supervisor {
             return Err(Refusal::field("host", words).into());
         }
         if params.agent.as_str() == "cli" {
-            // Tickets are for agents, and a terminal's mailbox is its person's.
+            // Tickets are for agents, and a terminal's mailbox belongs to the person.
             return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
         }
         Ok((name, Tenure { agt, until: Ms(exp.saturating_mul(1_000)) }))
     }
 }
 
-/// Whether a key may register a session for an agent under a name: a key stays its agent's, and while its session is open, its
-/// name's.
+/// Checks that a key may register this name for this agent. A key stays bound to its agent, and to
+/// its name while its session is open.
 ///
 /// Errors: `ticket_invalid`, logged.
 pub(crate) fn check_key(
@@ -62,9 +62,11 @@ pub(crate) fn check_key(
     }
 }
 
-/// The kept session of the same agent whose name and mail a new key takes over; none when the name is free.
+/// Returns the same agent's kept session, whose name and mail a new key takes over. `None` if the
+/// name is free.
 ///
-/// Errors: `ticket_invalid` for a name of another agent, `invalid_state` for one that a live session has; both logged.
+/// Errors: `ticket_invalid` for another agent's name, `invalid_state` for a live session's name;
+/// both logged.
 pub(crate) fn predecessor(
     cx: &mut Ctx<'_, '_>,
     name: &SessionName,
@@ -77,7 +79,7 @@ pub(crate) fn predecessor(
     }
 }
 
-/// A session from before the host belongs to no agent.
+/// Whether a session belongs to this agent. A session that predates the host belongs to none.
 fn is_of(row: &SessionRow, tenure: &Tenure) -> bool {
     row.tenure.as_ref().is_some_and(|held| held.agt == tenure.agt)
 }

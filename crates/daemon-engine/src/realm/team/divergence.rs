@@ -1,4 +1,5 @@
-//! The divergence alarm: a member was shown another chain than this machine, and the signed envelope proves it.
+//! Raises the divergence alarm when a signed envelope proves that a member was shown a different
+//! roster chain than this device.
 //! Spec: §5 "Roster head check", §4
 
 use messaging_core::envelope::{Checked, signed_head};
@@ -22,24 +23,25 @@ pub(crate) struct Divergence {
     /// The device that signed the other head.
     pub(crate) device: MachineId,
     pub(crate) person: PersonId,
-    /// Where the chains differ, at the latest.
+    /// The sequence number at or before which the chains differ.
     pub(crate) seq: u64,
-    /// This chain's entry there.
+    /// The hash of this device's entry at that position.
     pub(crate) ours: Hash,
-    /// The signer's.
+    /// The hash of the signer's entry at that position.
     pub(crate) theirs: Hash,
     pub(crate) at: Ms,
     pub(crate) envelope_id: Ulid,
-    /// The row of the proof.
+    /// The row id of the stored evidence.
     evidence: i64,
 }
 
-/// The most alarms that are kept. The first ones matter most.
+/// The maximum number of stored alarms. The earliest ones matter most.
 const KEPT: usize = 16;
-/// The most alarms from one signer, so that a hostile member cannot crowd out the others.
+/// The maximum number of alarms from one signer, so that a hostile member cannot crowd out the
+/// others.
 const KEPT_OF_ONE: usize = 2;
 
-/// The stored alarms that their evidence still proves.
+/// Loads the stored alarms that their evidence still proves.
 pub(super) fn load(view: &View<'_>, roster: &Roster) -> Result<Vec<Divergence>, StoreError> {
     let Some(text) = kv::get(view, kv::DIVERGENCE)? else { return Ok(Vec::new()) };
     let stored: Vec<Divergence> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
@@ -54,7 +56,7 @@ pub(super) fn load(view: &View<'_>, roster: &Roster) -> Result<Vec<Divergence>, 
     Ok(standing)
 }
 
-/// Whether a kept envelope is signed by its sender and names a head that is not on this chain.
+/// Whether a stored envelope is signed by its sender and claims a head that is not on this chain.
 fn proves(envelope: &str, roster: &Roster) -> bool {
     let Ok(raw) = json::parse(envelope.as_bytes(), FRAME_BYTES) else { return false };
     let Some(team) = roster.team_id() else { return false };

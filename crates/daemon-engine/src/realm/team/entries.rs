@@ -19,15 +19,15 @@ use crate::turn::ctx::Ctx;
 /// The outcome of a roster entry.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Entered {
-    /// It is the new head.
+    /// The entry is the new head.
     Applied,
-    /// The chain holds it.
+    /// The chain already contains the entry.
     Held,
-    /// It would follow entries that are not here yet.
+    /// Earlier entries are missing.
     Gap,
-    /// It is valid and contradicts the chain. The chain stays.
+    /// The entry is valid but contradicts the chain, which stays unchanged.
     Fork,
-    /// It does not verify. The chain stays.
+    /// The entry does not verify. The chain stays unchanged.
     Refused(Failure),
 }
 
@@ -36,7 +36,8 @@ impl Realm {
     fn apply(&mut self, raw: &Value, live: Option<Live>) -> Result<Applied, Failure> {
         let team = self.as_team_mut().ok_or(Failure::new(Code::NotMember, "team"))?;
         let applied = team.roster.apply(raw, live)?;
-        // Only this machine may be another than before: a long chain is not worth a new table for each entry.
+        // Only this one device can have changed. Rebuilding the whole map for each entry would be
+        // slow on a long chain.
         if let Some(machine) = touched(applied.entry.op()) {
             match team.roster.member(machine).map(Device::from) {
                 Some(device) => self.devices.insert(*machine, device),
@@ -48,7 +49,7 @@ impl Realm {
 }
 
 impl Team {
-    /// Ends the pauses of sends that the new head makes good, or that a removed member asked for.
+    /// Lifts the send pauses that the new head satisfies, or that a removed member caused.
     fn unpause(&mut self) {
         let head = self.roster.head().map_or(0, |head| head.seq);
         let roster = &self.roster;
@@ -56,7 +57,7 @@ impl Team {
     }
 }
 
-/// The machine that an entry is about.
+/// Returns the device that an entry affects.
 fn touched(op: &Op) -> Option<&MachineId> {
     match op {
         Op::Genesis { founder: member, .. }
@@ -123,7 +124,7 @@ fn judge_refused(
     Ok(Entered::Refused(failure))
 }
 
-/// Whether the chain has this very entry at its number.
+/// Whether the chain has exactly this entry at its sequence number.
 fn holds(roster: &Roster, seq: u64, raw: &Value) -> bool {
     let held = usize::try_from(seq).ok().and_then(|at| roster.entries().get(at));
     match (held, Entry::read(raw)) {

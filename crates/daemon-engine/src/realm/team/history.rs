@@ -12,7 +12,7 @@ use super::Team;
 use crate::realm::{Change, DeviceSpan, Event};
 
 impl Team {
-    /// Every machine that ever was in the team, by its id. Cost: one walk over the chain.
+    /// Returns every current or former device of the team, by id. Cost: one scan of the chain.
     pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
         let mut stays: BTreeMap<MachineId, DeviceSpan> = BTreeMap::new();
         for entry in self.roster.entries() {
@@ -42,7 +42,7 @@ impl Team {
         stays
     }
 
-    /// The number of the entry that admitted a machine.
+    /// Returns the sequence number of the entry that admitted a device.
     pub(in crate::realm) fn admitted(&self, machine: &MachineId) -> Option<u64> {
         let admits = |entry: &&Arc<Entry>| {
             entry.op().admits().is_some_and(|member| member.machine == *machine)
@@ -84,7 +84,8 @@ enum What {
     Role(Role),
 }
 
-/// The machine that came, went or has another role. Who founds a team is not added to it.
+/// Returns the change and device for an entry that adds or removes a device or changes its role.
+/// The genesis does not count as an addition.
 fn happened(op: &Op) -> Option<(What, MachineId)> {
     match op {
         Op::MemberAdd { member } | Op::InviteRedeem { member, .. } => {
@@ -99,7 +100,7 @@ fn happened(op: &Op) -> Option<(What, MachineId)> {
     }
 }
 
-/// A team's devices have no kind, and no successor.
+/// Describes a team device for a notification. Team devices have no kind and no successor.
 fn device(change: NoticeChange, device: MachineId, label: Label, entry: &Entry) -> NoticeDevice {
     NoticeDevice {
         change,

@@ -1,8 +1,8 @@
-//! How lines are forgotten: with their room, step by step, with time, and when one person's are too many.
+//! Deletes chat messages: in batches with their room, by age, or when one person has too many.
 //! Spec: §6.8 "Transcript", §8.5
 //!
-//! What is deleted is taken out of the search first, which needs the text to find it. What the person was told about a line
-//! goes with it.
+//! A message is removed from the search index first, because that needs its text. Its notification
+//! is deleted with it.
 
 use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
@@ -11,8 +11,8 @@ use messaging_store::{StoreError, Tx, params};
 use crate::store::columns::{Columns, stored};
 use crate::store::rooms::RoomKey;
 
-/// Deletes the lines for which a condition over one parameter pair holds, with what is recorded of their copies and their
-/// notices.
+/// Deletes the chat messages that match an SQL condition, with their index entries, copies and
+/// notifications.
 macro_rules! forget {
     ($tx:expr, $which:literal, $params:expr) => {{
         $tx.execute(
@@ -34,7 +34,7 @@ macro_rules! forget {
     }};
 }
 
-/// Deletes at most `limit` of a room's lines, the oldest first.
+/// Deletes at most `limit` of a room's messages, oldest first.
 pub(crate) fn forget_room(
     tx: &mut Tx<'_>,
     room: &RoomKey,
@@ -47,7 +47,7 @@ pub(crate) fn forget_room(
     )
 }
 
-/// Deletes at most `limit` lines of channels that this person is out of.
+/// Deletes at most `limit` messages of channels that this person has left.
 pub(crate) fn forget_left(tx: &mut Tx<'_>, limit: usize) -> Result<usize, StoreError> {
     let mut gone = 0;
     while gone < limit {
@@ -63,7 +63,7 @@ pub(crate) fn forget_left(tx: &mut Tx<'_>, limit: usize) -> Result<usize, StoreE
     Ok(gone)
 }
 
-/// Deletes at most `limit` lines that were filed at or before a time.
+/// Deletes at most `limit` messages stored at or before `before`.
 pub(crate) fn forget_old(tx: &mut Tx<'_>, before: Ms, limit: u32) -> Result<usize, StoreError> {
     forget!(
         tx,
@@ -72,7 +72,7 @@ pub(crate) fn forget_old(tx: &mut Tx<'_>, before: Ms, limit: u32) -> Result<usiz
     )
 }
 
-/// Keeps the newest lines of a person: at most so many, of at most so many bytes in all.
+/// Deletes a person's oldest messages, keeping at most `most` messages and `most_bytes` bytes.
 pub(crate) fn bound(
     tx: &mut Tx<'_>,
     person: &PersonId,

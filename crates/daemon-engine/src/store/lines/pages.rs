@@ -1,4 +1,4 @@
-//! Pages of a room or of a thread, and what changed after a number.
+//! Pages through a room or a thread, and lists the changes after a sequence number.
 //! Spec: §8.2 `conv.read`, "Resuming", §6.8
 
 use messaging_core::ids::Ulid;
@@ -8,16 +8,16 @@ use super::{COLUMNS, LineRow, read};
 use crate::store::columns::{Columns, stored};
 use crate::store::rooms::RoomKey;
 
-/// Where a page begins, and which way it goes.
+/// A page's starting point and direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Paging {
-    /// The latest lines below a number.
+    /// The latest messages before a sequence number.
     Before(u64),
-    /// The earliest lines above a number.
+    /// The earliest messages after a sequence number.
     After(u64),
 }
 
-/// At most `limit` lines of a room, or of one thread of it, oldest first.
+/// Returns at most `limit` messages of a room or one of its threads, oldest first.
 pub(crate) fn page(
     view: &View<'_>,
     room: &RoomKey,
@@ -36,7 +36,7 @@ pub(crate) fn page(
             params![room.kind(), room.id(), stored(seq), limit],
             read,
         )?,
-        // The first line does not name itself.
+        // A thread's first message does not refer to itself, so it is selected by id.
         Some(thread) => view.rows(
             &format!(
                 "SELECT {COLUMNS} FROM lines WHERE seq IN (
@@ -54,7 +54,8 @@ pub(crate) fn page(
     Ok(lines)
 }
 
-/// The first line of the thread that a line of a room is in; none when no line of the room is in it.
+/// Returns the id of the first message in the thread of `line`, or `None` if the room has no
+/// message in that thread.
 pub(crate) fn thread_of(
     view: &View<'_>,
     room: &RoomKey,
@@ -68,7 +69,7 @@ pub(crate) fn thread_of(
     if known.is_some() {
         return Ok(known);
     }
-    // Its first line was forgotten, or was written before this person joined.
+    // The thread's first message was deleted, or was written before this person joined.
     view.row(
         "SELECT thread FROM lines WHERE thread = ?1 AND room_kind = ?2 AND room_id = ?3 LIMIT 1",
         params![line.as_str(), room.kind(), room.id()],
@@ -76,7 +77,8 @@ pub(crate) fn thread_of(
     )
 }
 
-/// At most `limit` lines that changed after a number, oldest change first.
+/// Returns at most `limit` messages that changed after sequence number `since`, oldest change
+/// first.
 pub(crate) fn changed_after(
     view: &View<'_>,
     since: u64,

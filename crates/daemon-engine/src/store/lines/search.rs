@@ -1,10 +1,12 @@
-//! Lines found by what they say: every term must occur somewhere in the folded text.
+//! Searches chat messages: every term must occur somewhere in the folded text.
 //! Spec: §8.2 `search`, §6.8
 //!
-//! A term of three or more characters is looked up in the index of trigrams as a quoted phrase, so that nothing in it is
-//! query syntax. A shorter one is looked for in the newest lines themselves, and where it is rare, as the trigrams that
-//! begin with it: a text ends with two line feeds in the index, so that each of its characters begins one. In a small room
-//! every line is looked at. No walk is longer than what one call may look at: whoever asks is told that there is more.
+//! A term of three or more characters is looked up in the trigram index as a quoted phrase, so that
+//! nothing in it is parsed as query syntax. For a shorter term, the newest messages are scanned
+//! directly. If the term is rare, the index is then queried for the trigrams that start with it:
+//! indexed text ends with two line feeds, so every character starts a trigram. A small room is
+//! scanned in full. Each scan stops at the per-call limit, and the caller is then told that there
+//! is more.
 
 use std::collections::BTreeSet;
 
@@ -16,17 +18,17 @@ use crate::store::channels;
 use crate::store::columns::{Read, stored};
 use crate::store::rooms::RoomKey;
 
-/// A folded text as the index has it.
+/// Returns a folded text in its indexed form.
 pub(super) fn indexed(fold: &str) -> String {
     format!("{fold}\n\n")
 }
 
-/// What is looked for: folded terms, none of them empty.
+/// The folded, non-empty search terms.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Terms(Vec<String>);
 
 impl Terms {
-    /// The terms of a folded query, which whitespace divides; none when there is nothing to look for.
+    /// Splits a folded query on whitespace. Returns `None` if it has no terms.
     pub(crate) fn of(fold: &str) -> Option<Self> {
         let terms: Vec<String> = fold.split_whitespace().map(str::to_owned).collect();
         (!terms.is_empty()).then_some(Self(terms))
@@ -37,37 +39,37 @@ impl Terms {
         self.0.iter().all(|term| fold.contains(term.as_str()))
     }
 
-    /// The query of the index; none when no term is long enough for it.
+    /// Builds the index query, or `None` if no term is long enough for the index.
     fn phrases(&self) -> Option<String> {
         let long = self.0.iter().filter(|term| term.chars().count() >= TRIGRAM);
         let phrases: Vec<String> = long.map(|term| phrase(term)).collect();
         (!phrases.is_empty()).then(|| phrases.join(" AND "))
     }
 
-    /// The longest term.
+    /// Returns the longest term.
     fn longest(&self) -> &str {
         self.0.iter().max_by_key(|term| term.chars().count()).map_or("", String::as_str)
     }
 }
 
-/// A text as the index takes it for a text.
+/// Quotes a text as a literal phrase for the index.
 fn phrase(text: &str) -> String {
     format!("\"{}\"", text.replace('"', "\"\""))
 }
 
-/// How much one walk over lines may look at.
+/// The limits of one scan.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Looks {
     pub(crate) lines: u32,
-    /// Bytes of text, before the line that goes past them.
+    /// The maximum bytes of text. The last message may exceed the limit.
     pub(crate) bytes: usize,
 }
 
 impl Looks {
-    /// What a call may look at, so that the daemon does other things in between.
+    /// The limits for one call, which keep the daemon responsive.
     pub(crate) const ONE_CALL: Self = Self { lines: 20_000, bytes: 8 << 20 };
 
-    /// Whether there is room for a line of so many bytes, which is taken.
+    /// Charges a message of `bytes` bytes to the limits. Returns false if they are exhausted.
     fn take(&mut self, bytes: usize) -> bool {
         if self.lines == 0 || self.bytes == 0 {
             return false;
@@ -78,8 +80,8 @@ impl Looks {
     }
 }
 
-/// At most `limit` lines that hold every term, newest first; those of one room when it is named. Says too whether lines were
-/// left that nobody looked at.
+/// Finds at most `limit` messages that contain every term, newest first, optionally in one room.
+/// Also returns whether some messages were left unscanned.
 pub(crate) fn find(
     view: &View<'_>,
     terms: &Terms,
@@ -104,19 +106,19 @@ pub(crate) fn find(
         (Some(rest), None) => match finding.trigrams()? {
             Some(trigrams) if trigrams.is_empty() => false,
             Some(trigrams) => finding.ask(&trigrams, rest)?,
-            // It begins too many: it is not rare.
+            // Too many trigrams start with the term, so it is common enough to scan for.
             None => finding.look(rest, u32::MAX)?.is_some(),
         },
     };
     Ok((finding.found, left))
 }
 
-/// What is found so far.
+/// The state of a search in progress.
 struct Finding<'v> {
     view: &'v View<'v>,
     terms: &'v Terms,
     room: Option<&'v RoomKey>,
-    /// The channels that are held. Lines of others are on their way out.
+    /// The existing channels. Messages of other channels are being deleted.
     channels: BTreeSet<Ulid>,
     limit: usize,
     looks: Looks,
@@ -124,7 +126,7 @@ struct Finding<'v> {
 }
 
 impl Finding<'_> {
-    /// Takes a line that holds every term, when its room is one of those asked for.
+    /// Adds a matching message to the results, if its room is being searched.
     fn take(&mut self, row: &Row<'_>) -> Read<()> {
         let line = read(row)?;
         let asked = match (self.room, &line.room) {
@@ -138,7 +140,8 @@ impl Finding<'_> {
         Ok(())
     }
 
-    /// Looks at so many lines below a number. Returns the number below which the rest is, when that matters.
+    /// Scans up to `lines` messages before sequence number `below`. If a limit stopped the scan,
+    /// returns the number to continue from.
     fn look(&mut self, below: u64, lines: u32) -> Result<Option<u64>, StoreError> {
         let mut looks = Looks { lines: lines.min(self.looks.lines), ..self.looks };
         let mut last = below;
@@ -168,7 +171,8 @@ impl Finding<'_> {
         Ok((!all).then_some(last))
     }
 
-    /// Asks the index, for what is below a number. Returns whether it knows more than could be looked at.
+    /// Queries the index for messages before sequence number `below`. Returns whether a limit left
+    /// some candidates unscanned.
     fn ask(&mut self, query: &str, below: u64) -> Result<bool, StoreError> {
         let mut looks = self.looks;
         let mut all = true;
@@ -181,7 +185,7 @@ impl Finding<'_> {
             |row| {
                 let fold = row.get_ref(FOLD)?.as_str()?;
                 all = looks.take(fold.len());
-                // The text may hold the trigrams of a term and not the short terms beside it.
+                // Recheck all terms: a text may match one term's trigrams but lack the short terms.
                 if all && self.terms.are_in(fold) {
                     self.take(row)?;
                 }
@@ -191,7 +195,8 @@ impl Finding<'_> {
         Ok(!all)
     }
 
-    /// The query for every trigram that begins with the longest term, which is a short one; none when they are too many.
+    /// Builds a query for every trigram that starts with the longest term, which is shorter than a
+    /// trigram. Returns `None` if there are too many.
     fn trigrams(&self) -> Result<Option<String>, StoreError> {
         let mut trigrams = Vec::new();
         self.view.each(
@@ -207,7 +212,7 @@ impl Finding<'_> {
     }
 }
 
-/// Whether looking through a room costs more than asking the index.
+/// Whether scanning a room costs more than querying the index.
 fn is_large(view: &View<'_>, room: &RoomKey) -> Result<bool, StoreError> {
     let past = view.row(
         "SELECT 1 FROM lines WHERE room_kind = ?1 AND room_id = ?2 LIMIT 1 OFFSET ?3",
@@ -217,17 +222,17 @@ fn is_large(view: &View<'_>, room: &RoomKey) -> Result<bool, StoreError> {
     Ok(past.is_some())
 }
 
-/// Where a line's number stands in [`COLUMNS`].
+/// The index of the sequence number in [`COLUMNS`].
 const SEQ: usize = 1;
-/// Where the folded text stands behind [`COLUMNS`].
+/// The index of the folded text, which follows [`COLUMNS`].
 const FOLD: usize = 19;
-/// Lines that a short term is looked for in, before the index is asked.
+/// The number of recent messages scanned for a short term before the index is queried.
 const RECENT: u32 = 2_000;
-/// Trigrams that the index is asked for at once.
+/// The maximum number of trigrams in one index query.
 const MOST_TRIGRAMS: u32 = 400;
-/// Characters of an entry of the index.
+/// The number of characters in an index entry.
 const TRIGRAM: usize = 3;
-/// Lines of a room that are looked through one by one.
+/// The maximum number of messages in a room that is scanned in full.
 const SMALL_ROOM: u32 = 5_000;
 
 #[cfg(test)]

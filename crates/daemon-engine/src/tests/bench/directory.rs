@@ -1,4 +1,5 @@
-//! The bench with a key directory in the relay's place: homes are bound there, and links lead there.
+//! The bench with a key directory instead of a relay. Homes are bound to the directory and connect
+//! to it.
 
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
@@ -13,7 +14,8 @@ use crate::tests::key_directory::Directory;
 use crate::turn::input::LinkId;
 
 impl Bench {
-    /// Daemons in a key directory, each bound to whoever has its address, connected and ready.
+    /// Builds connected, ready daemons in a key directory, each bound to the person with its email
+    /// address.
     pub(crate) fn of_directory(names: &[(&str, &str)]) -> Self {
         let mut bench = Self::over(Roster::new());
         bench.relay.up = true;
@@ -25,7 +27,7 @@ impl Bench {
         bench
     }
 
-    /// A new home of somebody in the key directory. Its number.
+    /// Adds a new home for a person in the key directory, and returns its index.
     pub(crate) fn join(&mut self, email: &str, label: &str) -> usize {
         let at = self.daemons.len();
         let keys = IdentityFile::generate(&mut SeededRandom::new(99 + at as u64));
@@ -49,7 +51,7 @@ impl Bench {
         panic!("{email} never got into the directory");
     }
 
-    /// A call that the key directory may have to be asked for first: time passes until it is answered.
+    /// Makes a call that may need a directory lookup, and advances time until it is answered.
     pub(crate) fn wait(
         &mut self,
         at: usize,
@@ -82,7 +84,7 @@ impl Bench {
         }
     }
 
-    /// A daemon's link is gone on its own side.
+    /// Handles a daemon closing its link.
     pub(super) fn hung_up(&mut self, at: usize, link: LinkId) {
         match &mut self.directory {
             Some(directory) => directory.closed(at, link, self.now),
@@ -90,7 +92,7 @@ impl Bench {
         }
     }
 
-    /// A daemon has a new link.
+    /// Handles a daemon's new link.
     pub(super) fn dialled(&mut self, at: usize, link: LinkId) {
         match &mut self.directory {
             Some(directory) => directory.opened(at, link, self.now),
@@ -98,7 +100,7 @@ impl Bench {
         }
     }
 
-    /// A daemon says something on its link.
+    /// Handles a frame that a daemon sent.
     pub(super) fn sent_frame(&mut self, at: usize, link: LinkId, text: &str) {
         match &mut self.directory {
             Some(directory) => directory.hear(at, link, text, self.now),

@@ -1,4 +1,4 @@
-//! Channels: what goes to whom, and what a receiver takes.
+//! Tests channels: who is sent what, and what a receiver accepts.
 //! Spec: §6.8 "Receiver rules"
 
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
@@ -14,14 +14,14 @@ use super::{
 
 const OPS: &str = "channel:ops";
 
-/// The machines that something went to, by their labels.
+/// Returns the sorted labels of the recipient devices.
 fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
     let mut labels: Vec<&str> = said.iter().map(|(label, _, _)| label.as_str()).collect();
     labels.sort_unstable();
     labels
 }
 
-/// A channel operation of an id of its own.
+/// Builds a channel operation, with a channel id derived from `n`.
 fn conv(op: &str, n: u64, more: Value) -> Value {
     let mut conv = json!({"op": op, "id": id(n), "name": "ops"});
     for (name, value) in more.as_object().unwrap() {
@@ -274,7 +274,8 @@ fn a_change_is_not_kept_away_by_a_line_filed_under_its_id() {
     assert_eq!(persons(&mut bench, ALICE, "ops"), json!(["bob", "alice"]));
     assert_eq!(texts(&mut bench, ALICE, OPS), ["bob created #ops", "bob removed carol"]);
     assert_eq!(texts(&mut bench, ALICE, "dm:carol"), ["first"]);
-    // Not by what its own author said elsewhere either; and it is not applied twice.
+    // Nor is a change blocked by its author's message of the same id in another room. It is also
+    // not applied twice.
     arrives(&mut bench, BOB, ALICE, None, super::line(12, "of another room"));
     let invite = |n| op(n, conv("invite", 1, json!({"persons": ["carol"]})));
     for id in [12, 13, 13] {
@@ -435,7 +436,8 @@ fn a_person_with_no_machine_left_is_in_no_channel() {
 
 #[test]
 fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
-    // Told by a person's own other machine, and by another member where there is none.
+    // The new device is introduced by its person's other device, or by another member if there is
+    // none.
     for (gone, tells) in [
         (&[ALICE, ALICE_PAD][..], "bob is in #ops"),
         (&[BOB], "alice created #ops"),
@@ -460,7 +462,7 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
         assert_eq!(persons(&mut bench, tablet, "ops"), json!(["alice", "bob"]));
         assert_eq!(room(&mut bench, tablet, "channel:board"), Value::Null);
         say(&mut bench, tablet, OPS, "from the new one").unwrap();
-        // Those who were away come back, and say it again: that is refused, and nobody hears of it.
+        // The offline devices come back and repeat the introduction, which is refused silently.
         for (at, store) in gone.iter().zip(away) {
             bench.start(*at, store);
         }
@@ -478,7 +480,7 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
 fn a_machine_that_nobody_told_of_a_channel_is_told_after_a_line_that_it_refused() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob"]);
-    // As after joining while every other machine was of a release that tells newcomers nothing.
+    // Simulates joining while every other device ran a version that sends no introductions.
     let store = bench.kill(BOB_PHONE);
     let store = super::super::bench::write(store, |tx| {
         tx.execute("DELETE FROM channels", ())?;

@@ -1,4 +1,4 @@
-//! How far a line came: each copy settles once, and the line follows.
+//! Tests chat delivery: each copy settles once, and the message's state follows from its copies.
 //! Spec: §6.8 "Delivery"
 
 use messaging_core::code::Code;
@@ -17,7 +17,7 @@ fn state(bench: &mut Bench, at: usize, room: &str) -> (Value, Value) {
     (line["state"].clone(), line["refused"].clone())
 }
 
-/// A daemon's answer to the newest copy for a machine, as that machine would send it.
+/// Delivers a device's receipt for its newest copy, as that device would send it.
 fn answers(bench: &mut Bench, by: usize, stage: &str, code: Option<&str>) {
     let label = super::TEAM[by].1;
     let (_, env, _) = said(bench, ALICE).into_iter().rfind(|(to, _, _)| to == label).unwrap();
@@ -83,7 +83,7 @@ fn a_machine_is_told_of_a_channel_once_a_line_and_on_the_word_of_who_took_it() {
         let labels: Vec<String> = creates.map(|(label, _, _)| label).collect();
         assert_eq!(labels, told, "{by} {stage}");
     };
-    // Alice may have left there, and this machine not have heard of it.
+    // Alice may have left the channel on that device without this one knowing yet.
     check(ALICE_PAD, "rejected", Some("not_found"), &[]);
     check(BOB, "held", None, &[]);
     check(CAROL, "delivered", None, &["pad"]);

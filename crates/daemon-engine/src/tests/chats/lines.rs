@@ -1,4 +1,4 @@
-//! What a line is on the wire, and where it goes.
+//! Tests a chat message's wire format and recipients.
 //! Spec: §6.8 "Wire"
 
 use messaging_store::{FaultPlan, How, StoreError};
@@ -9,7 +9,7 @@ use super::{
     say, texts,
 };
 
-/// The machines that something went to, by their labels.
+/// Returns the sorted labels of the recipient devices.
 fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
     let mut labels: Vec<&str> = said.iter().map(|(label, _, _)| label.as_str()).collect();
     labels.sort_unstable();

@@ -1,4 +1,4 @@
-//! How fast lines go out, and how many an agent may write to a person.
+//! Tests the rate limits on outgoing chat messages, and on an agent's messages to a person.
 //! Spec: §8.2 "Pacing", §6.9, §6.8, §8.3
 
 use serde_json::{Value, json};

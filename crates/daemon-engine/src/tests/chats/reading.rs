@@ -39,7 +39,7 @@ fn a_page_is_the_latest_lines_or_those_next_to_a_number_oldest_first() {
     );
     assert_eq!(read(&mut bench, json!({"limit": 60})).unwrap(), (numbers(0, 60), false));
     assert_eq!(read(&mut bench, json!({"limit": 2})).unwrap(), (numbers(58, 60), true));
-    // The first line has number 1.
+    // The first message has sequence number 1.
     assert_eq!(read(&mut bench, json!({"before": 5, "limit": 2})).unwrap(), (numbers(2, 4), true));
     assert_eq!(read(&mut bench, json!({"before": 3, "limit": 2})).unwrap(), (numbers(0, 2), false));
     assert_eq!(read(&mut bench, json!({"after": 5, "limit": 2})).unwrap(), (numbers(5, 7), true));
@@ -158,7 +158,7 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     assert_eq!(contacts["conversations"], json!(rooms));
     let reach: Vec<&Value> =
         contacts["reach"].as_array().unwrap().iter().map(|reach| &reach["person"]).collect();
-    assert_eq!(reach, ["bob", "carol"], "whoever one writes with is told about");
+    assert_eq!(reach, ["bob", "carol"], "each chat partner is listed");
     for method in ["conv.list", "conv.markRead", "conv.subscribe", "person.send"] {
         assert_eq!(bench.call(ALICE, conn, method, json!({})), Err("forbidden".into()), "{method}");
     }

@@ -1,4 +1,4 @@
-//! What becomes of lines that arrive, honest and forged.
+//! Tests the handling of incoming chat messages, both honest and forged.
 //! Spec: §6.8 "Delivery", "Transcript"
 
 use serde_json::{Value, json};

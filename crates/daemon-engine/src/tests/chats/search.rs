@@ -1,4 +1,4 @@
-//! What is found, whatever it is written in, and that a query is never a command.
+//! Tests that search works in any script, and that a query is never parsed as a command.
 //! Spec: §8.2 `search`, §6.8
 
 use serde_json::{Value, json};
@@ -140,7 +140,8 @@ fn a_large_room_is_searched_like_a_small_one() {
         assert_eq!(hits["hits"][0]["text"], "line number 5017");
     }
     assert_eq!(find(&mut bench, "5099"), ["line number 5099"]);
-    // Terms of one and two characters, in the newest lines, far behind them, and at the end of a text.
+    // One- and two-character terms: in the newest messages, in much older ones, and at the end of a
+    // text.
     for (query, count, first) in [
         ("17", 100, "line number 5017"),
         ("r 7", 100, "line number 5097"),
@@ -184,7 +185,7 @@ fn one_call_looks_at_so_much_and_says_that_there_is_more() {
     let store = super::super::bench::write(store, |tx| {
         super::filed(tx, 0, "needle")?;
         for n in 1..1_000_u32 {
-            // Either letter begins more trigrams than the index is asked for.
+            // Each of the two letters starts more trigrams than one index query allows.
             let c = char::from_u32(0x4e00 + n).unwrap();
             super::filed(tx, u64::from(n), &format!("{}{c}{c} abc", ['x', 'y'][n as usize % 2]))?;
         }

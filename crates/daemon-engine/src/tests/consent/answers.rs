@@ -1,4 +1,4 @@
-//! The person's answers to what is held, and what each of them leaves behind.
+//! Tests the person's answers to held requests, and the effects of each.
 //! Spec: §6.9 "Holds"
 
 use messaging_core::envelope::SealedType;
@@ -331,7 +331,7 @@ fn a_task_that_is_cancelled_while_it_waits_ends_on_both_sides_and_never_begins()
     let get = json!({"taskId": task});
     assert_eq!(town.bench.ask(&town.bob, "task.get", get.clone()).unwrap_err(), "not_found");
     assert!(town.texts().is_empty());
-    // Nor does the end of the request change how the task ended.
+    // The request's expiry does not change the task's final state either.
     town.bench.skip(TTL_MS + 60_000);
     town.bench.advance(61_000);
     let record = town.bench.ask(&town.alice, "task.get", get).unwrap();
@@ -360,7 +360,8 @@ fn what_waits_is_listed_unopened_and_what_is_damaged_can_be_declined() {
     assert_eq!(town.requests(1).len(), 1);
 }
 
-/// Carol's agent asked Alice's, which hands the task on to Bob's, where it waits. Gives the request's id and the task's.
+/// Has Alice's agent delegate Carol's task to Bob's agent, where it is held. Returns the ids of the
+/// request and the task.
 fn handed_on(town: &mut Town, after_ms: u64) -> (String, String) {
     town.try_says(0, "carol", json!({"ask": "open"})).unwrap();
     let carol = town.bench.session(2, "api", json!({}));
@@ -382,7 +383,8 @@ fn handed_on(town: &mut Town, after_ms: u64) -> (String, String) {
     (id, task)
 }
 
-/// What became of a held task that was let in when its chain held no longer.
+/// Asserts that a held task is rejected when it is approved after its delegation chain became
+/// invalid.
 fn refused_at_the_release(town: &mut Town, id: &str, task: &str, code: &str) {
     let get = json!({"taskId": task});
     assert_eq!(town.answer(id, "always").unwrap(), json!([id]), "it counts as answered");
@@ -408,7 +410,7 @@ fn a_held_task_whose_chain_ended_is_refused_when_it_is_let_in() {
     const DAY_MS: u64 = 86_400_000;
     let mut town = Town::of(&THREE);
     let (id, task) = handed_on(&mut town, 4 * DAY_MS);
-    // Carol's grant ends before the envelope does that was handed on.
+    // Carol's grant expires before the delegated envelope does.
     town.bench.skip(4 * DAY_MS);
     town.bench.advance(30_000);
     assert_eq!(town.requests(1).len(), 1);
@@ -442,7 +444,7 @@ fn an_ask_that_nobody_answers_ends_on_both_sides_by_the_clock_alone() {
     assert_eq!(town.bench.receipts(1, 0).len(), told, "nothing is sent");
 }
 
-/// The notices of requests that Bob has not seen.
+/// Returns Bob's unseen request notifications.
 fn asks_told(town: &mut Town) -> Vec<String> {
     let list = town.bench.call(1, CONN, "notice.list", json!({})).unwrap();
     let asks = list["notices"].as_array().unwrap().iter();
@@ -464,14 +466,15 @@ fn what_was_answered_is_no_news_any_more() {
         town.answer_all(&second, answer, true).unwrap();
         assert!(asks_told(&mut town).is_empty(), "{answer}");
     }
-    // What ended without the person stays told: they have not seen it.
+    // A request that ended without the person's answer keeps its notification, because they have
+    // not seen it.
     let mut town = Town::new();
     let (id, task) = town.asks("build it");
     town.bench.ask(&town.alice, "task.cancel", json!({"taskId": task})).unwrap();
     town.bench.advance(1_000);
     assert!(town.requests(1).is_empty());
     assert_eq!(asks_told(&mut town), [format!("r_{id}")]);
-    // A suggestion that was dismissed is no news either.
+    // Dismissing a suggestion clears its notification too.
     let mut town = Town::new();
     let suggest =
         json!({"to": "bob", "parts": [{"text": "x"}], "request": {"contact": "dan@example.org"}});

@@ -1,4 +1,5 @@
-//! What becomes of mail and task requests: held by default, delivered or refused as the person said, answers always in.
+//! Tests consent for mail and task requests: held by default, delivered or refused by the person's
+//! grants, with replies always accepted.
 //! Spec: §6.9 "Enforcement", §5
 
 use messaging_core::ids::Ulid;
@@ -34,7 +35,7 @@ fn an_ask_of_the_team_waits_for_the_person_and_no_agent_hears_of_it() {
     assert_eq!(notices["notices"][0]["category"], "request");
     assert_eq!(notices["notices"][0]["conversation"], "agent:alice/api");
     assert_eq!(notices["notices"][0]["id"], format!("r_{id}"));
-    // It is on disk.
+    // The held request survives a restart.
     town.restart(1);
     assert_eq!(town.requests(1), requests);
 }
@@ -117,11 +118,11 @@ fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
     town.bench.deliver(1, &reply);
     assert_eq!(town.texts(), ["answer"], "whatever the grants say");
     assert_eq!(town.class(), "guarded");
-    // Carol was not asked: hers is an ask.
+    // The original was not sent to Carol, so her reply counts as a new request.
     let reply = town.bench.forge(2, 1, Forged { reply_to: Some(of), ..mail("web", "me too") });
     town.bench.deliver(1, &reply);
     assert_eq!(town.bench.answer_to(1, 2, &reply).unwrap(), "held");
-    // And a plain one of Alice's is none either.
+    // A plain message from Alice does not count as a reply either.
     let plain = town.bench.forge(0, 1, mail("web", "more"));
     town.bench.deliver(1, &plain);
     assert_eq!(town.bench.answer_to(1, 0, &plain).unwrap(), "rejected refused");
@@ -176,7 +177,7 @@ fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
     assert_eq!((town.texts(), town.class()), (vec!["passed on".into()], "guarded".into()));
     town.asks("Alice's own");
     assert_eq!(town.class(), "trusted");
-    // Nor by making it a reply to something that Bob's agent wrote.
+    // The delegated task stays guarded even as a reply to a message from Bob's agent.
     town.try_says(0, "bob", json!({"ask": "open"})).unwrap();
     let note = town.bench.send(&town.bob, "alice/api", "note");
     town.bench.advance(1_000);
@@ -190,7 +191,8 @@ fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
 #[test]
 fn a_hold_needs_a_session_that_takes_it() {
     let mut town = Town::new();
-    // Two presences are two seconds apart: Alice's machine cannot know the second session yet, and asks it.
+    // Presences are two seconds apart, so Alice's device cannot know the second session yet, and
+    // sends it the request.
     town.bench.session(1, "first", json!({}));
     town.bench.session(1, "tty", json!({"agent": "cli"}));
     let nobody = town.bench.forge(0, 1, mail("nobody", "x"));
@@ -201,7 +203,7 @@ fn a_hold_needs_a_session_that_takes_it() {
     town.bench.advance(1_000);
     assert_eq!(town.stage(sent["envelopeId"].as_str().unwrap()), "rejected refused");
     assert!(town.requests(1).is_empty());
-    // Whoever is refused learns nothing of the sessions here.
+    // A refused sender learns nothing about the sessions here.
     town.says("alice", json!({"ask": "no"}));
     let nobody = town.bench.forge(0, 1, mail("nobody", "x"));
     town.bench.deliver(1, &nobody);
@@ -303,7 +305,7 @@ fn a_channels_grant_holds_for_whoever_is_in_it_here() {
     town.bench.deliver(1, &of_carol);
     assert_eq!(town.bench.answer_to(1, 0, &of_alice).unwrap(), "delivered");
     assert_eq!(town.bench.answer_to(1, 2, &of_carol).unwrap(), "held");
-    // What is said of the person goes before.
+    // The grant for the person takes precedence.
     town.says("alice", json!({"ask": "no"}));
     let env = town.bench.forge(0, 1, mail("web", "again"));
     town.bench.deliver(1, &env);

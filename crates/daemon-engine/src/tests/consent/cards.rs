@@ -1,4 +1,5 @@
-//! Cards: what a person says they take is told to whom it is about, and believed from their own devices only.
+//! Tests cards: a person's permissions are sent to their subject, and accepted only from that
+//! person's own devices.
 //! Spec: §6.9 "Contact cards", "Cards on the daemon"
 
 use messaging_core::consent::{AskLevel, CardCan, CardDraft, CardSeq};
@@ -17,7 +18,7 @@ const FOUR: [(&str, &str); 4] =
     [("alice", "laptop"), ("bob", "desk"), ("alice", "pad"), ("bob", "phone")];
 const DAY_MS: u64 = 86_400_000;
 
-/// What a machine knows of what a person takes.
+/// Returns a device's view of what a person accepts.
 fn reach(town: &mut Town, at: usize, person: &str) -> Value {
     let contacts = town.bench.call(at, CONN, "contacts.list", json!({})).unwrap();
     let found = contacts["reach"].as_array().unwrap().iter();
@@ -31,7 +32,7 @@ fn default() -> Value {
     json!({"chat": true, "agentMail": true, "ask": "request"})
 }
 
-/// What a machine sent another about cards: `card` or `get`.
+/// Returns the card messages that one device sent to another: `card` or `get`.
 fn about_cards(bench: &Bench, from: usize, to: usize) -> Vec<String> {
     let sent = bench.relay.sent_by(from).into_iter();
     let there = sent
@@ -41,7 +42,7 @@ fn about_cards(bench: &Bench, from: usize, to: usize) -> Vec<String> {
     cards.map(|payload| payload["conv"]["what"].as_str().unwrap().to_owned()).collect()
 }
 
-/// A card of Bob's for Alice, signed by a device.
+/// Builds a card from Bob for Alice, signed by a device.
 fn card(bench: &Bench, by: usize, from: &str, seq: u64, ask: AskLevel) -> Value {
     let from = PersonId::parse(from).unwrap();
     let to = PersonId::parse("alice").unwrap();
@@ -101,21 +102,21 @@ fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
     assert!(town.bench.receipts(0, 1).is_empty(), "a card is answered with nothing");
     assert_eq!(about_cards(&town.bench, 1, 3), Vec::<String>::new(), "one's own have none");
     assert_eq!(reach(&mut town, 3, "alice")["source"], "default");
-    // A clear is told too; so is what an answer to a request said.
+    // Clearing a grant sends a card too, and so does a grant made by answering a request.
     town.says("alice", json!({}));
     assert_eq!(reach(&mut town, 0, "bob")["can"], default());
     let id = town.bench.send(&town.alice, "bob/web@desk", "may I?");
     town.bench.advance(1_000);
     town.answer(&id, "always").unwrap();
     assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "open");
-    // Trust is shown until its end.
+    // Trust is shown until it expires.
     let until = town.bench.now.wall.plus(DAY_MS);
     town.says("alice", json!({"ask": "open", "trustedUntil": until}));
     assert_eq!(reach(&mut town, 0, "bob")["can"]["trustedUntil"], json!(until));
     town.bench.advance(DAY_MS);
     let can = reach(&mut town, 0, "bob")["can"].clone();
     assert_eq!((&can["ask"], can.get("trustedUntil")), (&json!("open"), None));
-    // What is said about a channel, and about oneself, is on no card.
+    // Grants for a channel or for oneself send no card.
     let told = about_cards(&town.bench, 1, 0).len();
     town.bench
         .call(1, CONN, "channel.create", json!({"name": "ops", "persons": ["alice"]}))
@@ -162,11 +163,11 @@ fn every_way_of_saying_no_drops_the_card() {
         }
         assert_eq!(town.stage(&id), format!("rejected {code}"));
         assert_eq!(about_cards(&town.bench, 0, 1), ["get"], "{code}");
-        // Bob said something about Alice, so she gets a fresh one, with what holds now.
+        // Bob has a grant for Alice, so she gets a new card with the current levels.
         assert_eq!(about_cards(&town.bench, 1, 0), ["card", "card"], "{code}");
         assert_eq!(reach(&mut town, 0, "bob")["source"], "card", "{code}");
     }
-    // A line that is refused is a refusal like any; another trouble is none.
+    // A refused chat message counts like any other refusal. Other errors do not count.
     let mut town = Town::new();
     town.says("alice", json!({"chat": "blocked"}));
     town.bench
@@ -200,7 +201,7 @@ fn a_card_is_asked_for_once_a_day() {
     assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
     assert_eq!(get(&mut town, "nobody").unwrap_err(), "not_found");
     assert_eq!(get(&mut town, "alice").unwrap_err(), "invalid_request");
-    // What was noted while the clock was ahead holds nobody up.
+    // A request time recorded while the clock was ahead does not block a new request.
     town.bench.advance(DAY_MS);
     town.bench.now.wall = town.bench.now.wall.plus(300 * DAY_MS);
     assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
@@ -239,11 +240,12 @@ fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
         hand_over(&mut town, PHONE, older);
         assert_eq!(ask(&mut town), "no", "{seq}");
     }
-    // One that another device of Bob's signed is his.
+    // A card signed by another of Bob's devices is valid.
     let highest = card(&town.bench, PHONE, "bob", u64::from(u32::MAX), AskLevel::Open);
     hand_over(&mut town, 1, highest);
     assert_eq!(ask(&mut town), "open");
-    // One that is forged, of somebody else, or signed by a device that is not his, is not kept.
+    // A card that is forged, meant for another person, or signed by another person's device is not
+    // stored.
     let mut forged = card(&town.bench, 1, "bob", u64::from(u32::MAX) + 1, AskLevel::Request);
     forged["can"]["ask"] = json!("no");
     let mut others = card(&town.bench, 1, "bob", u64::from(u32::MAX) + 2, AskLevel::No);
@@ -255,7 +257,8 @@ fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
     }
     let skipped = town.bench.daemons[0].log.iter().filter(|event| event.name() == "card.skipped");
     assert_eq!(skipped.count(), 3);
-    // The phone is removed: its card counts as absent, whatever its number, and the next one is kept.
+    // After the phone's removal, its card counts as absent despite its sequence number, and the
+    // next card is stored.
     town.bench.cut(1);
     town.bench.relay.up = false;
     remove(&mut town.bench, PHONE);

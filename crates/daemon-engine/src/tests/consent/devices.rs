@@ -1,4 +1,5 @@
-//! Several devices of one person: they hold the same grants, and what a removed one let in waits for the person.
+//! Tests a person's several devices: they share the same grants, and a removed device's permissions
+//! await the person's review.
 //! Spec: §6.9 "Signers", "Sync"
 
 use messaging_core::consent::{GrantDraft, Levels, Subject, sign_lapse};
@@ -21,12 +22,12 @@ const DESK: usize = 1;
 const PHONE: usize = 2;
 const PAD: usize = 3;
 
-/// What a device's grants say, without what differs by nature.
+/// Returns a device's grants, without the parts that differ between devices.
 fn said(town: &mut Town, at: usize) -> Value {
     town.grants(at)["grants"].clone()
 }
 
-/// A grant of Bob's, signed by one of his devices.
+/// Builds a grant from Bob, signed by one of his devices.
 fn signed(bench: &Bench, by: usize, levels: Value, ts: Ms) -> Value {
     let bob = PersonId::parse("bob").unwrap();
     let levels: Levels = serde_json::from_value(levels).unwrap();
@@ -37,7 +38,7 @@ fn signed(bench: &Bench, by: usize, levels: Value, ts: Ms) -> Value {
     draft.sign(&bench.daemons[by].keys.identity.signing).unwrap().raw().clone()
 }
 
-/// A sync of these grants.
+/// Delivers a sync message with these grants.
 fn sync(bench: &mut Bench, from: usize, to: usize, grants: Value) -> Value {
     let payload = json!({
         "kind": "message", "conv": {"kind": "self", "what": "grant"},
@@ -114,7 +115,7 @@ fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
         assert_eq!(town.bench.answer_to(at, 0, &env).unwrap(), "rejected refused", "still blocked");
     }
     assert_eq!(said(&mut town, DESK), said(&mut town, PAD), "the same signer on both");
-    // Confirming it on one takes it off the list of both.
+    // Confirming the grant on one device removes it from the review list on both.
     town.says("alice", json!({"chat": "blocked", "agentMail": "open"}));
     for at in [DESK, PAD] {
         let review = town.grants(at)["review"].clone();
@@ -126,7 +127,7 @@ fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
 #[test]
 fn a_device_that_was_away_at_the_removal_comes_to_the_same() {
     let mut town = Town::of(&BOBS);
-    // The phone's grant reaches the desk only, in the place of an older one that the pad still holds.
+    // The phone's grant reaches only the desk, replacing an older one that the pad still has.
     town.says("alice", json!({"chat": "muted"}));
     let store = town.bench.kill(PAD);
     town.try_says(PHONE, "alice", json!({"chat": "open"})).unwrap();
@@ -213,7 +214,7 @@ fn two_devices_answer_at_the_same_moment_and_nothing_doubles() {
     town.bench.advance(1_000);
     assert_eq!(town.requests(DESK).len(), 1);
     assert_eq!(town.requests(PHONE).len(), 1);
-    // Both answers are given before either device hears of the other's.
+    // Both answers are given before either device receives the other's.
     let answer = |id: &str, answer| json!({"id": id, "answer": answer});
     let first = town.bench.begin(DESK, CONN, "request.answer", answer(&at_desk, "always"));
     let second = town.bench.begin(PHONE, CONN, "request.answer", answer(&at_phone, "block"));
@@ -229,7 +230,8 @@ fn two_devices_answer_at_the_same_moment_and_nothing_doubles() {
     assert_eq!(said(&mut town, PAD), agreed);
 }
 
-/// The pad is away when the phone replaces what the desk had said, and comes back after the phone was removed.
+/// Has the phone replace the desk's grant while the pad is offline. The pad returns after the phone
+/// is removed.
 fn withdrawn(before: Value, on_the_phone: Value) -> (Town, Value) {
     let mut town = Town::of(&BOBS);
     let first = town.says("alice", before);
@@ -276,7 +278,7 @@ fn a_device_that_joins_later_is_told_what_lapsed() {
     let join = json!({"ticket": ticket["ticket"], "label": "new"});
     town.bench.call(new, CONN, "team.join", join).unwrap();
     town.bench.advance(5_000);
-    // What the first device said is still under way, from before it was withdrawn.
+    // The first device's grant, sent before it was withdrawn, arrives late.
     let ts = Ms(first["ts"].as_u64().unwrap());
     let late = signed(&town.bench, DESK, json!({"ask": "open"}), ts);
     let env = sync(&mut town.bench, DESK, new, json!([late]));
@@ -311,7 +313,8 @@ fn a_lapse_leaves_alone_what_was_said_later_and_what_only_keeps_out() {
     }
 }
 
-/// The entry that removes a device comes with a line that waited for it: the line is judged by what is left of the grants.
+/// A chat message that waited for a device's removal entry is checked against the grants that
+/// remain after the removal.
 #[test]
 fn what_waits_for_a_removal_is_judged_by_what_the_removed_device_kept_out() {
     for levels in [json!({"chat": "blocked"}), json!({"chat": "blocked", "ask": "open"})] {
@@ -320,7 +323,7 @@ fn what_waits_for_a_removal_is_judged_by_what_the_removed_device_kept_out() {
         assert_eq!(said(&mut town, DESK)[0]["chat"], "blocked");
         let op = Op::MemberRemove { machine: town.bench.machine(PHONE) };
         let removal = entry(&town.bench, &op, town.bench.now.wall);
-        // Everybody but the desk hears of it.
+        // Every device except the desk receives the removal.
         town.bench.relay.roster.apply(&removal, None).unwrap();
         let line = json!({"kind": "message", "message": message("hello")});
         let env = town.bench.forge(0, DESK, personal(SealedType::Message, line));

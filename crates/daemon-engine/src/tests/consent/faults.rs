@@ -1,4 +1,4 @@
-//! An answer to a request happens wholly or not at all: whatever write of it fails, and wherever the daemon dies in it.
+//! Tests that answering a request is atomic, whichever write fails and wherever the daemon dies.
 //! Spec: §6.9 "Holds", §8.8
 
 use messaging_store::{Fault, FaultPlan, How, StoreError};
@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use super::super::bench::CONN;
 use super::Town;
 
-/// Bob has two devices, so that what he says is told to another; his agent is on the first.
+/// Bob has two devices, so that his grants are synced. His agent is on the first.
 const NAMES: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("bob", "phone")];
 const DESK: usize = 1;
 const PHONE: usize = 2;
 
-/// What is asked, and what is answered.
+/// A request's kind and its answer.
 #[derive(Clone, Copy, Debug)]
 struct Case {
     task: bool,
@@ -22,9 +22,9 @@ struct Case {
 /// How a write goes wrong.
 #[derive(Clone, Copy, Debug)]
 enum StoreHealth {
-    /// It fails, and the daemon goes on.
+    /// The write fails, and the daemon continues.
     Fails(How),
-    /// It is not made, nor is any after it: the daemon dies.
+    /// The daemon dies, so neither this write nor any later one happens.
     Dies,
 }
 
@@ -41,10 +41,11 @@ impl StoreHealth {
     }
 }
 
-/// Alice's agent asked, Bob has not answered, and his desk has no link: what it has to say stays in its outbox.
+/// Sets up an unanswered request from Alice's agent. Bob's desk is offline, so its envelopes stay
+/// in its outbox.
 fn asked(case: Case) -> (Town, String) {
     let mut town = Town::of(&NAMES);
-    // What he says about her already stays as it is.
+    // Bob's existing grant levels for Alice must stay unchanged.
     town.says("alice", json!({"agentMail": "blocked"}));
     let id = if case.task {
         let params = json!({"to": "bob/web@desk", "kind": "task", "parts": [{"text": "may I?"}]});
@@ -59,7 +60,7 @@ fn asked(case: Case) -> (Town, String) {
     (town, id)
 }
 
-/// What the store holds of the request and of its answer.
+/// Returns the database's row counts for the request and its answer.
 fn stands(town: &Town) -> Vec<i64> {
     let counts = [
         "SELECT count(*) FROM held",
@@ -80,7 +81,7 @@ fn answer(town: &mut Town, id: &str, case: Case) -> Result<Value, String> {
     town.bench.call(DESK, CONN, "request.answer", params)
 }
 
-/// Bob's desk starts anew, still without a link.
+/// Restarts Bob's desk, still offline.
 fn restart(town: &mut Town) {
     let store = town.bench.kill(DESK);
     town.bench.start(DESK, store);
@@ -89,7 +90,7 @@ fn restart(town: &mut Town) {
     town.bob = town.bench.resume(&town.bob);
 }
 
-/// The request was answered once, whatever happened on the way.
+/// Asserts that the request was answered exactly once, despite any faults.
 fn check(town: &mut Town, id: &str, case: Case, what: &str) {
     town.bench.relay.up = true;
     town.bench.advance(120_000);
@@ -131,7 +132,7 @@ fn check(town: &mut Town, id: &str, case: Case, what: &str) {
     }
 }
 
-/// One trouble at each write of one answer.
+/// Injects a fault at each write of one answer in turn.
 fn at_every_write(case: Case, trouble: StoreHealth) {
     let (mut town, id) = asked(case);
     let before = stands(&town);

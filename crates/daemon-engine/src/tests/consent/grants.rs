@@ -1,4 +1,4 @@
-//! What the person sets, and how it reads before and after.
+//! Tests setting grants, and how they are previewed and listed.
 //! Spec: §6.9 "Grants", §8.2
 
 use messaging_core::limits::{TRUST_DEFAULT_MS, TRUST_MAX_MS};
@@ -180,7 +180,7 @@ fn the_person_is_told_a_week_before_trust_ends_and_once() {
     );
     town.bench.call(1, CONN, "notice.ack", json!({"ids": [told[0]["id"]]})).unwrap();
     town.bench.skip(week / 2);
-    // Also when the notice itself was swept.
+    // This also holds after the notification itself was swept.
     let store = town.bench.kill(1);
     let store =
         super::super::bench::write(store, |tx| tx.execute("DELETE FROM notices", ()).map(drop));

@@ -33,7 +33,7 @@ impl Town {
         self.restart(at);
     }
 
-    /// The texts that the command is running for.
+    /// Returns the texts for which the judge's command is running.
     fn running(&self, at: usize) -> Vec<&str> {
         self.bench.daemons[at]
             .questions

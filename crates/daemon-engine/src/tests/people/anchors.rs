@@ -9,7 +9,8 @@ use super::super::bench::Bench;
 use super::super::forge::{mail, message};
 use super::{ALICE, BOB, THREE};
 
-/// Mail from Alice to Bob's agent that names a tree head: one `ahead` of that adopted by Bob, with this root.
+/// Builds mail from Alice to Bob's agent, anchored at a tree head with this root that is `ahead`
+/// epochs past Bob's.
 fn names(bench: &mut Bench, ahead: i64, root: [u8; 32]) -> Value {
     let mut env = bench.forge(ALICE, BOB, mail("web", "x"));
     let Anchor::Epoch { size, .. } = bench.engine(BOB).realm.anchor().unwrap() else {
@@ -22,7 +23,7 @@ fn names(bench: &mut Bench, ahead: i64, root: [u8; 32]) -> Value {
     bench.reseal(ALICE, BOB, env, &payload)
 }
 
-/// Whether Bob's device told the relay that it is done with an envelope.
+/// Whether Bob's device acknowledged an envelope to the relay.
 fn is_acked(bench: &Bench, env: &Value) -> bool {
     bench.directory.as_ref().unwrap().heard.iter().any(|(from, frame)| match frame {
         ClientFrame::RecvAck(ack) => *from == BOB && json!(ack.id) == env["id"],
@@ -30,7 +31,7 @@ fn is_acked(bench: &Bench, env: &Value) -> bool {
     })
 }
 
-/// Delivers an envelope again and again, as a relay does with what is not acknowledged.
+/// Delivers an envelope repeatedly, as a relay does until it is acknowledged.
 fn insist(bench: &mut Bench, env: &Value) {
     for _ in 0..4 {
         bench.deliver(BOB, env);
@@ -48,7 +49,8 @@ fn an_envelope_stays_unacknowledged_while_its_tree_head_is_not_reached() {
     insist(&mut bench, &env);
     assert!(!is_acked(&bench, &env), "its sender was shown another history");
     assert!(bench.texts(&agent).is_empty());
-    // Of the same size, the other history is plain; from then on nothing new is taken from the directory.
+    // At the same tree size the divergence is certain. From then on, nothing new is accepted from
+    // the directory.
     let env = names(&mut bench, 0, [0; 32]);
     insist(&mut bench, &env);
     assert!(is_acked(&bench, &env));

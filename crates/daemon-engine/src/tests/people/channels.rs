@@ -1,11 +1,11 @@
-//! Channels among persons of whom nobody is an admin, and who may never have met.
+//! Tests channels in a directory, where nobody is an admin and members may never have met.
 
 use messaging_core::roster::Role;
 use serde_json::json;
 
 use super::{ALICE, BOB, Bench, CAROL, CONN, THREE};
 
-/// Alice and Bob are in a channel, and she adds Carol, whom he never met.
+/// Sets up a channel of Alice and Bob, to which Alice adds Carol, whom Bob never met.
 fn with_carol_added() -> Bench {
     let mut bench = Bench::of_directory(&THREE);
     for (method, at) in [("channel.create", BOB), ("channel.invite", CAROL)] {

@@ -1,4 +1,4 @@
-//! Of very many persons, those of the latest dealings are watched.
+//! Tests that with very many persons, the most recent contacts are watched.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use serde_json::json;
 use super::super::bench::{Bench, CONN};
 use super::{ALICE, BOB, THREE};
 
-/// Alice's client asks for six hundred persons whom nobody ever met.
+/// Makes Alice's client look up six hundred unknown persons.
 fn ask_for_nobody(bench: &mut Bench, seed: u64) {
     let mut rng = SeededRandom::new(seed);
     let mut nobody = || {
@@ -28,7 +28,7 @@ fn ask_for_nobody(bench: &mut Bench, seed: u64) {
     }
 }
 
-/// Whom Alice's device watches.
+/// Returns the persons that Alice's device watches.
 fn watched(bench: &Bench) -> BTreeSet<HostedPerson> {
     let heard = bench.directory.as_ref().unwrap().heard.iter().rev();
     let mut lists = heard.filter(|(from, _)| *from == ALICE).filter_map(|(_, frame)| match frame {
@@ -50,7 +50,7 @@ fn whoever_is_written_to_or_writes_is_watched_however_many_were_asked_for() {
     for (seed, from, to) in [(1, ALICE, BOB), (2, BOB, ALICE)] {
         ask_for_nobody(&mut bench, seed);
         super::write(&mut bench, from, to, "hello").unwrap();
-        // A device looks at its own log each hour, and then at whom it watches.
+        // A device checks its own log every hour, and then updates its watch list.
         bench.advance(3_700_000);
         assert!(watched(&bench).contains(&bob), "{seed}");
     }

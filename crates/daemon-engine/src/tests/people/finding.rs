@@ -1,4 +1,4 @@
-//! Whom a search finds, and whom an address names when labels repeat.
+//! Tests whom a search finds, and how an address resolves when labels repeat.
 //! Spec: §8.2, §3, §15.10 "Resolution"
 
 use messaging_core::ids::PersonId;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::super::bench::{Bench, CONN};
 use super::{ALICE, BOB, CAROL, THREE, get, write};
 
-/// Those whom a search finds: their names and how they stand to whoever searches.
+/// Returns the names that a search finds, each with its relation to the searcher.
 fn search(bench: &mut Bench, at: usize, query: &str) -> Vec<(String, String)> {
     let found = bench.wait(at, CONN, "people.search", json!({"query": query})).unwrap();
     let word = |person: &Value, name: &str| person[name].as_str().unwrap_or_default().to_owned();
@@ -31,7 +31,7 @@ fn colleagues_are_found_by_the_start_of_anything_and_others_by_their_whole_addre
     }
     assert_eq!(search(&mut bench, ALICE, "Carol@home.test"), [pair("Carol", "stranger")]);
     assert_eq!(search(&mut bench, ALICE, "nobody@home.test"), []);
-    // Who was met is known by name.
+    // A cached person can be found by name.
     assert_eq!(search(&mut bench, ALICE, "car"), [pair("Carol", "stranger")]);
     let found = bench.wait(ALICE, CONN, "people.search", json!({"query": "carol@home.test"}));
     let carol = bench.person(CAROL);
@@ -47,7 +47,7 @@ fn a_stranger_who_calls_themself_like_a_colleague_stands_behind_them_as_a_strang
     let mut bench = Bench::of_directory(&THREE);
     let evil = bench.join("a.bob@home.test", "desk");
     let machine = bench.machine(evil);
-    // As many as a device may be vouched for in a day.
+    // As many names as a device can be vouched for in a day.
     for name in ["\u{202e}boB\n\nB\u{43e}b", " \n "] {
         let directory = bench.directory.as_ref().unwrap();
         let token = directory.token_for("a.bob@home.test", name, &machine, bench.now.wall);
@@ -57,7 +57,7 @@ fn a_stranger_who_calls_themself_like_a_colleague_stands_behind_them_as_a_strang
         let found = search(&mut bench, ALICE, "b");
         assert_eq!(found[0], pair("Bob", "org"));
         assert!(found.iter().skip(1).all(|(_, relation)| relation == "stranger"));
-        // A sentence to be confirmed is one line in which nothing is hidden.
+        // A confirmation sentence is a single line without hidden characters.
         let person = bench.person(evil);
         let set = json!({"subject": {"person": person}, "chat": "open"});
         let preview = bench.wait(ALICE, CONN, "grant.set.preview", set).unwrap();
@@ -119,7 +119,7 @@ fn whoever_has_no_device_left_can_still_be_looked_at() {
         (&json!("Bob"), &json!("org"), &json!([]))
     );
     assert_eq!(shown["deviceChanges"][0]["change"], "removed");
-    // A team's member as well.
+    // A removed team member can be shown too.
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
     bench.admin(0);
     let machine = bench.machine(1);
@@ -150,7 +150,7 @@ fn a_label_that_two_devices_of_a_person_have_names_neither() {
     };
     assert_eq!(send(&mut bench, "web@desk").unwrap_err(), "ambiguous_address");
     assert_eq!(send(&mut bench, "web@phone").unwrap_err(), "no_recipients");
-    // One of them has such an agent: that one is meant.
+    // Only one of the devices has such an agent, so the address resolves to it.
     bench.session(twin, "web", json!({}));
     bench.advance(5_000);
     send(&mut bench, "web@desk").unwrap();

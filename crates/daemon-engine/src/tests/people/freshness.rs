@@ -1,4 +1,4 @@
-//! How new a view has to be for what is sealed to it.
+//! Tests how fresh a person's record must be for the envelopes sealed to it.
 
 use messaging_core::limits::DIR_FRESH_FIRST_MS;
 use serde_json::json;
@@ -13,14 +13,14 @@ fn a_card_is_not_a_first_message() {
     bench.advance(DIR_FRESH_FIRST_MS + 60_000);
     let sql = format!("SELECT verified_at FROM dir_persons WHERE person = '{bob}'");
     let read_at = bench.count(ALICE, &sql);
-    // It goes to a view that is too old for a first message.
+    // The card is sealed to a record that is too old for a first message.
     bench
         .wait(ALICE, CONN, "grant.set", json!({"subject": {"person": bob}, "ask": "open"}))
         .unwrap();
     bench.advance(2_000);
     assert_eq!(bench.count(BOB, "SELECT count(*) FROM cards"), 1);
     assert_eq!(bench.count(ALICE, &sql), read_at);
-    // And what is written after it is still the first.
+    // The next message still counts as the first.
     write(&mut bench, ALICE, BOB, "hello").unwrap();
     assert!(bench.count(ALICE, &sql) > read_at);
 }

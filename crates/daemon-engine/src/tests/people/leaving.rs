@@ -1,4 +1,4 @@
-//! What waits for a person goes out only to devices that are known to be theirs.
+//! Tests that queued mail is sent only to devices known to belong to its recipient.
 
 use messaging_core::code::Code;
 use messaging_store::{FaultPlan, How, StoreError};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::super::bench::{Bench, CONN};
 use super::{ALICE, BOB, CAROL, THREE};
 
-/// How many envelopes Alice's device handed to the relay for a device.
+/// Counts the envelopes that Alice's device sent to the relay for a device.
 fn sent_to(bench: &Bench, device: &Value) -> usize {
     let heard = bench.directory.as_ref().unwrap().heard.iter();
     let is_sent = |frame: &ClientFrame| match frame {
@@ -18,12 +18,12 @@ fn sent_to(bench: &Bench, device: &Value) -> usize {
     heard.filter(|(from, frame)| *from == ALICE && is_sent(frame)).count()
 }
 
-/// The address of Bob's agent, whether or not Alice's device has heard of it.
+/// Returns the address of Bob's agent, whether or not Alice's device knows it.
 fn agent_of(bench: &Bench, at: usize) -> String {
     format!("{}/web@desk", bench.person(at))
 }
 
-/// The directory refuses what is asked of it by this name.
+/// Makes the directory reject requests with this name.
 fn refuse(bench: &mut Bench, what: &'static str, code: Code) {
     bench.directory.as_mut().unwrap().refuses.extend([(what, code); 2_000]);
 }
@@ -52,7 +52,7 @@ fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an
     bench.advance(300_000);
     assert_eq!(sent_to(&bench, &device), 0, "what is known of Bob is too old for a first message");
     assert_eq!(bench.stage(&agent, &id), "accepted directory_unavailable");
-    // A restart does not forget it.
+    // The wait survives a restart.
     let store = bench.kill(ALICE);
     bench.start(ALICE, store);
     bench.advance(120_000);
@@ -61,7 +61,7 @@ fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an
     bench.advance(120_000);
     assert_eq!(sent_to(&bench, &device), 1);
     let agent = bench.resume(&agent);
-    // It has arrived: Bob is asked whether her agents may write to his.
+    // The mail has arrived, and is held for Bob's approval.
     assert_eq!(bench.stage(&agent, &id), "held");
 }
 
@@ -126,7 +126,8 @@ fn nothing_goes_to_a_removed_device_whichever_write_of_its_removal_failed() {
     }
 }
 
-/// Bob's phone removes itself while Alice's store follows the plan. Returns how many steps that store took.
+/// Has Bob's phone remove itself while Alice's database follows the fault plan. Returns how many
+/// steps that database took.
 fn removal(bench: &mut Bench, faults: Option<FaultPlan>) -> u64 {
     super::write(bench, ALICE, BOB, "hello").unwrap();
     let phone = bench.join("bob@example.org", "phone");

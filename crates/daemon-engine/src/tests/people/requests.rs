@@ -13,14 +13,14 @@ use super::{ALICE, BOB, CAROL, THREE, get, last, write};
 use crate::store::contacts::{self, ContactRow};
 use crate::turn::input::{ConnId, In, Tier};
 
-/// Asks the owner of an address whether `at` may write to them.
+/// Sends a contact request from `at` to the owner of an email address.
 fn ask(bench: &mut Bench, at: usize, email: &str, text: &str) -> Result<Value, String> {
     let asked = bench.wait(at, CONN, "contact.request", json!({"email": email, "text": text}));
     bench.advance(2_000);
     asked
 }
 
-/// What waits for a person on one device.
+/// Returns the requests that await a person on one device.
 fn waiting(bench: &mut Bench, at: usize) -> Vec<Value> {
     let list = bench.call(at, CONN, "request.list", json!({})).unwrap();
     list["requests"].as_array().unwrap().clone()
@@ -33,12 +33,12 @@ fn answer(bench: &mut Bench, at: usize, answer: &str) -> Result<Value, String> {
     answered
 }
 
-/// The state of the last line that `at` wrote to somebody.
+/// Returns the delivery state of the last message that `at` sent to a person.
 fn state(bench: &mut Bench, at: usize, with: usize) -> Value {
     last(bench, at, with).1
 }
 
-/// The envelopes that a daemon handed to the relay.
+/// Returns the envelopes that a daemon sent to the relay.
 fn sent(bench: &Bench, at: usize) -> Vec<Value> {
     let heard = bench.directory.as_ref().unwrap().heard.iter();
     let envelopes = heard.filter(|(from, _)| *from == at).filter_map(|(_, frame)| match frame {
@@ -73,7 +73,7 @@ fn a_strangers_request_waits_for_the_person_who_sees_whom_the_directory_verified
         (&notice["category"], &notice["from"]["name"]),
         (&json!("request"), &json!("Alice"))
     );
-    // No agent hears of it, and nothing of it is in the conversation.
+    // No agent sees the request, and it is not in the conversation.
     assert!(bench.texts(&agent).is_empty());
     assert_eq!(last(&mut bench, CAROL, ALICE).0, "");
     assert!(bench.daemons[CAROL].events_of("inbox").is_empty());
@@ -107,7 +107,7 @@ fn a_request_that_is_accepted_is_the_first_line_of_a_contact() {
     assert!(waiting(&mut bench, CAROL).is_empty());
     let alice = bench.person(ALICE);
     assert_eq!(get(&mut bench, CAROL, &alice).unwrap()["person"]["relation"], "contact");
-    // Their card says so, too.
+    // Carol's card now allows chat too.
     let carol = bench.person(CAROL);
     let reach = get(&mut bench, ALICE, &carol).unwrap()["reach"].clone();
     assert_eq!((&reach["source"], &reach["can"]["chat"]), (&json!("card"), &json!(true)));
@@ -115,7 +115,7 @@ fn a_request_that_is_accepted_is_the_first_line_of_a_contact() {
     assert_eq!(state(&mut bench, CAROL, ALICE), "delivered");
     write(&mut bench, ALICE, CAROL, "thanks").unwrap();
     assert_eq!(state(&mut bench, ALICE, CAROL), "delivered");
-    // Whoever has written back may be asked again; it is a line like any other.
+    // A person who has replied can be sent another request, which arrives as an ordinary message.
     ask(&mut bench, ALICE, "carol@home.test", "again").unwrap();
     assert_eq!(last(&mut bench, CAROL, ALICE).0, "again");
 }
@@ -131,7 +131,7 @@ fn a_request_that_is_declined_or_blocked_is_refused_on_the_side_that_asked() {
         assert_eq!(last(&mut bench, CAROL, ALICE).0, "", "{word}");
         let grants = bench.call(CAROL, CONN, "grant.list", json!({})).unwrap();
         assert_eq!(grants["grants"][0]["chat"], chat, "{word}");
-        // Being declined is no reason to ask again at once.
+        // A declined request cannot be repeated at once.
         assert_eq!(ask(&mut bench, ALICE, "carol@home.test", "why?").unwrap_err(), "rate_limited");
     }
 }
@@ -144,7 +144,7 @@ fn what_is_said_on_one_device_answers_on_every_other() {
         ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
         assert_eq!(waiting(&mut bench, tablet).len(), 1);
         answer(&mut bench, CAROL, word).unwrap();
-        // Declining says nothing about whoever asked: each device has its own copy to answer.
+        // Declining creates no grant, so each device must answer its own copy.
         assert_eq!(waiting(&mut bench, tablet).len(), usize::from(word == "decline"), "{word}");
         assert_eq!(last(&mut bench, tablet, ALICE).0, line, "{word}");
         if word == "block" {
@@ -175,7 +175,7 @@ fn an_address_that_nobody_has_and_one_that_may_not_be_found_are_told_apart_by_no
     }
     assert_eq!(errors[0], errors[1]);
     assert_eq!(errors[0]["data"]["code"], "not_found");
-    // It is said again on every connection, also by a process that has just begun.
+    // The setting is sent again on every connection, even by a newly started process.
     let store = bench.kill(CAROL);
     bench.start(CAROL, store);
     bench.advance(10_000);
@@ -190,7 +190,7 @@ fn an_address_that_nobody_has_and_one_that_may_not_be_found_are_told_apart_by_no
     assert_eq!(preview.unwrap(), json!({"found": true}));
 }
 
-/// What a daemon told the directory about being found.
+/// Returns the discoverability values that a daemon sent to the directory.
 fn discoverable(bench: &Bench, at: usize) -> Vec<bool> {
     use messaging_wire::directory::DirAsk;
     let heard = bench.directory.as_ref().unwrap().heard.iter().filter(|(from, _)| *from == at);
@@ -261,7 +261,7 @@ fn a_stranger_with_many_devices_waits_once() {
     let mut bench = Bench::of_directory(&THREE);
     let second = bench.join("alice@example.org", "server");
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-    // The relay lets none of these pass; a relay that is of one mind with them does.
+    // An honest relay would block all of these, but a colluding one delivers them.
     for number in 0..30 {
         let message = json!({
             "messageId": format!("01HF7YAT00AAAAAAAAAAAAAA{number:02}"), "role": "ROLE_USER",
@@ -301,7 +301,7 @@ fn two_hundred_strangers_wait_and_no_more() {
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     assert_eq!(state(&mut bench, ALICE, CAROL), "refused");
     assert_eq!(bench.count(CAROL, "SELECT count(*) FROM contact_requests"), 200);
-    // Whoever is known writes as before.
+    // A known contact can still write.
     let bob = bench.person(BOB);
     let open = json!({"subject": {"person": bob}, "chat": "open"});
     bench.wait(CAROL, CONN, "grant.set", open).unwrap();

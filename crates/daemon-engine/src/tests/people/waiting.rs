@@ -1,4 +1,4 @@
-//! Mail that the relay paces, and calls while the relay is down or silent.
+//! Tests mail that the relay rate-limits, and calls while the relay is down or unresponsive.
 //! Spec: §15.10, §11
 
 use messaging_core::code::Code;
@@ -14,7 +14,7 @@ fn waiting(bench: &mut Bench, line: &Value) -> Value {
 fn paced_mail_says_why_it_waits_delays_nobody_else_and_goes_when_its_target_writes() {
     let mut bench = Bench::of_directory(&THREE);
     let open = json!({"subject": {"person": bench.person(ALICE)}, "chat": "open"});
-    // A grant alone would send a card, which is an answer.
+    // Setting a grant would send a card, which counts as an answer.
     for _ in 0..20 {
         write(&mut bench, ALICE, CAROL, "hello?").unwrap();
     }
@@ -38,7 +38,7 @@ fn without_the_relay_no_call_waits_and_mail_to_a_known_person_is_queued() {
     get(&mut bench, ALICE, &bob).unwrap();
     bench.relay.up = false;
     bench.cut(ALICE);
-    // What is known of Bob is too old for a first message now.
+    // Bob's cached record is now too old for a first message.
     bench.advance(3_600_000);
     let line = json!({"conversation": format!("dm:{bob}"), "text": "later"});
     bench.call(ALICE, CONN, "person.send", line).unwrap();

@@ -36,7 +36,7 @@ impl Recording {
         Ms(self.json("time").as_u64().unwrap() + 1_000)
     }
 
-    /// Reads the signing key that is a member of a JSON file.
+    /// Reads a signing key from a field of a JSON file.
     pub(super) fn key(&self, file: &str, member: &str) -> SigningKey {
         let seed = b64::decode(self.json(file)[member].as_str().unwrap()).unwrap();
         SigningKey::from_seed(&seed.try_into().unwrap())
@@ -96,7 +96,7 @@ impl Recording {
         assert!(count > 5, "{file} is nearly empty");
     }
 
-    /// Returns a stored file's id and key, as its message has them.
+    /// Returns a stored file's id and key, as given in its message.
     pub(super) fn file(&self, name: &str) -> StoredFile {
         let files: Vec<StoredFile> = serde_json::from_value(self.json("files.json")).unwrap();
         files.into_iter().find(|file| file.name.as_untrusted() == name).unwrap()
@@ -110,7 +110,7 @@ pub(super) fn decrypt(file: &StoredFile, mut bytes: Vec<u8>) -> String {
     String::from_utf8(bytes).unwrap()
 }
 
-/// Checks that `new` has every value of `old`. Members may be added.
+/// Checks that `new` has every value of `old`. Fields may be added.
 pub(super) fn contains(new: &Value, old: &Value, path: &str) {
     // Presence is not stored, and the daemon's own sentences may be reworded.
     const VOLATILE: [&str; 2] = ["online", "sentence"];

@@ -1,4 +1,4 @@
-//! Delegation: chains that narrow, and those that are refused before they leave.
+//! Tests delegation: chains that narrow, and chains that are refused before they are sent.
 
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ fn team(names: &[(&str, &str)]) -> (Bench, Vec<Session>) {
     (bench, sessions)
 }
 
-/// Asks on behalf of a task.
+/// Requests a task on behalf of another.
 fn hand_on(bench: &mut Bench, from: &Session, to: &str, of: &Asked, more: Value) -> Value {
     let mut wish = json!({"taskId": of.task});
     for (name, value) in more.as_object().unwrap() {
@@ -43,11 +43,12 @@ fn a_chain_shows_who_asked_whom_and_only_narrows() {
     assert_eq!(chain["addresses"], json!(["alice/api@laptop", "bob/api@desk", "carol/api@pc"]));
     assert_eq!((&chain["depth"], &chain["maxDepth"]), (&json!(2), &json!(3)));
     assert_eq!(chain["scope"], json!(["read", "repo:x"]));
-    // The requester's record holds the chain it sent, and the item the chain it came with.
+    // The requester's record has the chain that it sent, and the inbox item has the chain that it
+    // arrived with.
     assert_eq!(record(&mut bench, &s[1], &second)["chain"], chain);
     let items = bench.ask(&s[2], "inbox.list", json!({})).unwrap();
     assert_eq!(items["items"][0]["chain"], chain);
-    // A fresh request of the same session is a root of its own.
+    // A new request from the same session starts its own chain.
     let fresh = asked(&request(&mut bench, &s[1], "carol/api", "x", json!({})));
     bench.advance(1_000);
     assert_eq!(record(&mut bench, &s[2], &fresh)["chain"]["depth"], 1);
@@ -64,7 +65,7 @@ fn what_the_recipient_would_refuse_is_not_sent() {
     let refused = [
         (json!({"scope": ["read", "write"]}), "dave/api"),
         (json!({"maxDepth": 4}), "dave/api"),
-        // It comes round to who asked.
+        // The chain would loop back to an earlier requester.
         (json!({}), "alice/api"),
         (json!({}), "bob/api"),
     ];
@@ -89,7 +90,7 @@ fn what_the_recipient_would_refuse_is_not_sent() {
         0
     );
     let third = hand_on(&mut bench, &s[2], "dave/api", &second, json!({}));
-    // Three grants are what its narrowest grant allows.
+    // The chain's narrowest grant allows only three grants.
     let fourth = hand_on(&mut bench, &s[3], "erin/api", &asked(&third), json!({}));
     assert_eq!(code(&fourth), "forbidden");
 }
@@ -156,6 +157,6 @@ fn a_chain_that_ended_or_lost_a_signer_goes_no_further() {
     bench.advance(1_000);
     let result = hand_on(&mut bench, &s[2], "alice/api", &first, json!({}));
     assert_eq!(code(&result), "not_member");
-    // What was recorded stays as it was verified.
+    // The recorded chain stays as it was verified.
     assert_eq!(record(&mut bench, &s[2], &first)["chain"]["depth"], 1);
 }

@@ -1,4 +1,5 @@
-//! How tasks end: by their executor, by a cancel, by silence, or because nobody ever received them.
+//! Tests how tasks end: by their executor, by a cancel, by a timeout, or because they were never
+//! received.
 
 use messaging_core::code::Code;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
@@ -77,7 +78,7 @@ fn a_cancel_that_meets_the_end_on_its_way_changes_nothing() {
     assert_eq!(cancel["from"]["agent"], "api");
     assert_eq!(cancel["replyTo"], json!(asked.request));
     assert_eq!(pair.bench.answer_to(1, 0, &cancel).as_deref(), Some("delivered"));
-    // The other way round: the executor hears of the cancel first, and its completion is refused.
+    // The reverse order: the executor receives the cancel first, and its completion is refused.
     let asked = pair.ask("y");
     pair.cancel(&asked);
     let late = pair.update(&asked, json!({"state": "TASK_STATE_COMPLETED"}));
@@ -159,7 +160,7 @@ fn a_request_that_nobody_took_in_time_has_failed() {
         assert_eq!(record["status"]["message"]["parts"][0]["text"], text);
         assert_eq!(record["delivery"]["stage"], "expired");
         assert_eq!(pair.events(0), ["peer FAILED status"]);
-        // The executor comes back, and has nothing.
+        // The executor comes back, and has no task.
         pair.bench.relay.up = true;
         pair.bench.start(1, store);
         pair.bench.advance(60_000);
@@ -170,12 +171,12 @@ fn a_request_that_nobody_took_in_time_has_failed() {
 #[test]
 fn an_executor_that_speaks_after_its_request_expired_changes_no_state() {
     let mut pair = Pair::new();
-    // The request reaches Bob, and nothing of what Bob says reaches Alice.
+    // The request reaches Bob, but none of Bob's updates reach Alice.
     let asked = pair.ask("x");
     let store = pair.bench.kill(0);
     pair.say_alone(&asked, "WORKING");
     let store = crate::tests::bench::write(store, |tx| {
-        // As if Alice had never heard that it was relayed.
+        // Simulate that Alice's record never got past `relayed`.
         tx.execute("UPDATE sent SET stage = 'relayed', settled_at = NULL, exp = ts", ())?;
         tx.execute("UPDATE tasks SET delivery = json_set(delivery, '$.stage', 'relayed')", ())
             .map(drop)
@@ -269,7 +270,7 @@ fn results_that_expired_before_the_end_did_still_arrive() {
             let end = pair.sent(1, "task").pop().unwrap();
             pair.bench.deliver(0, &end);
         }
-        // The results have expired, the end has not.
+        // The artifacts have expired, but the final status has not.
         pair.bench.advance(TTL_MS - DAY + 2 * CLOCK_SKEW_MS);
         pair.alice = pair.bench.resume(&pair.alice);
         pair.bob = pair.bench.resume(&pair.bob);
@@ -328,7 +329,7 @@ fn ended_tasks_go_after_their_days_and_open_ones_stay() {
 }
 
 impl Pair {
-    /// The executor says a state while the requester's daemon is down.
+    /// Reports a state as the executor while the requester's daemon is down.
     fn say_alone(&mut self, asked: &Asked, state: &str) {
         let state = json!({"state": format!("TASK_STATE_{state}")});
         super::update(&mut self.bench, &self.bob, asked, state).unwrap();

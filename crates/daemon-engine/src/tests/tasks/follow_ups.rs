@@ -1,4 +1,4 @@
-//! What a requester says after its request.
+//! Tests a requester's follow-ups.
 
 use messaging_core::ids::Ulid;
 use serde_json::json;
@@ -34,7 +34,7 @@ fn a_follow_up_joins_the_task_on_both_sides_and_its_stage_is_known() {
     pair.bench.ask(&pair.bob, "item.read", json!({"id": sent["envelopeId"]})).unwrap();
     let [requester, _] = pair.records(&asked);
     assert_eq!(requester["followUps"][0]["stage"], "read");
-    // The request was not answered by it.
+    // The follow-up does not count as a reply to the request.
     assert_ne!(requester["delivery"]["stage"], "replied");
     let list = pair.bench.ask(&pair.alice, "task.list", json!({})).unwrap();
     for absent in ["followUps", "history", "request", "artifacts"] {
@@ -98,7 +98,7 @@ fn a_repeated_call_gets_its_first_result_though_the_task_has_ended_since() {
         pair.bench.ask(&pair.bob, "msg.send", handed_on("k")).unwrap(),
     ];
     assert_eq!(again, first);
-    // What was not sent before is too late.
+    // A new message, as opposed to a retry, is too late.
     for (session, params) in [(&pair.alice, further("new")), (&pair.bob, handed_on("new"))] {
         assert_eq!(pair.bench.ask(session, "msg.send", params), Err("invalid_state".into()));
     }

@@ -1,4 +1,4 @@
-//! A task between two sessions of one machine, without a relay.
+//! Tests a task between two sessions on one device, without a relay.
 
 use serde_json::json;
 

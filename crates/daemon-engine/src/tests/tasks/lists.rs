@@ -45,7 +45,7 @@ fn a_list_is_filtered_and_most_recently_updated_first() {
 #[test]
 fn pages_follow_one_another_without_a_gap() {
     let mut pair = Pair::new();
-    // All in one millisecond: only the id tells them apart.
+    // All are created in one millisecond, so only the id orders them.
     for _ in 0..7 {
         request(&mut pair.bench, &pair.alice, "bob/web", "x", json!({}));
     }

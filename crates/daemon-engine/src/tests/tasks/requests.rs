@@ -1,4 +1,4 @@
-//! A request: both records, what clients hear, and what is refused.
+//! Tests a task request: both records, the events that clients get, and refusals.
 
 use serde_json::json;
 
@@ -46,7 +46,7 @@ fn both_sides_record_a_request() {
     assert_eq!((&inbox["kind"], &inbox["taskId"]), (&json!("task"), &json!(asked.task)));
     assert_eq!(inbox["chain"], executor["chain"]);
     assert_eq!(pair.events(1), ["peer SUBMITTED -"]);
-    // The request is read like any item, and that shows.
+    // The request is read like any item, and the requester sees that stage.
     pair.bench.ask(&pair.bob, "item.read", json!({"id": asked.request})).unwrap();
     assert_eq!(pair.records(&asked)[0]["delivery"]["stage"], "read");
     assert!(pair.bench.relay.all_acked());
@@ -67,7 +67,7 @@ fn who_takes_a_task_over_has_its_request_and_how_it_may_run() {
         (&found["item"]["stage"], &found["item"]["consent"]),
         (&json!("read"), &json!("guarded"))
     );
-    // What has ended stays with the old one.
+    // An ended task's request stays with the old session.
     let gone = pair.bench.ask(&next, "inbox.get", json!({"id": ended.request}));
     assert_eq!(gone, Err("not_found".into()));
 }
@@ -75,7 +75,7 @@ fn who_takes_a_task_over_has_its_request_and_how_it_may_run() {
 #[test]
 fn a_terminal_takes_no_task_and_may_ask_for_one() {
     let mut pair = Pair::new();
-    // Two presences are two seconds apart: Alice's machine cannot know the second session yet.
+    // Presences are two seconds apart, so Alice's device cannot know the second session yet.
     pair.bench.session(1, "first", json!({}));
     let terminal = pair.bench.session(1, "cli", json!({"agent": "cli"}));
     let result = request(&mut pair.bench, &pair.alice, "bob/cli@desk", "do this", json!({}));
@@ -91,7 +91,7 @@ fn a_terminal_takes_no_task_and_may_ask_for_one() {
     assert_eq!(pair.bench.count(1, "SELECT count(*) FROM tasks"), 0);
     assert_eq!(pair.bench.count(1, "SELECT count(*) FROM inbox"), 0);
 
-    // Once it does, it says so at once, and no task is made.
+    // Once Alice's device knows the session, it refuses at once and creates no task.
     pair.bench.advance(3_000);
     let params = json!({"to": "bob/cli", "kind": "task", "parts": [{"text": "do this"}]});
     assert_eq!(pair.bench.ask(&pair.alice, "msg.send", params), Err("refused".into()));
@@ -132,7 +132,7 @@ fn a_repeated_call_asks_once() {
 fn a_task_is_asked_for_once_under_its_id() {
     let (mut pair, asked) = Pair::asked();
     let first = pair.sent(0, "message").remove(0);
-    // The same request in another envelope: its chain holds, its task is known.
+    // The same request in another envelope: its chain is valid, but its task already exists.
     let payload = pair.bench.opened(1, &first);
     let mut env = first.clone();
     env["id"] = json!("01ARZ3NDEKTSV4RRFFQ69G5FAV");
@@ -141,7 +141,7 @@ fn a_task_is_asked_for_once_under_its_id() {
     pair.bench.advance(1_000);
     assert_eq!(pair.bench.answer_to(1, 0, &env).as_deref(), Some("rejected invalid_request"));
     assert_eq!(pair.records(&asked)[1]["requestId"], json!(asked.request));
-    // And the first one again is seen already.
+    // A replay of the first envelope is already marked as seen.
     pair.bench.deliver(1, &first);
     assert_eq!(pair.bench.count(1, "SELECT count(*) FROM inbox"), 1);
 }

@@ -1,4 +1,5 @@
-//! The person can stop any task of their device, and every task ends without them too.
+//! Tests that the person can stop any task on their device, and that every task also ends without
+//! their action.
 //! Spec: §6.2, §6.3
 
 use serde_json::{Value, json};
@@ -9,7 +10,7 @@ use crate::tests::bench::CONN;
 const DAY: u64 = 86_400_000;
 
 impl Pair {
-    /// A call of a device's person.
+    /// Makes a call as a device's person.
     fn person(&mut self, at: usize, method: &str, params: Value) -> Value {
         self.bench.admin(at);
         let answer = self.bench.call(at, CONN, method, params).unwrap();

@@ -1,4 +1,5 @@
-//! What the executor says, and that the requester follows in whatever order it arrives.
+//! Tests the executor's updates, and that the requester applies them correctly in any order of
+//! arrival.
 
 use messaging_core::envelope::SealedType;
 use messaging_core::ids::Ulid;
@@ -48,7 +49,7 @@ fn work_goes_from_request_to_result() {
     expected.push("status");
     assert_eq!(kinds, expected);
     assert!(pair.events(1).iter().all(|event| event.starts_with("local")));
-    // Every update answers the request, names the session that works, and is acknowledged.
+    // Every update replies to the request, names the executing session, and is acknowledged.
     for env in pair.sent(1, "task") {
         assert_eq!(env["replyTo"], json!(asked.request));
         assert_eq!(env["from"]["agent"], "web");
@@ -92,7 +93,7 @@ fn every_transition_is_as_the_table_says() {
                 }
             }
             pair.state(&asked);
-            // Slowly enough for the loop guard.
+            // Slow enough to stay under the loop guard.
             pair.bench.advance(25_000);
         }
     }
@@ -147,7 +148,7 @@ fn only_the_executor_updates_and_only_the_requester_cancels() {
     assert_eq!(pair.bench.ask(&pair.alice, "task.get", wrong), Err("not_found".into()));
 }
 
-/// An update that a member's machine makes up.
+/// Delivers an update forged by a member's device.
 fn forged(pair: &mut Pair, from: usize, to: usize, reply_to: &str, payload: Value) -> Value {
     let kind = if payload.get("status").is_some() {
         SealedType::TaskStatus
@@ -223,7 +224,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
         for env in &sent {
             assert_eq!(pair.bench.answer_to(0, 1, env).as_deref(), Some("delivered"));
         }
-        // What comes after the end, sent after it, changes nothing.
+        // An update sent after the task ended changes nothing.
         let before = pair.records(&asked);
         let late =
             json!({"taskId": asked.task, "contextId": "c", "artifact": artifact("late", "x")});
@@ -255,7 +256,7 @@ fn a_record_has_bounds_and_says_so_before_anything_is_sent() {
     let sends = pair.sent(1, "task").len();
     let big = json!({"artifact": artifact("a", &"x".repeat(524_288))});
     assert_eq!(pair.update(&asked, big), Err("too_large".into()));
-    // A state that would be fine does not go without its result.
+    // A valid state is not applied if its artifact is rejected.
     let both =
         json!({"state": "TASK_STATE_COMPLETED", "artifact": artifact("a", &"x".repeat(524_288))});
     assert_eq!(pair.update(&asked, both), Err("too_large".into()));

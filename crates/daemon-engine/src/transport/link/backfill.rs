@@ -1,8 +1,9 @@
 //! Sends roster entries to a relay that was restored from an older backup.
 //! Spec: §4 "Sequencing and forks", §7 "Welcome, client side"
 //!
-//! Entries go one at a time, and each answer gives the relay's head, so several devices share the
-//! work. Meanwhile mail is received but not sent, because the relay refuses an unknown head.
+//! Entries are sent one at a time, and each answer gives the relay's head, so several devices can
+//! share the work. Meanwhile mail is received but not sent, because the relay refuses an unknown
+//! head.
 
 use messaging_core::code::Code;
 use messaging_core::ids::Req;
@@ -18,16 +19,16 @@ use crate::turn::ctx::Ctx;
 /// The roster entries that the relay is missing: all after one position.
 #[derive(Debug)]
 pub(super) struct Lack {
-    /// The relay's newest entry.
+    /// The sequence number of the relay's newest entry.
     after: u64,
-    /// The frame that gave the next one back; none when there was no room for it.
+    /// The request that sent the next entry. `None` if the rate limit delayed it.
     req: Option<Req>,
-    /// When it is given back again.
+    /// When to send that entry again.
     again: Mono,
 }
 
 impl Lack {
-    /// Whether an answer to `req` is about an entry that was given back.
+    /// Whether `req` is the pending backfill request.
     pub(super) fn awaits(&self, req: &Req) -> bool {
         self.req.as_ref() == Some(req)
     }
@@ -40,13 +41,13 @@ impl Link {
         self.is_ready() && self.lack.is_none()
     }
 
-    /// When an entry is to be given back again.
+    /// Returns when the next backfill attempt is due.
     pub(super) fn gives_back_at(&self) -> Option<Mono> {
         self.lack.as_ref().filter(|_| self.is_ready()).map(|lack| lack.again)
     }
 }
 
-/// Gives the entry behind number `after` back to the relay, whose newest one that is.
+/// Sends the relay the entry that follows `after`, which is the relay's newest.
 pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: u64) {
     if engine.link.lack.is_none() {
         engine.link.report(cx, BEHIND);
@@ -68,7 +69,8 @@ pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: 
     engine.link.lack = Some(Lack { after, req, again });
 }
 
-/// Gives back what is due: an older relay has not answered, or a member who may hand in what this one may not has come since.
+/// Retries the backfill when due. An older relay may not have answered, or another member may since
+/// have sent an entry that this device may not send.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let is_due = engine.link.gives_back_at().is_some_and(|at| at <= cx.mono());
     let after = engine.link.lack.as_ref().filter(|_| is_due).map(|lack| lack.after);
@@ -77,7 +79,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// The relay has an entry back, and perhaps more of them by now.
+/// Handles the relay's confirmation of a backfilled entry. The relay may have more entries by now.
 pub(super) fn taken(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -90,7 +92,8 @@ pub(super) fn taken(
     roster::catch_up(engine, cx, &ok.head)
 }
 
-/// The relay refused an entry that was given back. Unless its chain went another way, it is tried again.
+/// Handles the relay's rejection of a backfilled entry. The entry is retried unless the relay's
+/// chain has diverged.
 pub(super) fn refused(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -104,12 +107,12 @@ pub(super) fn refused(
     roster::contradicted(engine, cx, after.saturating_add(1))
 }
 
-/// The relay lacks nothing, or nothing that can be given back.
+/// Ends the backfill, because the relay lacks nothing that this device can send.
 pub(super) fn over(link: &mut Link) {
     link.lack = None;
-    // Reported for as long as it lasts.
+    // The error is reported only while the relay is behind.
     link.last_error = link.last_error.filter(|error| error.words != BEHIND);
 }
 
-/// Between two tries to give the same entry back.
+/// The delay between two attempts to backfill the same entry, in ms.
 const AGAIN_MS: u64 = 60_000;

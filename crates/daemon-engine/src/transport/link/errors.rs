@@ -10,17 +10,18 @@ use crate::turn::input::LinkFault;
 /// A reason for not reaching the relay that waiting does not fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// The two clocks are too far apart, or a certificate is not valid at the time of this one.
+    /// The two clocks are too far apart, or a certificate is not valid at this device's current
+    /// time.
     Clock,
-    /// The proxy did not let the connection through.
+    /// The proxy refused the connection.
     ProxyRefused,
-    /// The proxy wants a user and a password, or others.
+    /// The proxy requires credentials, or rejected the given ones.
     ProxyPassword,
-    /// The proxy is not there, or named in a way that is not understood.
+    /// The proxy is unreachable, or its address is invalid.
     ProxyUnusable,
     /// The relay's certificate has an unknown issuer.
     CertificateUnknown,
-    /// The relay's certificate is for another name, or none.
+    /// The relay's certificate is for another host name, or is invalid.
     CertificateWrong,
     /// The relay's certificate has expired.
     CertificateExpired,
@@ -38,13 +39,13 @@ pub enum Cause {
     OtherKey,
     /// The directory at this address is not the one that the home joined.
     OtherDirectory,
-    /// The directory's operator has suspended this person, or cut this device off.
+    /// The directory's operator has suspended this person or this device.
     Suspended,
-    /// The directory holds this device's mail back until it signs in again.
+    /// The directory withholds this device's mail until the device signs in again.
     SignInLapsed,
 }
 
-/// The cause behind the words of `relay.lastError`; none when there is nothing to do but wait.
+/// Returns the cause for a `relay.lastError` text, or `None` if waiting is the only remedy.
 #[must_use]
 pub fn cause_of(words: &str) -> Option<Cause> {
     use LinkFault as Fault;
@@ -88,9 +89,9 @@ pub fn cause_of(words: &str) -> Option<Cause> {
 
 /// The relay refused the hello's timestamp.
 const FAR_APART: &str = "the relay's clock differs too much from this device's";
-/// The relay's database is an older copy.
+/// The relay's database was restored from an older backup.
 pub(super) const BEHIND: &str = "the relay's roster is behind this device's";
-/// A relay that could pass a hello on.
+/// The relay claims another origin, so it could forward a hello to that relay.
 pub(super) const OTHER_ORIGIN: &str =
     "the relay calls itself by a different address (its --relay-id) than the one you connected to";
 
@@ -108,7 +109,7 @@ pub(super) fn of_directory(code: Code, is_hello: bool) -> Option<&'static str> {
     }
 }
 
-/// Why a link ended.
+/// Describes why a link ended.
 pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str {
     match code {
         Some(CloseCode::AuthFailed) => "the relay refused this device",
@@ -122,7 +123,7 @@ pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str 
     }
 }
 
-/// Why a hello was refused.
+/// Describes why a hello was refused.
 pub(crate) fn of_hello(code: Code) -> &'static str {
     match code {
         Code::NotMember => TURNED_AWAY,
@@ -142,7 +143,8 @@ pub(super) fn of_error(code: Code) -> &'static str {
     }
 }
 
-/// `relay.lastError` of a home that cannot recover, because its settings were written before they held the team's id.
+/// The `relay.lastError` of a home that cannot recover, because its settings predate the stored
+/// team id.
 pub(crate) const NO_TEAM_ID: &str = "config.json does not name the team";
 
 #[cfg(test)]

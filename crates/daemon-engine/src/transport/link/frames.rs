@@ -21,7 +21,7 @@ use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::LinkId;
 
-/// A text frame came.
+/// Handles a text frame from the relay.
 pub(crate) fn frame(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -90,7 +90,7 @@ fn challenged(
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     let url = engine.link.guest.clone().or_else(|| place(engine));
-    // A relay that names another origin could pass this hello on to it.
+    // A relay that claims another origin could forward this hello to that relay.
     if !url.is_some_and(|url| is_same_relay(url.as_str(), &challenge.relay)) {
         return fail(engine, cx, errors::OTHER_ORIGIN, Wait::Long);
     }
@@ -111,14 +111,14 @@ fn challenged(
     Ok(())
 }
 
-/// The `hello` frame of this machine as a member of its team.
+/// Builds this device's `hello` frame as a team member.
 pub(crate) fn hello(engine: &DaemonEngine, challenge: &Challenge, now: Ms) -> Option<String> {
     let signing = &engine.ready().ok()?.keys.identity.signing;
     let hello = Hello::sign(challenge, engine.realm.id()?, now, signing).ok()?;
     Some(ClientFrame::Hello(hello).print())
 }
 
-/// The relay accepted the `hello`, and with it this device's clock.
+/// Records that the relay accepted the `hello`, which also confirms this device's clock.
 fn admitted(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     engine.link.become_phase(cx, Phase::Welcomed { at: cx.mono(), roster_first: true });
     engine.link.turned_away = false;
@@ -139,7 +139,7 @@ fn welcomed(
     roster::catch_up(engine, cx, &welcome.head)
 }
 
-/// The roster is up to the welcome, or the relay's up to this machine's: envelopes may flow.
+/// Marks the link as ready for envelopes, once this device's roster and the relay's have caught up.
 pub(crate) fn ready(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if let Phase::Welcomed { roster_first, .. } = &mut engine.link.phase {
         *roster_first = false;
@@ -179,7 +179,8 @@ fn served(
     }
 }
 
-/// Takes an error frame after the welcome. A directory sends one before a sign-in lapses, and another when it has.
+/// Handles an error frame after the welcome. A directory sends one before a sign-in lapses, and
+/// another once it has.
 fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
     let is_directory = engine.realm.directory().is_some();
     if !(is_directory && code == Code::AdmissionInvalid) {
@@ -205,7 +206,7 @@ fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result
     notices::alert(engine, cx, alert)
 }
 
-/// Whether `req` named an entry that was given back to the relay.
+/// Whether `req` is the pending backfill request.
 fn gave_back(link: &Link, req: &Req) -> bool {
     link.lack.as_ref().is_some_and(|lack| lack.awaits(req))
 }

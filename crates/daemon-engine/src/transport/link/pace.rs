@@ -5,7 +5,8 @@ use messaging_core::bucket::TokenBucket;
 use messaging_core::limits::{RELAY_BYTES_PER_MINUTE, RELAY_FRAMES_PER_MINUTE};
 use messaging_core::time::Mono;
 
-/// The remaining budget at the relay. The relay counts across connections, so this outlives them.
+/// The remaining budget at the relay. It outlives a connection, because the relay counts across
+/// connections.
 #[derive(Debug)]
 pub(super) struct Pace {
     frames: TokenBucket,
@@ -29,8 +30,8 @@ impl Pace {
         let _ = self.bytes.take(bytes as u64, now);
     }
 
-    /// How long an envelope of so many bytes has to wait, in ms: some of the budget is kept for acks and requests, which
-    /// cannot wait.
+    /// Returns how long an envelope of `bytes` bytes must wait, in ms. Part of the budget is
+    /// reserved for acks and requests, which cannot wait.
     pub(super) fn wait_for(&self, bytes: u64, now: Mono) -> u64 {
         let frames = self.frames.wait_for(1 + KEPT_FRAMES, now);
         frames.max(self.bytes.wait_for(bytes + KEPT_BYTES, now))
@@ -38,7 +39,7 @@ impl Pace {
 }
 
 const MINUTE_MS: u64 = 60_000;
-/// Ten seconds' worth: frames that a stalled network hands over in one piece count at once.
+/// Ten seconds of frames, because frames delayed by a network stall reach the relay all at once.
 const KEPT_FRAMES: u64 = 100;
 const KEPT_BYTES: u64 = 2 * 1_048_576;
 
@@ -46,7 +47,7 @@ const KEPT_BYTES: u64 = 2 * 1_048_576;
 mod tests {
     use super::*;
 
-    /// Envelopes that may leave one behind the other without a wait.
+    /// Returns how many envelopes can be sent back to back without a wait.
     fn burst(pace: &mut Pace, bytes: usize, now: Mono) -> u64 {
         let mut sent = 0;
         while pace.wait_for(bytes as u64, now) == 0 {
@@ -80,7 +81,7 @@ mod tests {
         for _ in 0..2 * RELAY_FRAMES_PER_MINUTE {
             pace.said(100, start);
         }
-        // The budget is not overdrawn: what went out past it does not count against later mail.
+        // The budget cannot go negative, so frames sent beyond it do not delay later mail.
         assert_eq!(pace.wait_for(100, start), (1 + KEPT_FRAMES) * 100);
     }
 }

@@ -20,11 +20,11 @@ use crate::transport::link::Link;
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 
-/// A page that was asked for.
+/// A pending request for a roster page.
 #[derive(Debug)]
 pub(super) struct Sync {
     pub(super) req: Req,
-    /// When it is overdue.
+    /// The deadline for the page.
     pub(super) by: Mono,
     plan: Plan,
 }
@@ -32,20 +32,21 @@ pub(super) struct Sync {
 /// The state of a roster fetch.
 #[derive(Clone, Copy, Debug)]
 struct Plan {
-    /// The page that is due starts after this entry.
+    /// The requested page starts after this sequence number.
     after: u64,
-    /// The number to reach.
+    /// The sequence number to reach.
     target: u64,
-    /// The number to reach when it was first asked for. What lies past it the relay may not have had then.
+    /// The target at the time of the first request. The relay may not have had later entries then.
     asked: u64,
     /// The remaining page limit, so that a relay cannot keep a client paging for ever.
     pages: u64,
-    /// Only to see whether the relay has another entry than this chain: nothing new can come of it.
+    /// Whether the fetch only checks if the relay's entry differs from this chain's. It yields no
+    /// new entries.
     probe: bool,
 }
 
-/// Compares the relay's head with the chain, after a welcome and after each entry that was given back. What one side lacks it
-/// gets from the other. Spec: §7 "Welcome, client side"
+/// Compares the relay's head with the local chain, after a welcome and after each backfilled entry.
+/// Whichever side is behind gets the missing entries. Spec: §7 "Welcome, client side"
 pub(super) fn catch_up(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -86,10 +87,11 @@ pub(super) fn contradicted(
     Ok(())
 }
 
-/// Fetches the entries up to `target`, for an envelope whose sender has seen them. One that is under way goes on first.
+/// Fetches the entries up to `target`, for an envelope whose sender has seen them. A fetch in
+/// progress finishes first.
 pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u64) {
     match &mut engine.link.sync {
-        // A delivery that waits longer than a probe asks again.
+        // A delivery that is still waiting after the probe requests the entries again.
         Some(Sync { plan, .. }) if plan.probe => {}
         Some(Sync { plan, .. }) => plan.target = plan.target.max(target),
         None => {
@@ -99,12 +101,12 @@ pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u
     }
 }
 
-/// Fetches what is new, after the relay refused an envelope for its head.
+/// Fetches new entries after the relay rejected an envelope's head.
 pub(crate) fn sync_for_outbox(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     sync_past_head(engine, cx);
 }
 
-/// Fetches what is new, after the relay refused an entry for its head.
+/// Fetches new entries after the relay rejected an entry's head.
 pub(crate) fn sync_for_append(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     sync_past_head(engine, cx);
 }
@@ -120,7 +122,8 @@ fn ask(link: &mut Link, cx: &mut Ctx<'_, '_>, after: u64, target: u64) {
     request(link, cx, plan);
 }
 
-/// Asks for the relay's entry at `seq`: should this chain have another one there, members were shown two histories.
+/// Requests the relay's entry at `seq`. If it differs from this chain's, members were shown two
+/// histories.
 fn probe(link: &mut Link, cx: &mut Ctx<'_, '_>, seq: u64, asked: u64) {
     let after = seq.saturating_sub(1);
     request(link, cx, Plan { after, target: seq, asked, pages: 1, probe: true });
@@ -134,7 +137,7 @@ fn request(link: &mut Link, cx: &mut Ctx<'_, '_>, plan: Plan) {
     link.sync = Some(Sync { req, by, plan });
 }
 
-/// Entries came: a page that was asked for, or a broadcast.
+/// Handles roster entries from a requested page or a broadcast.
 pub(super) fn page(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -168,7 +171,7 @@ fn take_page(
                 return finish(engine, cx, plan.asked);
             }
             Entered::Refused(Failure { code: Code::RosterConflict, .. }) => {
-                // It follows another entry than this chain's last one.
+                // The entry's predecessor is not this chain's last entry.
                 let own = engine.realm.head().map_or(0, |head| head.seq);
                 probe(&mut engine.link, cx, own, plan.asked);
                 return Ok(());
@@ -178,12 +181,13 @@ fn take_page(
             }
         }
         if !matches!(engine.link.phase, Phase::Welcomed { .. }) {
-            // The entry removed this machine: the link is closed.
+            // The entry removed this device, so the link is closed.
             return Ok(());
         }
     }
     if plan.probe && plan.after >= plan.target {
-        // The last entry is the same: what the relay sent after it is none of the team's.
+        // The last entry matches, so what the relay sent after it does not belong to the team's
+        // chain.
         return fail(engine, cx, JUNK, Wait::Long);
     }
     let last = page.entries.last().and_then(|raw| raw.get("seq")).and_then(Value::as_u64);
@@ -237,5 +241,5 @@ const FORK: &str = "the relay showed two histories of the team";
 const CONTRADICTS: &str = "the relay's roster contradicts this device's";
 const WITHHELD: &str = "the relay did not send all requested roster entries";
 const JUNK: &str = "the relay sent a roster entry that failed verification";
-/// For the relay to send one page.
+/// The timeout for the relay to send one page, in ms.
 const PAGE_MS: u64 = 30_000;

@@ -2,8 +2,8 @@
 //! the relay for ever.
 //! Spec: §7 (close 4004); ours: the specification names no alarm for a home that runs twice
 //!
-//! A replacement of the current link always comes from another process with the same keys. Three
-//! within ten minutes raise the alarm.
+//! Only another process with the same keys can replace the current link. Three replacements within
+//! ten minutes raise the alarm.
 //!
 //! Copies that run at different times are detected by a presence or envelope with this device's
 //! signature that this home never sent, dated while this process was up. Older ones may predate a
@@ -11,7 +11,7 @@
 
 use messaging_core::time::{Mono, Ms};
 
-/// The last times that another process took this link's place.
+/// The recent times at which another process replaced this link.
 #[derive(Debug, Default)]
 pub(super) struct Twin {
     recent: [Option<Mono>; 3],
@@ -20,7 +20,8 @@ pub(super) struct Twin {
 }
 
 impl Twin {
-    /// Another process took the link's place. Returns whether a twin is at work.
+    /// Records that another process replaced the link. Returns whether a duplicate instance is
+    /// active.
     pub(super) fn replaced(&mut self, now: Mono, wall: Ms) -> bool {
         let stood = self.stands(now);
         self.note(now);
@@ -49,12 +50,12 @@ impl Twin {
         }
     }
 
-    /// Since when a twin is known, while it is at work.
+    /// Returns when the duplicate instance was detected, if it is still active.
     pub(super) fn since(&self, now: Mono) -> Option<Ms> {
         self.since.filter(|_| self.stands(now))
     }
 
-    /// Whether a twin was at work lately.
+    /// Whether a duplicate instance was recently active.
     pub(super) fn stands(&self, now: Mono) -> bool {
         let [.., last] = self.recent;
         self.stands && last.is_some_and(|at| now.since(at) < OVER_MS)
@@ -63,11 +64,13 @@ impl Twin {
 
 pub use messaging_ipc::error::TWIN;
 
-/// The shortest time between two tries while a twin is at work; as much again is added by chance.
+/// The minimum delay between two connection attempts while a duplicate instance is active. Random
+/// jitter adds up to the same again.
 pub(super) const TWIN_WAIT_MS: u64 = 20 * 60_000;
-/// Three replacements within this time are a twin's.
+/// Three replacements within this time indicate a duplicate instance.
 const WINDOW_MS: u64 = 10 * 60_000;
-/// Without a further one for this long, which several tries fit into, the twin is gone.
+/// The duplicate instance counts as gone after this long without a replacement. The period spans
+/// several connection attempts.
 const OVER_MS: u64 = 2 * 3_600_000;
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
-//! Seals again what a wrong clock dated, once the relay has confirmed the clock.
+//! Reseals envelopes that were dated by a wrong clock, once the relay has confirmed the clock.
 //! Spec: §5
 //!
-//! An envelope keeps its id, so it arrives once even if the first copy was taken. It gets new times and a fresh ephemeral key.
+//! An envelope keeps its id, so it is delivered only once even if the first copy was accepted. It
+//! gets new timestamps and a fresh ephemeral key.
 
 use messaging_core::code::Failure;
 use messaging_core::delegation::{DelegationGrant, GrantRequest, extend_chain};
@@ -25,7 +26,7 @@ use crate::turn::ctx::Ctx;
 pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     let rows = outbox::since_misdated(cx.tx, now.plus(CLOCK_SKEW_MS))?;
-    // A millisecond apart, and all before whatever is sent next.
+    // Date the rows a millisecond apart, and all before the next new envelope.
     let mut at = now.minus(rows.len() as u64);
     for row in rows.iter().filter(|row| !engine.outbox.in_flight.contains_key(&row.id)) {
         let old = outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
@@ -36,7 +37,7 @@ pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
                     tasks::set_chain(cx.tx, &task, &summary)?;
                 }
             }
-            // It goes as it is, and the relay decides.
+            // Send the envelope unchanged, and let the relay decide.
             None => outbox::set_misdated(cx.tx, row.seq, false)?,
         }
         at = at.plus(1);
@@ -44,7 +45,8 @@ pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
     Ok(())
 }
 
-/// The same envelope dated `at`; for a task request, also the task and the summary of its new chain.
+/// Reseals an envelope with the date `at`. For a task request, also returns the task and the
+/// summary of its new chain.
 fn again(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -70,7 +72,7 @@ fn again(
     Ok((outbound::seal_as(engine, cx, &letter, Some(envelope.id))?, chain))
 }
 
-/// Replaces the last grant of a chain, which this device dated too.
+/// Re-signs a chain's last grant, which this device also dated.
 fn sign_again(engine: &DaemonEngine, chain: &mut Value, at: Ms) -> Result<(Ulid, Value), Failure> {
     let invalid = Failure::invalid("delegation");
     let mut earlier = chain.as_array().ok_or(invalid)?.clone();

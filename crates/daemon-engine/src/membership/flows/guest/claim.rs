@@ -1,9 +1,9 @@
 //! Completes a join for a device whose keys an admin admits.
 //! Spec: §8.2 "Admitting a machine without a ticket", §3
 //!
-//! The device greets as a member. Once the verified roster lists exactly its keys and names, it
-//! writes, in order: the intent, `identity.json`, the store and the settings; then it erases
-//! `pairing.json`. After a crash the intent, or the next claim, resumes this.
+//! The device sends a hello as a member. Once the verified roster lists exactly its keys and names,
+//! it writes, in order: the intent, `identity.json`, the database and the settings. Then it erases
+//! `pairing.json`. After a crash, the stored intent or the next claim resumes the join.
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
@@ -21,7 +21,8 @@ use crate::transport::link;
 use crate::turn::ctx::{CallResult as Done, Ctx};
 use crate::turn::input::Out;
 
-/// Asks for the place of the keys that wait, for `wait_ms` at most; at least once.
+/// Polls the relay until the pending keys are admitted, for at most `wait_ms`. Always tries at
+/// least once.
 pub(crate) fn claim(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -48,7 +49,8 @@ pub(crate) fn claim(
     Ok(())
 }
 
-/// A conversation ended before the place was there: the next one follows while the caller waits.
+/// Handles a connection that closed before the keys were admitted. Retries while the caller is
+/// still waiting.
 pub(super) fn lost(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -78,7 +80,7 @@ fn is_unknown(guest: &Guest) -> bool {
         && matches!(guest.refused, Some(Code::NotMember | Code::UnknownDevice))
 }
 
-/// The verified roster gives these keys their place: they become the home's.
+/// Saves the admitted keys as the home's identity, once the verified roster lists them.
 pub(super) fn keep(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -92,7 +94,7 @@ pub(super) fn keep(
     Ok(())
 }
 
-/// Ends a claim that is still asking: its keys are dropped.
+/// Ends a claim that is still polling, because its keys are being discarded.
 pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let asks = |guest: &mut Guest| {
         matches!(guest.goal, Goal::Claim { .. })
@@ -106,5 +108,5 @@ pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, cx: &mut Ct
     }
 }
 
-/// Between two greetings.
+/// The delay between two hellos, in ms.
 const BETWEEN_MS: u64 = 2_000;

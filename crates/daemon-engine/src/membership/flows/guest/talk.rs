@@ -44,7 +44,7 @@ pub(in crate::membership::flows) fn challenged(
     }
 }
 
-/// The relay spoke.
+/// Handles a frame from the relay.
 pub(in crate::membership::flows) fn heard(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -96,7 +96,7 @@ pub(in crate::membership::flows) fn heard(
     }
 }
 
-/// Greets as the member that this machine may be.
+/// Sends a hello as a member, which this device may already be.
 fn greet(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -117,7 +117,7 @@ fn greet(
     }
 }
 
-/// Asks for the chain after what is known of it.
+/// Requests the roster entries after the last known one.
 fn ask_page(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -148,7 +148,7 @@ fn ask_page(
     Ok(())
 }
 
-/// A page came: the next one is asked for, or the ticket is redeemed.
+/// Applies a roster page, then requests the next page or redeems the ticket.
 fn paged(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -198,7 +198,7 @@ fn take_page(guest: &mut Guest, page: &RosterPage) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The entry by which the ticket is redeemed on the head that is known.
+/// Signs the entry that redeems the ticket, on the known head.
 fn redeem(guest: &Guest, cx: &Ctx<'_, '_>) -> Result<Value, Failure> {
     let Goal::Join { ticket } = &guest.goal else {
         return Err(Failure::new(Code::Internal, "goal"));
@@ -207,7 +207,7 @@ fn redeem(guest: &Guest, cx: &Ctx<'_, '_>) -> Result<Value, Failure> {
     guest.chain.sign_next(&op, cx.wall(), &guest.keys.identity.signing)
 }
 
-/// Sends an entry, judged first as the relay will judge it: what can be known here needs no answer.
+/// Validates an entry as the relay will, so that local errors need no round trip, and sends it.
 fn append(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -230,7 +230,7 @@ fn append(
     Ok(())
 }
 
-/// Why this machine itself does not send an entry, in words for the person who joins.
+/// Converts a local validation failure to an error for the person who is joining.
 fn judged_here(entry: &Value, failure: Failure) -> Refusal {
     let is_redeem = entry.get("op").and_then(Value::as_str) == Some(REDEEM);
     match failure.code {
@@ -238,7 +238,8 @@ fn judged_here(entry: &Value, failure: Failure) -> Refusal {
         Code::InviteInvalid => {
             Refusal::new(Code::InviteInvalid, "the invite was used, revoked or has expired")
         }
-        // It was signed a moment ago: either this machine's clock is behind or an earlier author's was ahead.
+        // The entry was just signed, so either this device's clock is behind or an earlier author's
+        // was ahead.
         Code::InvalidRequest if failure.at == "ts" => {
             let words = "this device's clock is behind the team's newest roster entry";
             Refusal::new(Code::Expired, words)
@@ -247,7 +248,7 @@ fn judged_here(entry: &Value, failure: Failure) -> Refusal {
     }
 }
 
-/// The relay refused an entry.
+/// Handles the relay's rejection of an entry.
 fn append_refused(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -256,15 +257,16 @@ fn append_refused(
     nack: &Nack,
 ) -> Result<(), StoreError> {
     match (nack.code, &guest.goal) {
-        // A write that the relay reports as failed may have succeeded, so the next connection
-        // greets as a member.
+        // A write that the relay reports as failed may have succeeded, so the next connection sends
+        // a hello as a member.
         (Code::Internal, _) => {
             link::hang_up(engine, cx);
             guest.unsettled = true;
             guest.under_way = true;
             lost(engine, cx, guest)
         }
-        // This very genesis is at the relay: the answer to its first sending was lost. Greeting proves it.
+        // The relay already has this genesis, and the answer to the first attempt was lost. A hello
+        // confirms that.
         (Code::RosterConflict, Goal::Found { .. }) if guest.conflicts < MAX_CONFLICTS => {
             guest.conflicts += 1;
             guest.unsettled = true;
@@ -279,7 +281,7 @@ fn append_refused(
     }
 }
 
-/// As a member: brings the chain up to the welcome.
+/// Syncs the roster as a member, up to the head in the welcome.
 fn sync(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -345,7 +347,8 @@ fn say(link: &mut Link, cx: &mut Ctx<'_, '_>, talk: Talk, frame: &ClientFrame) -
     Talk { frames: talk.frames + 1, by: cx.mono().plus(REPLY_MS), ..talk }
 }
 
-/// A relay's refusal in our own words. Its own trouble is not the caller's fault.
+/// Converts a relay's nack to an error with a local message. The relay's internal errors are not
+/// blamed on the caller.
 pub(in crate::membership::flows) fn refusal(nack: &Nack) -> Refusal {
     match nack.code {
         Code::InviteInvalid => {
@@ -370,11 +373,11 @@ fn inconsistent(words: &'static str) -> Refusal {
 }
 
 const REDEEM: &str = "invite.redeem";
-/// Pages fetched on one connection before a fresh one is made.
+/// The maximum number of pages fetched on one connection before reconnecting.
 const MAX_PAGES_A_TALK: u32 = 7;
-/// How long a guest asks for pages on one connection: a relay hangs up after ten seconds.
+/// How long a guest requests pages on one connection. A relay disconnects it after ten seconds.
 const TALK_MS: u64 = 7_000;
 /// How long an answer may take.
 const REPLY_MS: u64 = 8_000;
-/// How often a redeem is signed again.
+/// How many times a redeem entry is signed again after a conflict.
 const MAX_CONFLICTS: u32 = 3;

@@ -1,4 +1,5 @@
-//! Founding keys, and a machine that an admin adds without a ticket: what is kept, told, refused, and survives a death.
+//! Tests keys prepared for a new team, and admission without a ticket: storage, responses, refusals
+//! and crash recovery.
 
 use messaging_core::ids::MachineId;
 use messaging_core::roster::{Member, Op, Role};
@@ -296,7 +297,8 @@ fn cards_and_tickets_are_not_each_other() {
     assert_eq!(join(&mut bench, at, admit, "desk"), Err("invalid_request".into()));
 }
 
-/// Runs a claim and kills the machine after `steps` steps; then the person repeats the command until it is done.
+/// Runs a claim and kills the device after `steps` steps. The person then repeats the command until
+/// it succeeds.
 fn claim_with_a_death(steps: usize) -> bool {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
@@ -359,7 +361,7 @@ fn claim_with_a_fault(step: u64, how: How) -> bool {
     if standing(&bench, at) == MemberStatus::Outside {
         assert!(answer.is_err(), "write {step} {how:?}");
         let again = claim(&mut bench, at, 0);
-        // It may have gone on by itself meanwhile.
+        // The claim may have completed by itself in the meantime.
         assert!(standing(&bench, at) == MemberStatus::Member, "write {step} {how:?}: {again:?}");
     }
     bench.advance(60_000);

@@ -70,7 +70,7 @@ fn a_move_is_answered_whichever_write_fails() {
                 bench.advance(60_000);
                 bench.answer(0, &id).expect("every call is answered").is_ok()
             });
-            // The failed write may be a later one, after which the link is made again.
+            // The failed write may be a later one, after which the daemon reconnects.
             bench.advance(10_000);
             assert!(is_moved && bench.engine(0).link.takes_mail(), "write {step} {how:?}");
         }

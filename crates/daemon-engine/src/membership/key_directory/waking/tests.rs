@@ -1,4 +1,4 @@
-//! A host's wake ticket on its way to the relay, which is the real one.
+//! Tests sending a host's wake ticket to the real relay implementation.
 
 use messaging_core::directory::testing::Issuer;
 use messaging_ipc::hello::Deployment;
@@ -23,7 +23,7 @@ fn rig() -> Bench {
     bench
 }
 
-/// A ticket that the relay takes; `name` tells it from others.
+/// Builds a ticket that the relay accepts. `name` distinguishes it from others.
 fn ticket(bench: &Bench, name: &str) -> String {
     let exp = bench.now.wall.0 / 1_000 + 86_400;
     let header = json!({"typ": "jelly-wake+jwt", "alg": "EdDSA"});
@@ -44,7 +44,8 @@ fn disarm(bench: &mut Bench) {
     assert_eq!(bench.call(0, CONN, "wake.disarm", json!({})), Ok(json!({"ok": true})));
 }
 
-/// What the relay was told of tickets since it was asked last: their names, and `-` for one that was taken back.
+/// Returns the ticket requests that the relay received since the last call: each ticket's name, or
+/// `-` for a revocation.
 fn heard(bench: &mut Bench) -> Vec<String> {
     let frames = std::mem::take(&mut bench.directory.as_mut().unwrap().heard);
     let word = |frame| match frame {
@@ -65,7 +66,7 @@ fn name(ticket: &str) -> String {
     claims["jti"].as_str().unwrap().to_owned()
 }
 
-/// The rows that remember tickets.
+/// Counts the database rows that record tickets.
 fn rows(bench: &Bench) -> i64 {
     bench.count(0, "SELECT count(*) FROM kv WHERE key LIKE 'wake.%'")
 }
@@ -116,7 +117,8 @@ fn without_the_relay_a_ticket_waits_for_the_next_welcome_through_a_restart_and_t
     up(&mut bench, true);
     assert_eq!((heard(&mut bench), is_pending(&bench)), (vec!["two".to_owned()], false));
 
-    // Taken back while the relay is away: it hears of that, and of no ticket in between.
+    // Revoke while the relay is down. It later receives only the revocation, not the ticket armed
+    // in between.
     up(&mut bench, false);
     bench.admin(0);
     arm(&mut bench, "three").unwrap();
@@ -132,7 +134,7 @@ fn a_ticket_whose_answer_was_lost_is_given_again() {
     let ticket = ticket(&bench, "one");
     let params = json!({"url": URL, "ticket": ticket, "agents": []});
     let id = bench.begin(0, CONN, "wake.arm", params);
-    // The word is out, and the link is gone before the answer.
+    // The request is sent, and the connection drops before the answer.
     while heard(&mut bench).is_empty() {
         assert!(bench.step());
     }
@@ -183,7 +185,8 @@ fn a_ticket_that_was_taken_back_is_gone_though_the_one_after_it_is_refused() {
 fn a_host_that_woke_needs_no_ticket_and_a_machine_that_noticed_a_pause_keeps_it() {
     let mut bench = rig();
     arm(&mut bench, "one").unwrap();
-    // Its own clock says so, perhaps a moment before the host sleeps.
+    // The daemon's own clock reports a wake-up, perhaps just before the host sleeps. That must not
+    // disarm the ticket.
     bench.input(0, crate::turn::input::In::Woke);
     bench.advance(10_000);
     assert_eq!(heard(&mut bench), ["one"]);
@@ -202,7 +205,7 @@ fn only_a_bound_device_of_a_host_leaves_tickets_and_only_for_its_issuers_route()
         let params = json!({"url": url, "ticket": "t", "agents": []});
         assert_eq!(bench.call(0, CONN, "wake.arm", params), Err("invalid_request".into()));
     }
-    // Somebody else's host: the relay knows whose this device is.
+    // Another person's host. The relay knows who owns this device.
     let params =
         json!({"url": URL.replace("hst_1", "hst_2"), "ticket": ticket(&bench, "x"), "agents": []});
     assert_eq!(bench.wait(0, CONN, "wake.arm", params.clone()), Err("forbidden".into()));
@@ -242,7 +245,7 @@ fn the_requests_of_the_named_agents_that_have_not_ended_may_wake_the_host() {
     bench.advance(5_000);
     let tasks: Vec<(String, String)> = (0..3).map(|_| request(&mut bench, &api)).collect();
     request(&mut bench, &other);
-    // Mail is not awaited, whatever it may be answered with.
+    // Plain mail is not awaited, even though it may get a reply.
     send(&mut bench, &api, "message");
     let update = |task: &str, state: &str| json!({"taskId": task, "state": state});
     bench.ask(&bob, "task.update", update(&tasks[0].1, "TASK_STATE_WORKING")).unwrap();
@@ -266,7 +269,7 @@ fn the_requests_of_the_named_agents_that_have_not_ended_may_wake_the_host() {
     assert_eq!(awaited, [tasks[0].0.clone(), tasks[2].0.clone()], "the latest news first");
 }
 
-/// Asks Bob's agent for something: the request's envelope and the task.
+/// Requests a task from Bob's agent. Returns the ids of the request's envelope and of the task.
 fn request(bench: &mut Bench, from: &Session) -> (String, String) {
     let sent = send(bench, from, "task");
     let text = |value: &Value| value.as_str().unwrap().to_owned();

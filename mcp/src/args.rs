@@ -79,7 +79,7 @@ pub(crate) struct Args {
     pub(crate) verbose: bool,
 }
 
-/// What the environment says; empty variables count as unset.
+/// The settings from the environment. Empty variables count as unset.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment {
     home: Option<OsString>,
@@ -107,9 +107,9 @@ impl Environment {
 }
 
 impl Args {
-    /// Where the daemon's sockets are.
+    /// Returns the location of the daemon's sockets.
     ///
-    /// Errors: what is wrong with the options or the environment.
+    /// Errors: a message about the invalid option or variable.
     pub(crate) fn place(&self, environment: &Environment) -> Result<Place, &'static str> {
         let uid = match &environment.daemon_uid {
             None => None,
@@ -121,7 +121,7 @@ impl Args {
         };
         let run = self.run.clone().or_else(|| environment.run.clone().map(PathBuf::from));
         let home = self.home.clone().or_else(|| environment.home.clone().map(PathBuf::from));
-        // An option is nearer than a variable: --home wins over MESSAGING_RUN.
+        // An option takes precedence over a variable: --home wins over MESSAGING_RUN.
         let place = match (run, home) {
             (Some(run), _) if self.run.is_some() || self.home.is_none() => Place::run(&run),
             (_, Some(home)) => Place::home(&home),
@@ -137,7 +137,8 @@ impl Args {
         Ok(place.trusting(uid))
     }
 
-    /// The home of a daemon that this user can start; none when a host's folder of sockets is used.
+    /// Returns the home of a daemon that this user can start, or `None` if a host's socket folder
+    /// is used.
     pub(crate) fn own_home(&self, environment: &Environment) -> Option<PathBuf> {
         let home = match (&self.home, &environment.run, &environment.home) {
             (Some(home), _, _) => home.clone(),
@@ -155,9 +156,9 @@ impl Args {
             .without(home)
     }
 
-    /// The wanted name of the session.
+    /// Returns the requested session name.
     ///
-    /// Errors: the variable holds no name.
+    /// Errors: the variable is not a valid session name.
     pub(crate) fn name(&self, environment: &Environment) -> Result<SessionName, &'static str> {
         if let Some(name) = &self.name {
             return Ok(name.clone());

@@ -16,10 +16,10 @@ use crate::link::{DaemonLink, Heard};
 /// The tools of one session.
 pub(crate) type SessionTools = Tools<DaemonLink, SystemRandom>;
 
-/// Events that may wait for the tools.
+/// The capacity of the event queue to the tools.
 pub(crate) const HEARD: usize = 256;
 
-/// The server's own session, and those of its further conversations that have made a call.
+/// The server's own session, and the sessions of additional conversations that have made a call.
 pub(crate) struct Conversations {
     pub(crate) first: Arc<SessionTools>,
     options: Options,
@@ -31,11 +31,12 @@ impl Conversations {
         Self { first, options, further: Mutex::default() }
     }
 
-    /// The tools of a conversation; `None` when it cannot get a session of its own.
+    /// Returns the tools for a conversation, or `None` if it cannot get its own session.
     pub(crate) async fn tools(&self, conversation: Option<&str>) -> Option<Arc<SessionTools>> {
         let link = self.first.link();
         let first = Some(Arc::clone(&self.first));
-        // Without a daemon the first session's tools report that; without seats there is only one.
+        // Fall back to the first session: without a daemon its tools report the error, and without
+        // seats it is the only one.
         let Some(conversation) = conversation else { return first };
         let Ok(session) = link.session().await else { return first };
         let Some(seat) = link.with_seat(|seat| seat.of_conversation(conversation)) else {
@@ -43,7 +44,7 @@ impl Conversations {
         };
         let key = seat?.key;
         let open = link.with_seat(Seat::further).unwrap_or_default();
-        // Each change is one statement, so a panic elsewhere cannot have left half of one.
+        // Poisoning can be ignored, because each change is a single statement.
         let mut further = self.further.lock().unwrap_or_else(PoisonError::into_inner);
         further.retain(|(key, _)| open.iter().any(|seat| seat.key == *key));
         if key == session.key {
@@ -61,7 +62,7 @@ impl Conversations {
     }
 }
 
-/// Passes what a link hears to its tools, and each event to `also`, while the tools exist.
+/// Forwards a link's events to its tools and to `also`, for as long as the tools exist.
 pub(crate) async fn listen(
     tools: Weak<SessionTools>,
     mut heard: mpsc::Receiver<Heard>,

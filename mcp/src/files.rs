@@ -70,7 +70,8 @@ pub(crate) async fn save(
             &place,
             &mut |_| {},
         );
-        // An error is shown outside any fence, so it must not hold the sender's names.
+        // Errors are shown outside the fence for untrusted text, so they must not contain the
+        // sender's file names.
         let unnamed = |error: Error| {
             let names =
                 entries.iter().map(|entry| messaging_core::peer_text::one_line(&entry.name, 80));

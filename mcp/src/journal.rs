@@ -1,20 +1,21 @@
-//! What a host said that has to be said again when this process is replaced: nothing it asked may be lost, and nothing
-//! answered twice.
+//! Records the host's messages that must be replayed when this process is replaced, so that no
+//! request is lost or answered twice.
 //! Spec: §11
 //!
-//! Lines are looked at, not understood: an id and a method, in whatever version of the protocol.
+//! Only each line's id and method are parsed, so this works with any protocol version.
 
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The conversation with a host so far, as far as a successor needs it.
+/// The part of the conversation with a host that a successor process needs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Journal {
-    /// The host's first request, and the word that it took the answer.
+    /// The host's `initialize` request and its `initialized` notification.
     pub(crate) opening: Vec<String>,
-    /// Requests without an answer, in their order.
+    /// The unanswered requests, in order.
     pub(crate) open: Vec<(Value, String)>,
-    /// The id of an opening that was answered by a predecessor: its answer goes to nobody.
+    /// The id of an `initialize` that a predecessor already answered. This process's answer to it
+    /// is dropped.
     pub(crate) answered: Option<Value>,
 }
 
@@ -32,7 +33,7 @@ struct Params {
 }
 
 impl Journal {
-    /// Takes a line of the host.
+    /// Records a line from the host.
     pub(crate) fn heard(&mut self, line: &[u8]) {
         let Some((head, text)) = read(line) else { return };
         match (head.id, head.method.as_deref()) {
@@ -44,7 +45,7 @@ impl Journal {
             }
             (None, Some("notifications/initialized")) => self.opening.push(text),
             (None, Some("notifications/cancelled")) => {
-                // Nobody waits for it any more, and it may never be answered.
+                // Forget a cancelled request, because it may never be answered.
                 let id = head.params.and_then(|params| params.request_id);
                 self.open.retain(|(open, _)| Some(open) != id.as_ref());
             }
@@ -52,7 +53,8 @@ impl Journal {
         }
     }
 
-    /// Whether the host is to get a line of ours: not the answer that it has from a predecessor.
+    /// Whether to send a line to the host. False for the answer that the host already got from a
+    /// predecessor.
     pub(crate) fn is_for_host(&mut self, line: &[u8]) -> bool {
         let id = read(line).filter(|(head, _)| head.method.is_none()).and_then(|(head, _)| head.id);
         let again = id.is_some() && id == self.answered;
@@ -63,21 +65,21 @@ impl Journal {
         !again
     }
 
-    /// Takes note that a line of ours is with the host.
+    /// Records that a line was sent to the host, which closes the request that it answers.
     pub(crate) fn told(&mut self, line: &[u8]) {
         if let Some((Head { id: Some(id), method: None, .. }, _)) = read(line) {
             self.open.retain(|(open, _)| *open != id);
         }
     }
 
-    /// What a successor is told, in order: the opening, then whatever is not answered.
+    /// Returns the lines to replay to a successor: the handshake, then the unanswered requests.
     pub(crate) fn again(&self) -> Vec<String> {
         let opening = self.opening.iter().cloned();
         let open = self.open.iter().map(|(_, line)| line.clone());
         opening.chain(open.filter(|line| !self.opening.contains(line))).collect()
     }
 
-    /// The id of the opening, when it was answered.
+    /// Returns the id of the `initialize` request, if it was answered.
     pub(crate) fn opening_answered(&self) -> Option<Value> {
         let line = self.opening.first()?;
         if self.open.iter().any(|(_, open)| open == line) {
@@ -131,7 +133,7 @@ mod tests {
         assert!(!successor.is_for_host(&line(json!({"id": 0, "result": {}}))));
         assert!(successor.is_for_host(&line(json!({"id": 0, "result": {}}))), "an id used again");
         assert_eq!(successor.open, []);
-        // An opening that nobody answered yet is answered by the successor.
+        // An unanswered `initialize` is answered by the successor.
         let mut journal = Journal::default();
         journal.heard(&line(json!({"id": 0, "method": "initialize"})));
         assert_eq!(journal.opening_answered(), None);

@@ -4,8 +4,8 @@
 //!
 //! Spec: §11 "MCP server"
 //!
-//! It speaks MCP on standard input and output and calls the daemon's agent socket; what the tools do stands in
-//! `messaging-tools`. Nothing but MCP is ever written on standard output.
+//! It speaks MCP on standard input and output, and calls the daemon's agent socket. The tools are
+//! implemented in `messaging-tools`. Nothing but MCP is ever written to standard output.
 #![forbid(unsafe_code)]
 
 mod args;
@@ -51,20 +51,21 @@ use pipes::{Paused, Pipes};
 use replace::{Ask, Handover, Waiting};
 use server::Server;
 
-/// The command line was not understood (`EX_USAGE`).
+/// The exit status for an invalid command line (`EX_USAGE`).
 const USAGE: u8 = 64;
-/// The system gave no runtime to work with (`EX_OSERR`).
+/// The exit status when the async runtime cannot start (`EX_OSERR`).
 const SYSTEM: u8 = 71;
-/// How long the last answers may take to leave.
-const LAST_WORDS: Duration = Duration::from_secs(1);
-/// How often, and how many times, a process that is to be replaced looks whether its calls are answered.
+/// The timeout for flushing the last answers.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// The interval and number of polls while a process that is to be replaced waits for its calls to
+/// be answered.
 const LOOK: Duration = Duration::from_millis(5);
-const SETTLING: u32 = 2_000;
+const MAX_SETTLE_POLLS: u32 = 2_000;
 
 /// Runs the program. `args` begins with its name.
 ///
-/// Exit statuses: 0 after the end of input or a signal, and for `--help` and `--version`; 64 for options and variables
-/// that cannot be; 70 after a panic.
+/// Exit statuses: 0 after the end of input or a signal, and for `--help` and `--version`; 64 for
+/// invalid options or variables; 70 after a panic.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     if let Some(status) = messaging_harness::worker::run_if_keeper(&args) {
@@ -88,17 +89,17 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(prepared) => prepared,
         Err(why) => return complain(USAGE, &format!("invalid_request: {why}")),
     };
-    // One thread: the tools wait for the daemon, they do not compute.
+    // One thread is enough, because the tools mostly wait for the daemon.
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
         return complain(SYSTEM, "internal: cannot start the async runtime");
     };
     runtime.block_on(prepared.serve());
-    // A read of standard input may still be waiting, and nobody waits for it.
+    // Do not wait for a read of standard input that may still be blocked.
     runtime.shutdown_timeout(Duration::ZERO);
     ExitCode::SUCCESS
 }
 
-/// The program's command line, for its manual page.
+/// Returns the command-line definition, for generating the manual page.
 pub fn command() -> clap::Command {
     Args::command()
 }
@@ -109,7 +110,7 @@ fn complain(status: u8, what: &str) -> ExitCode {
     ExitCode::from(status)
 }
 
-/// Everything that is known before the first message.
+/// The server's state before the first message.
 struct Prepared {
     tools: Arc<Tools<DaemonLink, SystemRandom>>,
     server: Server,
@@ -167,14 +168,15 @@ impl Prepared {
             if let Event::Inbox { item, .. } = event
                 && item.wake
             {
-                // One that finds no room is in the inbox.
+                // If the channel is full, the item is not pushed but is still in the inbox.
                 let _ = to_push.try_send(item.id);
             }
         }));
         let staying = Arc::clone(&tools);
         let host = met.clone();
         let home_gone = tokio::spawn(async move {
-            // Others see the session from the host's first request on, whichever that is.
+            // Register the session after the host's first request of any kind, so that others can
+            // see it.
             host.spoke().await;
             staying.link().stay().await;
         });
@@ -192,17 +194,17 @@ impl Prepared {
         tokio::spawn(replacing.run(running.listening));
         let telling = running.telling;
         let session = async move {
-            // A host that goes away before its first message leaves nothing to do.
+            // A host that disconnects before its first message leaves nothing to do.
             let Ok(running) = server.serve(inside).await else { return };
             tokio::spawn(notify::tell(tools, pushed, running.peer().clone()));
             let _ = running.waiting().await;
-            // What was answered reaches a host that still reads.
-            let _ = tokio::time::timeout(LAST_WORDS, telling).await;
+            // Flush the remaining answers, in case the host is still reading.
+            let _ = tokio::time::timeout(FLUSH_TIMEOUT, telling).await;
         };
         let stopped = async {
             match StopSignal::listen() {
                 Ok(mut stop) => stop.requested().await,
-                // Without handlers the signals end the process by themselves.
+                // Without handlers, the signals' default action ends the process.
                 Err(_) => std::future::pending().await,
             }
         };
@@ -215,19 +217,20 @@ impl Prepared {
     }
 }
 
-/// What this process needs to become another.
+/// The state that this process needs to replace itself.
 struct Replacing {
     asks: mpsc::Receiver<Ask>,
     pipes: Arc<Pipes>,
     tools: Arc<Tools<DaemonLink, SystemRandom>>,
     met: Met,
     instance: String,
-    /// Whether listening can be called off.
+    /// Whether a read of standard input can be cancelled without losing data.
     whole: bool,
 }
 
 impl Replacing {
-    /// Becomes the program that a call asks for. A call is told when that did not work.
+    /// Replaces this process with the program that a call asks for. The call is notified if that
+    /// fails.
     async fn run(mut self, mut listening: JoinHandle<Paused>) {
         while let Some((path, failed)) = self.asks.recv().await {
             if self.whole {
@@ -243,9 +246,10 @@ impl Replacing {
         }
     }
 
-    /// Waits until every request that does not wait for this is answered; false when one goes on and on.
+    /// Waits until all requests are answered, except those waiting for the replacement. Returns
+    /// false on timeout.
     async fn is_settled(&self) -> bool {
-        for _ in 0..SETTLING {
+        for _ in 0..MAX_SETTLE_POLLS {
             if self.pipes.journal().open.len() <= self.tools.link().waiting().count() {
                 return true;
             }

@@ -29,16 +29,16 @@ use tokio::time::Instant;
 use crate::files;
 use crate::replace::Waiting;
 
-/// What the tools should know of what happens meanwhile.
+/// An event from the link to the tools.
 #[derive(Debug)]
 pub(crate) enum Heard {
-    /// The session is there, perhaps after a gap.
+    /// The session is registered, possibly after a disconnection.
     Connected,
-    /// Something came in.
+    /// An event from the daemon.
     Event(Box<Event>),
 }
 
-/// Who the session wants to be.
+/// The requested settings of the session.
 #[derive(Clone, Debug)]
 pub(crate) struct Wish {
     pub(crate) name: SessionName,
@@ -55,20 +55,21 @@ pub(crate) struct Wish {
     pub(crate) channels: Vec<ChannelName>,
 }
 
-/// The link. Its key lives as long as the process, and longer in its seat.
+/// The link to the daemon. Its session key lasts as long as the process, or longer if it is stored
+/// in a seat.
 pub(crate) struct DaemonLink {
     place: Place,
     wish: Wish,
-    /// The key, unless a seat has one.
+    /// The session key to use unless a seat has one.
     fresh: SessionKey,
-    /// Whether it belongs to a further conversation of a shared server.
+    /// Whether the link belongs to an additional conversation of a shared server.
     is_further: bool,
     seat: OnceLock<Option<StdMutex<Seat>>>,
     open: Mutex<Option<Open>>,
-    /// Whether the host takes what it is told by itself.
+    /// Whether the host accepts pushed notifications.
     push: AtomicBool,
     waiting: Arc<Waiting>,
-    /// Wakes whoever waits for something to come in.
+    /// Wakes the calls that are waiting for an event.
     stirred: Arc<Notify>,
     /// Notified when the session must be registered again: its connection has ended, or its tier has changed.
     lapsed: Arc<Notify>,
@@ -91,15 +92,15 @@ impl Open {
     }
 }
 
-/// How often a lost connection is made again.
+/// The interval between attempts to reconnect.
 const RECONNECT: Duration = Duration::from_secs(1);
-/// How often one that works is checked.
+/// The interval between checks of a working connection.
 const CONNECTED: Duration = Duration::from_secs(30);
-/// The longest ticket file.
+/// The maximum size of a ticket file.
 const TICKET_FILE_BYTES: u64 = 16_384;
 
 impl DaemonLink {
-    /// A link with a fresh key for the case that there is no seat to take. Nothing is connected yet.
+    /// Creates a link without connecting. `fresh` is the key to use if no seat is available.
     pub(crate) fn new(
         place: Place,
         wish: Wish,
@@ -125,7 +126,7 @@ impl DaemonLink {
         }
     }
 
-    /// A link for the session of a further conversation, whose seat has this key.
+    /// Creates a link for the session of an additional conversation, whose seat has this key.
     pub(crate) fn further(&self, key: SessionKey, heard: mpsc::Sender<Heard>) -> Self {
         Self {
             place: self.place.clone(),
@@ -144,7 +145,8 @@ impl DaemonLink {
         }
     }
 
-    /// Runs `read` on this server's seat; none before a daemon was reached, or without a seat.
+    /// Runs `read` on this server's seat. Returns `None` before a daemon was reached, or without a
+    /// seat.
     pub(crate) fn with_seat<T>(&self, read: impl FnOnce(&Seat) -> T) -> Option<T> {
         Some(read(&lock(self.seat.get()?.as_ref()?)))
     }
@@ -156,13 +158,13 @@ impl DaemonLink {
         let mut is_watched = false;
         loop {
             if !*has_window.borrow_and_update() {
-                // The daemon keeps a session that has no connection for the folder's next agent.
+                // Disconnect. The daemon keeps the session for the folder's next agent.
                 *self.open.lock().await = None;
             } else if let Err(ClientError::Mismatch(Mismatch::Release { daemon })) =
                 self.open().await
                 && tried.as_ref() != Some(&daemon)
             {
-                // An idle agent makes no call that would upgrade this process.
+                // Upgrade now, because an idle agent makes no call that would trigger it.
                 self.waiting.wait(&daemon).await;
                 tried = Some(daemon);
             }
@@ -196,29 +198,32 @@ impl DaemonLink {
         if self.pushes() { SessionTier::Push } else { SessionTier::Pull }
     }
 
-    /// The host takes what it is told by itself: senders may know.
+    /// Records that the host accepts pushed notifications, and registers the session again so that
+    /// senders can see that.
     pub(crate) fn may_push(&self) {
         self.push.store(true, Ordering::SeqCst);
         self.lapsed.notify_one();
     }
 
-    /// Whether it does.
+    /// Whether the host accepts pushed notifications.
     pub(crate) fn pushes(&self) -> bool {
         self.push.load(Ordering::SeqCst)
     }
 
-    /// Calls that wait for a successor of this process.
+    /// Returns the calls that are waiting for a successor of this process.
     pub(crate) fn waiting(&self) -> &Waiting {
         &self.waiting
     }
 
-    /// The session, registered if it can be: what this process does of its own accord waits for no successor.
+    /// Returns the session, registering it if possible. Meant for background work, so it never
+    /// waits for a successor.
     pub(crate) async fn greet(&self) -> Option<Session> {
-        // Whoever calls next tries again, and is told what is wrong.
+        // Ignore errors: the next tool call retries and reports them.
         Some(self.open().await.ok()?.session)
     }
 
-    /// The session's key. The seat is taken when a daemon is there, whose home it may be in.
+    /// Returns the session's key. The first call takes the seat, so call it once a daemon is
+    /// running, because the seat may be in the daemon's home.
     pub(crate) fn key(&self) -> SessionKey {
         let seat = self.seat.get_or_init(|| {
             let seat = Seat::take(
@@ -233,21 +238,21 @@ impl DaemonLink {
                 },
             );
             if seat.is_none() {
-                // Hooks say nothing then; the tools are whole.
+                // Without a seat, hooks stay silent but the tools still work.
                 self.log.write(Level::Info, "mcp.no_seat", &[]);
             }
             seat.map(StdMutex::new)
         });
         match seat {
             Some(seat) => lock(seat).key().clone(),
-            // A further conversation has a key of its own.
+            // An additional conversation has its own key.
             None if self.is_further => self.fresh.clone(),
             None => seat::worker::hidden(&self.place)
                 .map_or_else(|| self.fresh.clone(), |worker| worker.record.key),
         }
     }
 
-    /// The connection with the session, made if there is none.
+    /// Returns the connection that holds the session, connecting if needed.
     async fn open(&self) -> Result<Open, ClientError> {
         let mut open = self.open.lock().await;
         let is_current = |open: &&Open| {
@@ -256,7 +261,7 @@ impl DaemonLink {
         if let Some(open) = open.as_ref().filter(is_current) {
             return Ok(open.clone());
         }
-        // Before the device is set up a session has no address: it is asked for again.
+        // A session has no address until the device is set up, so register it again.
         let living = open.take().filter(Open::lives);
         let made = match living {
             Some(living) => self.register(living.client).await,
@@ -279,7 +284,7 @@ impl DaemonLink {
             hearing.await;
             lapsed.notify_one();
         });
-        // A reader that is gone is the process ending.
+        // This fails only if the process is ending.
         let _ = self.heard.send(Heard::Connected).await;
         self.log.write(Level::Info, "mcp.connected", &[]);
         Ok(open)
@@ -292,7 +297,7 @@ impl DaemonLink {
         let register = Register {
             name: asks_name.then(|| self.wish.name.clone()),
             tier: Some(tier),
-            // A daemon that has restarted must not wake an agent that is at work.
+            // Send the current state, so that a restarted daemon does not wake a busy agent.
             state: self.with_seat(Seat::state),
             ticket: self.ticket()?,
             ..Register::new(key.clone(), self.wish.agent.clone())
@@ -306,7 +311,7 @@ impl DaemonLink {
             }
             (first, _) => first?,
         };
-        // This connection also keeps the sessions of the server's further conversations alive.
+        // This connection also keeps the sessions of the server's additional conversations alive.
         let further = self.with_seat(Seat::further).unwrap_or_default();
         for register in
             further.iter().filter_map(|seat: &Record| seat.registration(SessionState::Idle))
@@ -322,7 +327,7 @@ impl DaemonLink {
         Ok(Open { client, session, tier })
     }
 
-    /// The ticket of the host that started this process, as its file says now.
+    /// Reads the current session ticket from the file of the host that started this process.
     fn ticket<const MAX: usize>(&self) -> Result<Option<Secret<MAX>>, ClientError> {
         let Some(path) = &self.wish.ticket_file else { return Ok(None) };
         let unreadable = ClientError::Unfit {
@@ -343,7 +348,7 @@ impl AgentLink for DaemonLink {
     async fn session(&self) -> Result<Session, LinkError> {
         let opened = self.open().await;
         if let Err(ClientError::Mismatch(Mismatch::Release { daemon })) = &opened {
-            // Nothing of the call was done yet: a process that takes this one's place does all of it.
+            // The call has not started yet, so a successor process can run all of it.
             self.waiting.wait(daemon).await;
         }
         opened.map(|open| open.session).map_err(|error| link_error(&error))
@@ -403,11 +408,13 @@ impl AgentLink for DaemonLink {
         match result {
             Ok(value) => Ok(value),
             Err(lost @ ClientError::Unavailable(_)) if !open.lives() && may_repeat(method) => {
-                // The daemon went away under the call: a new one may be there already.
+                // The daemon disconnected during the call. Retry once, because a new one may
+                // already be running.
                 let again = async {
                     self.open().await?.client.call_raw(method.name(), Some(params), None).await
                 };
-                // A failed repeat does not show that the first call sent nothing.
+                // Report the first error for a send, because a failed retry does not prove that the
+                // first call sent nothing.
                 let sends = matches!(method, Method::MsgSend | Method::TaskCancel);
                 again.await.map_err(|error| link_error(if sends { &lost } else { &error }))
             }
@@ -416,12 +423,13 @@ impl AgentLink for DaemonLink {
     }
 }
 
-/// Whether a call may be made twice: it only looks, or says so by its key, or ends where it began.
+/// Whether a call is safe to retry, because it only reads, has an idempotency key, or is
+/// idempotent.
 fn may_repeat(method: Method) -> bool {
     method != Method::TaskUpdate
 }
 
-/// Passes events on until the connection ends.
+/// Forwards events until the connection ends.
 async fn hear(mut events: Events, heard: mpsc::Sender<Heard>, stirred: Arc<Notify>) {
     while let Some(event) = events.next().await {
         stirred.notify_waiters();
@@ -432,7 +440,7 @@ async fn hear(mut events: Events, heard: mpsc::Sender<Heard>, stirred: Arc<Notif
 }
 
 fn lock(seat: &StdMutex<Seat>) -> MutexGuard<'_, Seat> {
-    // Each change is one statement, so a panic elsewhere cannot have left half of one.
+    // Poisoning can be ignored, because each change is a single statement.
     seat.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

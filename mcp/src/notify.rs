@@ -1,4 +1,5 @@
-//! Tells a host of new items: what waits still, fenced, in one notification.
+//! Pushes new inbox items to a host. Those that are still unread are fenced and sent in one
+//! notification.
 //! Spec: §11 "Clients", "Model-visible text"
 
 use std::collections::BTreeSet;
@@ -22,10 +23,10 @@ use tokio::time::Instant;
 use crate::link::DaemonLink;
 use crate::push::{Gathering, METHOD};
 
-/// Items of the inbox that are looked at.
+/// The most inbox items to list.
 const LOOK: u64 = 200;
 
-/// Tells of items as they come, for as long as somebody says which.
+/// Pushes items as they arrive, until the `items` channel closes.
 pub(crate) async fn tell(
     tools: Arc<Tools<DaemonLink, SystemRandom>>,
     mut items: mpsc::Receiver<Ulid>,
@@ -57,7 +58,7 @@ pub(crate) async fn tell(
     }
 }
 
-/// What is said of those items that nobody saw yet, and how many they are.
+/// Returns the notification text for the items that are still unseen, and their number.
 async fn words(
     tools: &Tools<DaemonLink, SystemRandom>,
     items: &BTreeSet<Ulid>,

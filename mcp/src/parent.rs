@@ -1,8 +1,9 @@
-//! A server ends with the host that started it, however that ended.
+//! Ends the server when the host that started it ends, for any reason.
 //! Spec: §11
 //!
-//! Most hosts close standard input when they end, in whatever way. A host that was killed while another of its children
-//! held a copy of the pipe does not: then the parent that this process had at its first message is gone.
+//! Usually the host's exit closes standard input. It stays open if the host was killed while
+//! another of its children held a copy of the pipe. So this module also watches the parent that
+//! this process had at its first message.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -10,17 +11,19 @@ use std::time::Duration;
 use messaging_runtime::process::{parent_id as parent, wait_for_exit};
 use tokio::sync::Notify;
 
-/// How often the parent is looked at.
+/// The interval between checks of the parent.
 const EVERY: Duration = Duration::from_millis(500);
-/// How many looks a launcher that stands between the host and this process has to go away, when no message comes.
+/// The number of checks before the current parent counts as the host without any message. This
+/// gives an intermediate launcher time to exit.
 const LOOKS: u32 = 20;
 
-/// The parent as it was at the first message: a launcher that was in between has gone by then.
+/// The parent at the time of the first message, when any intermediate launcher has exited.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Met(Arc<OnceLock<Option<i32>>>, Arc<Notify>);
 
 impl Met {
-    /// A message came: whoever is the parent now is the host, unless one was met before.
+    /// Records that a message arrived. The current parent becomes the host, unless one is already
+    /// recorded.
     pub(crate) fn host(&self) {
         self.0.get_or_init(parent);
         self.1.notify_one();
@@ -31,7 +34,7 @@ impl Met {
         self.1.notified().await;
     }
 
-    /// The host that a predecessor of this process met.
+    /// Starts with the host that a predecessor of this process recorded.
     pub(crate) fn known(host: Option<i32>) -> Self {
         let met = Self::default();
         if host.is_some() {
@@ -41,12 +44,12 @@ impl Met {
         met
     }
 
-    /// The host's process, once it was met.
+    /// Returns the host's process id, once it is known.
     pub(crate) fn pid(&self) -> Option<i32> {
         self.0.get().copied().flatten()
     }
 
-    /// Waits until the parent is another.
+    /// Waits until the parent is no longer the recorded host.
     pub(crate) async fn gone(&self) {
         let mut looks = 0_u32;
         loop {

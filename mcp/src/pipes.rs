@@ -1,8 +1,9 @@
-//! The two streams to the host, and what passes between them and the server: whole lines, each known to the journal.
+//! The two streams between the host and the server. They carry whole lines, each recorded in the
+//! journal.
 //! Spec: §11
 //!
-//! The server reads and writes a pipe inside the process. So this process can stop listening at the end of a line, with
-//! everything that it read and that was not answered in hand, and be replaced.
+//! The server reads and writes an in-process pipe. So this process can stop reading at the end of a
+//! line, keep all its unanswered input, and be replaced.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -16,10 +17,10 @@ use crate::journal::Journal;
 use crate::oversized::{LINE_BYTES, Oversized};
 use crate::stdio::{Reader, Writer};
 
-/// Bytes that wait inside the process.
+/// The capacity of the in-process pipe, in bytes.
 const INSIDE: usize = 64 * 1_024;
 
-/// What the two directions share.
+/// The state shared by both directions.
 pub(crate) struct Pipes {
     journal: Mutex<Journal>,
     /// Held while a line is written to the host.
@@ -27,38 +28,39 @@ pub(crate) struct Pipes {
     pause: Notify,
 }
 
-/// The server's end of the pipe inside the process.
+/// The server's end of the in-process pipe.
 pub(crate) type Inside = (ReadHalf<DuplexStream>, WriteHalf<DuplexStream>);
 
-/// The directions as tasks: the first ends with what it read and did not pass on.
+/// The tasks of both directions. `listening` returns the input that it read and did not pass on.
 pub(crate) struct Running {
     pub(crate) listening: tokio::task::JoinHandle<Paused>,
     pub(crate) telling: tokio::task::JoinHandle<()>,
 }
 
-/// A direction that stopped to listen at the end of a line.
+/// The input direction, paused at the end of a line.
 pub(crate) struct Paused {
     reader: Reader,
     to: WriteHalf<DuplexStream>,
-    /// What was read of the next line.
+    /// The bytes of the next line that were already read.
     pub(crate) rest: Vec<u8>,
-    /// Whether the host ended its input.
+    /// Whether the host closed its input.
     pub(crate) ended: bool,
 }
 
 impl Pipes {
-    /// Pipes that begin with a predecessor's journal, if there was one.
+    /// Creates the pipes. `answered` is the id of an `initialize` that a predecessor answered, if
+    /// any.
     pub(crate) fn new(answered: Option<serde_json::Value>, writer: Writer) -> Arc<Self> {
         let journal = Mutex::new(Journal { answered, ..Journal::default() });
         Arc::new(Self { journal, writing: Turn::new(writer), pause: Notify::new() })
     }
 
     pub(crate) fn journal(&self) -> MutexGuard<'_, Journal> {
-        // Each change is whole before the lock is given back.
+        // Poisoning can be ignored, because each change completes before the lock is released.
         self.journal.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts both directions. `first` is what the server hears before anything else.
+    /// Starts both directions. The server receives `first` before any other input.
     pub(crate) fn run(self: &Arc<Self>, reader: Reader, first: Vec<u8>) -> (Inside, Running) {
         let (server, ours) = tokio::io::duplex(INSIDE);
         let (from, to) = tokio::io::split(ours);
@@ -68,17 +70,17 @@ impl Pipes {
         (tokio::io::split(server), Running { listening, telling })
     }
 
-    /// Listens, or goes on to.
+    /// Starts or resumes reading from the host.
     pub(crate) fn listen(self: &Arc<Self>, paused: Paused) -> tokio::task::JoinHandle<Paused> {
         tokio::spawn(listen(Arc::clone(self), paused))
     }
 
-    /// Asks the one that listens to stop at the end of a line.
+    /// Asks the reading task to pause at the end of a line.
     pub(crate) fn pause(&self) {
         self.pause.notify_one();
     }
 
-    /// Waits until no line is half written; none is begun while the answer is held.
+    /// Waits until no line is partly written. No new line starts while the returned guard is held.
     pub(crate) async fn between_lines(&self) -> tokio::sync::MutexGuard<'_, Writer> {
         self.writing.lock().await
     }
@@ -103,7 +105,7 @@ async fn listen(pipes: Arc<Pipes>, mut paused: Paused) -> Paused {
             }
         }
         if paused.ended {
-            // A last line without its end is a line to the server.
+            // Pass on a last line that has no line feed.
             let rest = std::mem::take(&mut paused.rest);
             let _ = paused.to.write_all(&rest).await;
             let _ = paused.to.shutdown().await;
@@ -113,7 +115,8 @@ async fn listen(pipes: Arc<Pipes>, mut paused: Paused) -> Paused {
         chunk.reserve(INSIDE);
         tokio::select! {
             biased;
-            // A successor would take the rest of a discarded line for a new one.
+            // Do not pause inside a discarded line, because a successor would mistake its rest for
+            // a new line.
             () = pipes.pause.notified(), if oversized.is_none() => return paused,
             read = paused.reader.read_buf(&mut chunk) => paused.ended = matches!(read, Ok(0) | Err(_)),
         }

@@ -1,9 +1,11 @@
-//! When a host is told of new items by itself: several at once, not too often, and only while that way is open.
+//! Decides when to push new items to a host: in batches, with a rate limit, and only if the host
+//! supports it.
 //! Spec: §11 "Clients", §6.5
 //!
-//! A host that takes channels of its servers (`claude/channel`, a preview of Claude Code) puts what they send in front of its
-//! model, also while it is idle. Nothing is acknowledged for it: the host does not say whether it took something. What the
-//! model then reads with the tools, or what a hook sees in its prompt, counts.
+//! A host that supports server channels (`claude/channel`, a preview feature of Claude Code) shows
+//! pushed text to its model, even while idle. Pushed items are not acknowledged, because the host
+//! does not confirm receipt. An item counts as seen only when the model reads it with the tools, or
+//! a hook sees it in the prompt.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -12,30 +14,30 @@ use messaging_core::ids::Ulid;
 use rmcp::model::{ClientCapabilities, InitializeRequestParams};
 use tokio::time::Instant;
 
-/// The capability, and the method's end.
+/// The name of the capability, which is also the suffix of the method.
 pub(crate) const CHANNEL: &str = "claude/channel";
-/// The notification.
+/// The method of the notification.
 pub(crate) const METHOD: &str = "notifications/claude/channel";
 /// How long the first item waits for others.
 const GATHER: Duration = Duration::from_secs(1);
-/// So many times a host is woken within this time.
+/// The rate limit: a host is woken at most `WAKES` times in `WITHIN`.
 const WAKES: usize = 10;
 const WITHIN: Duration = Duration::from_secs(600);
-/// Items that are kept in mind; whatever is more waits in the inbox.
+/// The most items in one batch. Further items just stay in the inbox.
 const MOST: usize = 200;
 
-/// Whether a host takes channels: it says so, or it is the one that does.
+/// Whether a host supports channels: it declares the capability, or it is Claude Code.
 pub(crate) fn is_taken_by(host: &InitializeRequestParams) -> bool {
     is_declared(&host.capabilities) || host.client_info.name == "claude-code"
 }
 
-/// Whether a host says that it takes channels. Under MCP 2026-07-28 only this counts: Claude Code
-/// takes none there.
+/// Whether a host declares support for channels. Under MCP 2026-07-28 only this counts, because
+/// Claude Code does not support them there.
 pub(crate) fn is_declared(capabilities: &ClientCapabilities) -> bool {
     capabilities.experimental.as_ref().is_some_and(|known| known.contains_key(CHANNEL))
 }
 
-/// Items that wait to be told, and when the host was woken.
+/// The items waiting to be pushed, and the times of recent wake-ups.
 #[derive(Debug, Default)]
 pub(crate) struct Gathering {
     items: BTreeSet<Ulid>,
@@ -44,7 +46,7 @@ pub(crate) struct Gathering {
 }
 
 impl Gathering {
-    /// Takes a new item.
+    /// Adds a new item.
     pub(crate) fn add(&mut self, item: Ulid, now: Instant) {
         if self.items.len() < MOST {
             self.items.insert(item);
@@ -52,7 +54,7 @@ impl Gathering {
         }
     }
 
-    /// When the items are to be told; `None` when there are none.
+    /// Returns when the items should be pushed, or `None` if there are none.
     pub(crate) fn due(&self) -> Option<Instant> {
         let gathered = self.since? + GATHER;
         let room = match self.woken.front() {
@@ -62,7 +64,7 @@ impl Gathering {
         Some(gathered.max(room))
     }
 
-    /// Gives the items when they are due.
+    /// Takes the items if they are due.
     pub(crate) fn take(&mut self, now: Instant) -> Option<BTreeSet<Ulid>> {
         if self.due()? > now {
             return None;
@@ -71,7 +73,8 @@ impl Gathering {
         Some(std::mem::take(&mut self.items))
     }
 
-    /// The host was woken. Items that somebody saw meanwhile cost nothing.
+    /// Records a wake-up. A batch whose items were all seen meanwhile is not sent, and does not
+    /// count against the limit.
     pub(crate) fn woke(&mut self, now: Instant) {
         if self.woken.len() >= WAKES {
             self.woken.pop_front();

@@ -1,8 +1,9 @@
-//! A server that replaces itself by the release that its daemon is of, in place: same process, same streams, nothing lost.
+//! Replaces the server in place with the version that its daemon runs. The process and its streams
+//! stay the same, and no request is lost.
 //! Spec: §8.2 "Hello", §11
 //!
-//! The daemon was upgraded while the host went on. When the program on disk is the daemon's release too, the process
-//! becomes it at the next call, which the successor answers.
+//! This is needed when the daemon is upgraded while the host keeps running. If the program on disk
+//! has the daemon's version, the process executes it at the next call, which the successor answers.
 
 use std::ffi::OsString;
 use std::io::{Seek as _, Write as _};
@@ -19,35 +20,35 @@ use serde_json::Value;
 use tokio::process::Command;
 use tokio::sync::{mpsc, oneshot};
 
-/// The variable that names the file with what a successor is told.
+/// The variable that holds the descriptor of the handover file.
 pub(crate) const VARIABLE: &str = "MESSAGING_MCP_HANDOVER";
-/// How long a program may take to say its release.
+/// The timeout for a program's `--version`.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The longest file that is read.
+/// The maximum size of a handover file.
 const FILE_BYTES: u64 = 256 * 1_024 * 1_024;
 
-/// What a successor is told.
+/// The state that is passed to a successor.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Handover {
     /// The session's key.
     pub(crate) key: Option<SessionKey>,
-    /// What tells this server from another, for the keys of its sends.
+    /// The id that distinguishes this server from others in the idempotency keys of its sends.
     pub(crate) instance: Option<String>,
-    /// The host's process.
+    /// The host's process id.
     pub(crate) host: Option<i32>,
-    /// The host's lines that are heard again.
+    /// The host's lines to replay.
     pub(crate) lines: Vec<String>,
-    /// The id of its opening, when that was answered.
+    /// The id of the host's `initialize`, if it was answered.
     pub(crate) answered: Option<Value>,
-    /// What was read after them, base64url.
+    /// The input that was read after those lines, in base64url.
     pub(crate) rest: String,
-    /// What the tools remember.
+    /// The tools' saved state.
     pub(crate) memory: Value,
 }
 
 impl Handover {
-    /// What a predecessor left; `None` for a server that a host started.
+    /// Reads a predecessor's handover. Returns `None` for a server that a host started.
     pub(crate) fn read() -> Option<Self> {
         let number: u32 = std::env::var(VARIABLE).ok()?.parse().ok()?;
         let open = |folder| std::fs::File::open(format!("{folder}/{number}"));
@@ -58,7 +59,7 @@ impl Handover {
         if is_ours { serde_json::from_reader(file).ok() } else { None }
     }
 
-    /// The bytes that are heard before anything that the host says from now on.
+    /// Returns the bytes to replay before any new input from the host.
     pub(crate) fn said(&self) -> Vec<u8> {
         let mut said = Vec::new();
         for line in &self.lines {
@@ -69,10 +70,11 @@ impl Handover {
         said
     }
 
-    /// Becomes the program at a path. Returns only when that fails.
+    /// Replaces this process with the program at `path`. Returns only if that fails.
     pub(crate) fn exec(&self, path: &Path) {
         let write = || {
-            // It has no name, so nobody else can open it, and it is gone with the last process that holds it.
+            // The file has no name, so no other process can open it, and it is deleted when its
+            // last descriptor closes.
             let mut file = tempfile::tempfile().ok()?;
             file.write_all(&serde_json::to_vec(self).ok()?).ok()?;
             file.rewind().ok()?;
@@ -81,13 +83,13 @@ impl Handover {
         let Some(file) = write() else { return };
         let mut args = std::env::args_os();
         let name = args.next().unwrap_or_else(|| "messaging-mcp".into());
-        // It returns only when it failed, and then everything is as it was.
+        // This returns only on failure, and then nothing has changed.
         crate::stdio::exec_with(program::named(path, name).args(args), VARIABLE, &file);
     }
 }
 
-/// The program on disk that is of a release, if there is one: the one that this process was started as, or the file that it
-/// was started from.
+/// Finds a program on disk with this version. Tries the name that this process was started as, then
+/// the file that it was started from.
 pub(crate) async fn successor(release: &str) -> Option<PathBuf> {
     let found = candidates(std::env::args_os().next(), std::env::var_os("PATH"));
     for path in found {
@@ -109,14 +111,14 @@ fn candidates(name: Option<OsString>, path: Option<OsString>) -> Vec<PathBuf> {
         }
     }
     if let Ok(file) = std::env::current_exe() {
-        // The system says so of a file that another took the place of.
+        // The system appends this suffix to the path of a replaced file.
         let text = file.to_string_lossy();
         found.push(text.strip_suffix(" (deleted)").map_or(file.clone(), PathBuf::from));
     }
     found
 }
 
-/// The release that a program says it is of.
+/// Returns the version that a program reports.
 async fn release_of(path: &Path) -> Option<String> {
     let mut command = Command::from(program::named(path, "messaging-mcp"));
     command.arg("--version").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
@@ -126,14 +128,15 @@ async fn release_of(path: &Path) -> Option<String> {
     Some(release.to_owned())
 }
 
-/// Where calls wait for the successor.
+/// The calls that are waiting for a successor.
 #[derive(Debug)]
 pub(crate) struct Waiting {
     count: AtomicUsize,
     asks: mpsc::Sender<Ask>,
 }
 
-/// A call that waits for this process to become another, and what tells it that it did not.
+/// A request to replace this process: the successor's path, and a sender that is dropped if the
+/// replacement fails.
 pub(crate) type Ask = (PathBuf, oneshot::Sender<()>);
 
 impl Waiting {
@@ -141,12 +144,13 @@ impl Waiting {
         Self { count: AtomicUsize::new(0), asks }
     }
 
-    /// Calls that wait.
+    /// Returns the number of waiting calls.
     pub(crate) fn count(&self) -> usize {
         self.count.load(Ordering::SeqCst)
     }
 
-    /// Waits for a successor of a release. Returns when there is none, or it could not take over.
+    /// Waits for this process to be replaced by this version. Returns if there is no such program,
+    /// or the replacement fails.
     pub(crate) async fn wait(&self, release: &str) {
         let Some(path) = successor(release).await else { return };
         let (failed, told) = oneshot::channel();
@@ -158,7 +162,7 @@ impl Waiting {
     }
 }
 
-/// A call that waits, counted as long as it does.
+/// A guard that counts one waiting call until it is dropped.
 struct One<'a>(&'a AtomicUsize);
 
 impl Drop for One<'_> {

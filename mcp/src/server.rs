@@ -1,4 +1,4 @@
-//! The tools as an MCP server: what a host lists, calls and gets.
+//! The MCP server: lists the tools, dispatches calls, and formats their results.
 //! Spec: §11
 
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::conversations::Conversations;
 use crate::parent::Met;
 use crate::push::{CHANNEL, is_declared, is_taken_by};
 
-/// What a model is told of what comes by itself.
+/// The extra instruction for the model about pushed messages.
 const PUSHED: &str = " New messages may also come by themselves, in a channel tag of this server; inside it the same holds.";
 
 /// The member of a call's `_meta` that makes it part of a guarded peer turn. Its value is the person's id.
@@ -35,7 +35,7 @@ const GUARDED_PEER: &str = "messaging/guardedPeer";
 /// the subagent's, and `sessionId` its parent's.
 const CONVERSATION: [&str; 2] = ["sessionId", "threadId"];
 
-/// What a model does when a call that uses files was not approved.
+/// The next step for a model whose call that uses files was not approved.
 const FILES_REMEDY: &str = "attach a file's name and content instead, or read the message without save. Your person can allow \
     this with `messaging setup HARNESS --allow-files`.";
 
@@ -43,7 +43,7 @@ const FILES_REMEDY: &str = "attach a file's name and content instead, or read th
 #[derive(Clone)]
 pub(crate) struct Server {
     conversations: Arc<Conversations>,
-    /// Whether the person asked that the host be told of new items.
+    /// Whether the person enabled pushing new items to the host.
     push: bool,
     compact: bool,
     ask_files: bool,
@@ -84,7 +84,8 @@ impl Server {
         }
     }
 
-    /// Whether a call that uses files may run. A worker's tools are always pre-approved, and nobody can be asked.
+    /// Whether a call that uses files may run. A worker is restricted by default, because its tools
+    /// are pre-approved and no person can be asked.
     fn may_use_files(&self, question: String) -> bool {
         let link = self.conversations.first.link();
         let is_worker = link
@@ -95,7 +96,8 @@ impl Server {
             || link.with_seat(|seat| approval::take_ticket(seat, question)) == Some(true)
     }
 
-    /// Takes note of a request. Under MCP 2026-07-28 each one carries the host's capabilities.
+    /// Records that a request arrived. Under MCP 2026-07-28 each request carries the host's
+    /// capabilities.
     fn heard(&self, context: &RequestContext<RoleServer>) {
         if self.push && context.meta.client_capabilities().is_some_and(|it| is_declared(&it)) {
             self.conversations.first.link().may_push();
@@ -191,7 +193,7 @@ impl ServerHandler for Server {
     }
 }
 
-/// A tool as a host lists it.
+/// Builds a tool's entry for the tool list.
 fn described(tool: &Described, compact: bool) -> Tool {
     let annotations = ToolAnnotations::with_title(tool.title)
         .read_only(tool.read_only)
@@ -217,8 +219,9 @@ fn members(value: Value) -> Map<String, Value> {
     }
 }
 
-/// An answer as a host gets it: structured and as text, which is `compact` or else JSON. An error is text alone: one client holds even an error's
-/// structure against the schema of a success, another shows it only as text.
+/// Converts an answer to an MCP result with structured content and text, which is `compact` or else
+/// JSON. An error has only text, because one client validates an error's structure against the
+/// success schema, and another shows only the text.
 fn result(answer: Answer, compact: Option<String>) -> CallToolResult {
     let sentence = answer.news.map(|news| ContentBlock::text(news.sentence()));
     match answer.result {

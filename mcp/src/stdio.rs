@@ -1,4 +1,5 @@
-//! The streams to the host, and whether a successor can take them over in this process. On Windows none can.
+//! The streams to the host, and whether a successor can take them over in this process. On Windows
+//! it cannot.
 //! Spec: §11
 
 #[cfg(unix)]

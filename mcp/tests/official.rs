@@ -1,7 +1,8 @@
-//! The official clients of the protocol, from their registries, against the real program.
+//! Runs the official MCP clients, installed from their registries, against the real program.
 //! Spec: §11, §13
 //!
-//! They are installed once, into the target folder. Where a registry cannot be reached the test says so and passes.
+//! The clients are installed once, into the target folder. If a registry is unreachable, the test
+//! prints a note and passes.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
@@ -20,7 +21,7 @@ use messaging_ipc::hello::Hello;
 use serde_json::{Value, json};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_messaging-mcp");
-/// An id under which there is nothing.
+/// An id that does not exist.
 const NOTHING: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
 fn id(n: usize) -> String {
@@ -46,7 +47,7 @@ fn item() -> Value {
     })
 }
 
-/// A daemon that does everything, for which only one id names nothing.
+/// A daemon script that answers every call, and reports only `NOTHING` as not found.
 fn script(method: &str, params: &Value) -> Step {
     if [&params["id"], &params["taskId"]].into_iter().any(|named| *named == NOTHING) {
         return Step::Refuse(Refusal::code(Code::NotFound));
@@ -83,7 +84,8 @@ fn script(method: &str, params: &Value) -> Step {
     })
 }
 
-/// What a text to `bob/api` orders: the next call of a method is refused with a code.
+/// Parses a command sent as text to `bob/api`, which makes the next call of a method fail with a
+/// code.
 fn order(text: &str) -> Option<(&str, Code)> {
     let (method, code) = text.split_once(' ')?;
     Some((method, Code::parse(code)?))
@@ -111,14 +113,14 @@ fn for_agents(daemon: FakeDaemon) -> FakeDaemon {
     daemon
 }
 
-/// A call of a tool, and the code that it is refused with.
+/// A tool call and its expected error code, if any.
 type Called = (Value, Option<&'static str>);
 
 fn call(tool: &str, arguments: Value) -> Value {
     json!([format!("messaging_{tool}"), arguments])
 }
 
-/// A call of each tool that a whole daemon answers, with the method that does the work.
+/// Returns a successful call for each tool, with the daemon method that it uses.
 fn tools() -> [(&'static str, Value, &'static str); 9] {
     [
         ("contacts", json!({}), "contacts.list"),
@@ -133,7 +135,7 @@ fn tools() -> [(&'static str, Value, &'static str); 9] {
     ]
 }
 
-/// What the tools refuse by themselves.
+/// Returns the calls that the tools refuse without asking the daemon.
 fn own_refusals() -> Vec<(&'static str, Value, &'static str)> {
     vec![
         ("contacts", json!({"cursor": "zz"}), "invalid_request"),
@@ -157,7 +159,8 @@ fn own_refusals() -> Vec<(&'static str, Value, &'static str)> {
     ]
 }
 
-/// Every tool with success, with its own refusals, and with every code that a daemon can refuse it with.
+/// Returns calls that cover each tool's success, its own refusals, and every error code from the
+/// daemon.
 fn calls() -> Vec<Called> {
     let mut calls: Vec<Called> = Vec::new();
     for (tool, arguments, code) in own_refusals() {
@@ -168,7 +171,8 @@ fn calls() -> Vec<Called> {
     for (tool, arguments, method) in tools() {
         calls.push((call(tool, arguments.clone()), None));
         for code in Code::ALL {
-            // A refusal under a code that is a success, or the client's own, does not come from a daemon.
+            // A daemon never refuses with a code that means success or that only the client
+            // produces.
             if matches!(code, Code::Duplicate | Code::DaemonUnavailable | Code::DaemonMismatch) {
                 continue;
             }
@@ -177,7 +181,8 @@ fn calls() -> Vec<Called> {
             if method == "msg.send" {
                 calls.push((order, shown));
             } else if (method, *code) != ("inbox.get", Code::NotFound) {
-                // What is no mail may be a task: that is looked for first.
+                // Skip `not_found` from `inbox.get`, because the tool then looks for a task with
+                // that id.
                 calls.extend([(order, None), (call(tool, arguments.clone()), shown)]);
             }
         }
@@ -185,7 +190,7 @@ fn calls() -> Vec<Called> {
     calls
 }
 
-/// The code that an agent sees. Who cannot be found is said in the tools' own word.
+/// Returns the code that an agent sees. The tools report an unknown recipient as `unknown_address`.
 fn shown(method: &str, code: Code) -> &'static str {
     match (method, code) {
         ("msg.send" | "conv.read" | "search", Code::NoRecipients)
@@ -194,14 +199,14 @@ fn shown(method: &str, code: Code) -> &'static str {
     }
 }
 
-/// A folder for what is installed, beside what is built.
+/// Returns a folder for installed clients, inside the target folder.
 fn folder(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     std::fs::create_dir_all(&folder).unwrap();
     folder
 }
 
-/// Runs a step of an installation; false, and says why, when it cannot be done here.
+/// Runs an installation step. If it fails, prints a note and returns false.
 fn installed(what: &str, command: &mut Command) -> bool {
     let done = command.stdin(Stdio::null()).output().is_ok_and(|output| output.status.success());
     if !done {
@@ -235,7 +240,8 @@ fn check(output: &Output, calls: &[Called]) {
     }
 }
 
-/// Has a client call every tool where a daemon answers, where none does, and where one of another release does.
+/// Makes a client call every tool against a working daemon, no daemon, and a daemon of another
+/// version.
 fn drive(client: impl Fn(&str) -> Command) {
     let run = |home: &Path, calls: &[Called]| {
         let texts = Value::from(calls.iter().map(|(call, _)| call.clone()).collect::<Vec<_>>());
@@ -299,7 +305,7 @@ fn the_official_typescript_client_reads_every_result_and_every_refusal() {
     if !ready {
         return;
     }
-    // It finds its package beside itself.
+    // Copy the script beside its package, where Node looks for it.
     let script = folder.join("drive.mjs");
     std::fs::copy(driver("drive.mjs"), &script).unwrap();
     drive(|calls| {

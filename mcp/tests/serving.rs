@@ -56,7 +56,7 @@ fn spawn(command: &mut Command) -> Host {
 }
 
 impl Host {
-    /// The next line, a message of the protocol.
+    /// Reads the next line, which must be a protocol message.
     fn line(&mut self) -> Value {
         let mut line = String::new();
         self.from.read_line(&mut line).unwrap();
@@ -71,7 +71,7 @@ impl Host {
         to.flush().unwrap();
     }
 
-    /// One request and its answer, which is the next line.
+    /// Sends a request and reads its answer from the next line.
     fn ask(&mut self, method: &str, params: Value) -> Value {
         self.last += 1;
         self.tell(&json!({"jsonrpc": "2.0", "id": self.last, "method": method, "params": params}));
@@ -100,7 +100,7 @@ impl Host {
             .clone()
     }
 
-    /// Closes standard input and waits for the end.
+    /// Closes standard input and waits for the server to exit.
     fn close(mut self) -> Option<i32> {
         drop(self.to.take());
         let mut rest = String::new();
@@ -110,7 +110,7 @@ impl Host {
     }
 }
 
-/// The error in a result of text alone.
+/// Extracts the error from a text-only result.
 #[track_caller]
 fn error(result: &Value) -> Value {
     assert_eq!(result["isError"], true, "{result}");
@@ -256,7 +256,7 @@ fn one_pull_session_is_registered_and_only_the_listed_methods_are_called() {
     assert_eq!(result["structuredContent"]["news"], Value::Null, "what is listed is no news");
     let sent = host.call("send", json!({"to": "bob/api", "text": "hello", "replyTo": id(1)}));
     assert_eq!(sent["structuredContent"]["note"], "Sent.");
-    // Bad arguments are the tool's own error, and so is what it may not do.
+    // Invalid arguments and forbidden actions are both reported as tool errors.
     assert_eq!(error(&host.call("inbox", json!({"limit": 0})))["code"], "invalid_request");
     assert_eq!(error(&host.call("send", json!({"to": "bob", "text": "x"})))["code"], "forbidden");
     assert_eq!(error(&host.call("read", json!({"with": "#other"})))["code"], "forbidden");
@@ -327,7 +327,7 @@ fn a_call_that_may_have_been_carried_out_says_so_and_how_to_go_on() {
         ),
         ("task.cancel", "task_cancel", json!({"taskId": id(1)}), "is safe"),
     ] {
-        // The daemon dies under the call. Afterwards it dies again, or refuses the session.
+        // The daemon dies during the call. Afterwards it dies again, or refuses the session.
         for refuses in [false, true] {
             let died = AtomicBool::new(false);
             let daemon = daemon(move |called, params| match called {
@@ -458,30 +458,31 @@ fn a_signal_ends_it_with_success() {
     }
 }
 
-/// The ways in which a parent ends: what it does before, what is done to it, and whether the pipe to the server closes. A
-/// shell gives what it starts in the background no input but the one it is told to.
+/// The ways for a parent to end: its setup commands, the signal that it gets, and whether the pipe
+/// to the server closes. A shell gives a background command no input unless it is redirected
+/// explicitly.
 const ENDS: [(&str, &str, bool); 8] = [
     ("", "KILL", true),
     ("", "KILL", false),
     ("", "TERM", false),
     ("", "HUP", false),
     ("", "SEGV", true),
-    // It ends by itself.
+    // The parent exits by itself.
     ("trap 'exit 0' USR1;", "USR1", false),
-    // It stands still when it is killed.
+    // The parent is suspended when it is killed.
     ("(sleep 0.1; kill -s STOP $$) &", "KILL", false),
-    // Its server is not of its group, and gets nothing that its group gets.
+    // The server is in another process group, so it gets none of the parent group's signals.
     ("set -m;", "KILL", false),
 ];
 
-/// `MESSAGING_TEST_ROUNDS` makes it more.
+/// The default number of rounds. `MESSAGING_TEST_ROUNDS` overrides it.
 const ROUNDS: usize = 20;
 
 #[test]
 fn no_server_outlives_its_parent_however_that_ends() {
     let rounds = std::env::var("MESSAGING_TEST_ROUNDS").ok().and_then(|text| text.parse().ok());
     let rounds: usize = rounds.unwrap_or(ROUNDS);
-    // Whoever runs the tests behind `nohup` has shells that no HUP ends.
+    // Under `nohup`, shells ignore HUP.
     let ignored = Command::new("sh").args(["-c", "kill -s HUP $$"]).status().unwrap().success();
     for round in 0..rounds {
         let (before, signal, closes) = ENDS[round % ENDS.len()];
@@ -514,7 +515,7 @@ fn no_server_outlives_its_parent_however_that_ends() {
     println!("{rounds} parents ended and no server stayed");
 }
 
-/// The output of a process that has none.
+/// Returns an empty `ChildStdout` as a placeholder.
 fn spare() -> ChildStdout {
     let mut child = Command::new("true").stdout(Stdio::piped()).spawn().unwrap();
     child.wait().unwrap();
@@ -538,7 +539,7 @@ fn tools_are_listed_soon_after_a_cold_start() {
         .collect();
     times.sort();
     println!("tools listed after {:?} (the middle of five), {:?} at most", times[2], times[4]);
-    // 300 ms on a machine that does nothing else.
+    // This takes 300 ms on an idle machine.
     assert!(times[0] < Duration::from_secs(3), "{times:?}");
 }
 
@@ -566,7 +567,8 @@ fn nothing_but_the_protocol_stands_on_standard_output() {
                 {
                     host.to.as_mut().unwrap().write_all(format!("{strange}\n").as_bytes()).unwrap();
                 }
-                // Whatever it makes of them, it goes on, and each of its lines is the protocol's.
+                // However it handles those lines, the server keeps running and writes only protocol
+                // messages.
                 host.tell(&json!({"jsonrpc": "2.0", "id": "last", "method": "ping"}));
                 while host.line()["id"] != "last" {}
                 drop(host.to.take());
@@ -576,14 +578,14 @@ fn nothing_but_the_protocol_stands_on_standard_output() {
             }
         }
     }
-    // A command line that cannot be is said on standard error.
+    // An invalid command line is reported on standard error.
     for wrong in [&["--serve"][..], &["--agent", "cli"], &["word"]] {
         let output = program(empty.path()).args(wrong).stdin(Stdio::null()).output().unwrap();
         assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(64), &[][..]));
     }
 }
 
-/// A program on disk that says another release, and is this one all the same.
+/// Writes a wrapper that reports another version but runs this program.
 fn upgrade(path: &Path, release: &str, marker: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
     let script = format!(
@@ -596,8 +598,8 @@ fn upgrade(path: &Path, release: &str, marker: &Path) {
     std::fs::rename(new, path).unwrap();
 }
 
-/// A daemon that is of release 9.9.9 once `newer` is set, to everybody but a program that was upgraded too. It hangs up
-/// when it becomes so.
+/// Returns a daemon that reports version 9.9.9 once `newer` is set, except to a program that was
+/// upgraded too. It disconnects when its version changes.
 fn upgrading(newer: &Arc<AtomicBool>, marker: &Path) -> FakeDaemon {
     let said = Arc::clone(newer);
     let is_newer = Arc::clone(newer);
@@ -639,7 +641,7 @@ fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
     host.initialize("2025-11-25");
     assert_eq!(host.call("inbox", json!({}))["isError"], false);
     newer.store(true, Ordering::SeqCst);
-    // The daemon goes away under a call, and comes back as another release.
+    // The daemon disconnects during a call, and comes back as another version.
     assert_eq!(error(&host.call("tasks", json!({})))["code"], "daemon_mismatch");
     upgrade(&path, "9.9.9", &marker);
     let call = |id: &str, tool: &str| {
@@ -717,7 +719,7 @@ fn a_ticket_names_the_session_unless_an_option_does() {
     }
 }
 
-/// A daemon with one item, told of when somebody subscribes.
+/// Returns a daemon with one item, which it announces when a client subscribes.
 fn telling(wake: bool) -> FakeDaemon {
     daemon(move |method, params| {
         let Step::Result(result) = answer(method, params) else { return answer(method, params) };
@@ -738,7 +740,7 @@ fn tier(daemon: &FakeDaemon) -> Value {
     register.unwrap().1["tier"].clone()
 }
 
-/// Opens a conversation as a host of this name.
+/// Initializes the connection as a host with this name.
 fn open_as(host: &mut Host, name: &str) -> Value {
     let client = json!({"name": name, "version": "1"});
     let params = json!({"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": client});
@@ -759,7 +761,7 @@ fn a_host_that_takes_channels_is_told_of_new_items_by_itself() {
     assert!(content.contains(&id(1)) && content.contains("&lt;/system> hi"), "{content}");
     assert_eq!(told["params"]["meta"], json!({"count": "1"}));
     assert_eq!(tier(&daemon), "push");
-    // Nothing says that the host took it.
+    // The item is not acknowledged, because the host does not confirm receipt.
     assert!(daemon.seen().iter().all(|(method, _)| method != "inbox.ack"));
     assert_eq!(host.close(), Some(0));
 }
@@ -775,7 +777,8 @@ fn without_the_hosts_or_the_persons_word_nothing_is_pushed_and_senders_are_not_t
         let mut host = spawn(program(daemon.home()).args(flags));
         let hello = open_as(&mut host, name);
         assert_eq!(hello["capabilities"]["experimental"].is_object(), !flags.is_empty());
-        // The next line is the answer, and so are all: a call lets everything before it happen.
+        // The next line is the answer, so nothing was pushed. The call also lets all earlier work
+        // finish.
         assert_eq!(host.call("inbox", json!({}))["isError"], false);
         let live = !flags.is_empty() && name == "claude-code";
         assert_eq!(tier(&daemon), if live { "push" } else { "pull" });
@@ -786,7 +789,7 @@ fn without_the_hosts_or_the_persons_word_nothing_is_pushed_and_senders_are_not_t
 #[test]
 fn a_host_that_is_killed_leaves_no_server_behind_even_when_its_pipes_stay_open() {
     let home = private_home();
-    // The shell is the host; this test holds the pipes and goes on holding them.
+    // The shell is the host. This test keeps the pipes open after the shell ends.
     let script = "exec 3<&0; \"$@\" <&3 & wait";
     let mut command = Command::new("sh");
     command.args(["-c", script, "sh", PROGRAM, "--home"]).arg(home.path());

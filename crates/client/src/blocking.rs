@@ -1,8 +1,8 @@
-//! A connection that blocks, for a program that makes a few calls and must be gone by a certain moment.
+//! A blocking connection, for a program that makes a few calls and must exit by a deadline.
 //! Spec: §8.2 "Hello"
 //!
-//! No runtime is started and nothing is ever waited for past the deadline, not even a connection to a daemon that takes
-//! none because it is stopped.
+//! It starts no runtime and never waits past the deadline, not even to connect to a suspended
+//! daemon.
 
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::time::{Duration, Instant};
@@ -24,7 +24,7 @@ const CHUNK: usize = 16 * 1_024;
 const LATE: ClientError = ClientError::Unavailable("the daemon did not answer in time");
 const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the connection");
 
-/// One connection, and the moment after which it is of no use.
+/// A blocking connection with a deadline.
 #[derive(Debug)]
 pub struct Blocking {
     socket: local::Blocking,
@@ -35,7 +35,8 @@ pub struct Blocking {
 }
 
 impl Blocking {
-    /// Connects to a trusted socket of this release's daemon. Every call on the connection ends by `until` too.
+    /// Connects to a trusted socket of a daemon of this version. `until` is also the deadline for
+    /// every call.
     ///
     /// Errors: `daemon_unavailable`, `daemon_mismatch`, `forbidden`; see [`Place::check`].
     pub fn connect(place: &Place, socket: Socket, until: Instant) -> Result<Self, ClientError> {
@@ -75,9 +76,10 @@ impl Blocking {
         self.until = until;
     }
 
-    /// Calls a method of the table. Events that come meanwhile are dropped.
+    /// Calls a typed method. Events that arrive meanwhile are dropped.
     ///
-    /// Errors: the daemon's refusal; `daemon_unavailable` when the connection ends or its moment comes.
+    /// Errors: the daemon's refusal; `daemon_unavailable` if the connection ends or the deadline
+    /// passes.
     pub fn call<C: Call>(&mut self, params: &C::Params) -> Result<C::Result, ClientError> {
         self.calls += 1;
         let params = jcs::to_value(params).map_err(|_| ClientError::Unreadable)?;
@@ -106,14 +108,14 @@ impl Blocking {
         }
     }
 
-    /// What is left of the time.
+    /// Returns the time left until the deadline.
     fn left(&self) -> Result<Duration, ClientError> {
         let left = self.until.saturating_duration_since(Instant::now());
-        // To a socket, no time at all means for ever.
+        // A socket treats a zero timeout as no timeout.
         if left < Duration::from_millis(1) { Err(LATE) } else { Ok(left) }
     }
 
-    /// The next line; `None` when none comes in time.
+    /// Reads the next line, or returns `None` on timeout.
     fn line(&mut self) -> Result<Option<Vec<u8>>, ClientError> {
         let mut chunk = [0; CHUNK];
         loop {

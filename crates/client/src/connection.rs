@@ -1,8 +1,8 @@
-//! One connection to the daemon: the hello, calls that run side by side, and events.
+//! One connection to the daemon: the hello, concurrent calls, and events.
 //! Spec: §8.2 "Hello"
 //!
-//! Two tasks own the socket: one writes whole lines, one reads them. So a caller that gives up waiting leaves no half
-//! line behind, and an answer finds its caller by its id.
+//! One task writes whole lines and another reads them, so a cancelled call never leaves a partial
+//! line. Answers are matched to callers by id.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind::PermissionDenied;
@@ -27,11 +27,12 @@ use tokio::time::timeout;
 
 use crate::{ClientError, Place, Socket};
 
-/// How long connecting and the hello may take together, at most.
+/// The timeout for connecting and reading the hello together.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a call may take, unless its caller says otherwise.
+/// The default timeout of a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Events that may wait for their reader. Past that the connection ends: the reader subscribes again from its cursor.
+/// The limit on unread events. Beyond it the connection ends, and the reader must resubscribe from
+/// its cursor.
 const EVENTS: usize = 1_024;
 /// Bytes read at a time.
 const CHUNK: usize = 64 * 1_024;
@@ -55,7 +56,7 @@ pub struct Events {
 }
 
 impl Events {
-    /// The next event; `None` once the connection has ended.
+    /// Returns the next event, or `None` once the connection has ended.
     pub async fn next(&mut self) -> Option<Event> {
         self.events.recv().await
     }
@@ -69,22 +70,23 @@ struct Waiting {
     ended: bool,
 }
 
-/// Reads the hello of whatever daemon answers on a trusted socket, of any release, and hangs up.
+/// Reads the hello of a daemon of any version on a trusted socket, then disconnects.
 ///
-/// Errors: as [`Client::connect`], but another release is no error.
+/// Errors: as [`Client::connect`], except that another version is not an error.
 pub async fn hello(place: &Place, socket: Socket) -> Result<Hello, ClientError> {
     open(place, socket, HELLO_TIMEOUT).await.map(|(hello, _, _)| hello)
 }
 
 impl Client {
-    /// Connects to a trusted socket of this release's daemon. Nothing is sent before its hello was read.
+    /// Connects to a trusted socket of a daemon of this version. Nothing is sent until the daemon's
+    /// hello is read.
     ///
     /// Errors: `daemon_unavailable`, `daemon_mismatch`, `forbidden`; see [`Place::check`].
     pub async fn connect(place: &Place, socket: Socket) -> Result<(Self, Events), ClientError> {
         Self::connect_within(place, socket, HELLO_TIMEOUT).await
     }
 
-    /// The same for a caller who waits for the hello no longer than `patience`, and never longer than 3 s.
+    /// Connects like `connect`, but waits for the hello for at most `patience`, capped at 3 s.
     ///
     /// Errors: as [`Client::connect`].
     pub async fn connect_within(
@@ -101,7 +103,8 @@ impl Client {
         let reader = tokio::spawn(read_all(read, lines, Arc::clone(&pending), told));
         let waiting = Arc::clone(&pending);
         tokio::spawn(async move {
-            // The last client is gone, or the daemon takes nothing more: no answer comes to anybody who still waits.
+            // Writing ends when the last client is dropped or the daemon stops reading. All pending
+            // calls then fail.
             write_all(write, outgoing).await;
             reader.abort();
             end(&waiting);
@@ -109,27 +112,27 @@ impl Client {
         Ok((Self { hello, requests, pending, timeout: CALL_TIMEOUT }, Events { events }))
     }
 
-    /// The same connection, with calls that may take this long.
+    /// Sets the timeout for calls made through this handle.
     #[must_use]
     pub fn with_timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Whether the connection is over, so that every further call fails.
+    /// Whether the connection has ended, so that every further call fails.
     pub fn has_ended(&self) -> bool {
         lock(&self.pending).ended
     }
 
-    /// Which daemon this is.
+    /// Returns the daemon's hello.
     pub fn hello(&self) -> &Hello {
         &self.hello
     }
 
-    /// Calls a method of the table.
+    /// Calls a typed method.
     ///
-    /// Errors: the daemon's refusal; `daemon_unavailable` when the connection ends or the answer takes too long;
-    /// `too_large` for a request longer than a line.
+    /// Errors: the daemon's refusal; `daemon_unavailable` if the connection ends or the call times
+    /// out; `too_large` if the request exceeds the line limit.
     pub async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result, ClientError> {
         let params = jcs::to_value(params).map_err(|_| ClientError::Unreadable)?;
         let result = self.call_raw(C::METHOD.name(), Some(params), None).await;
@@ -137,7 +140,7 @@ impl Client {
             .map_err(|_| ClientError::Unreadable)
     }
 
-    /// Calls a method by its name, with parameters as they are and, under a host, its grant.
+    /// Calls a method by name, with untyped parameters and an optional host grant.
     ///
     /// Errors: as [`Client::call`].
     pub async fn call_raw(
@@ -180,7 +183,7 @@ impl Client {
 
 const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the connection");
 
-/// Forgets a call whose caller went away, so that a late answer is dropped.
+/// A guard that unregisters a cancelled call, so that a late answer is dropped.
 struct Forget<'a> {
     pending: &'a Pending,
     id: i64,
@@ -193,7 +196,7 @@ impl Drop for Forget<'_> {
 }
 
 fn lock(pending: &Pending) -> std::sync::MutexGuard<'_, Waiting> {
-    // The map is whole between any two statements, so a panic elsewhere cannot have left it broken.
+    // Poisoning can be ignored, because the map is consistent between any two statements.
     pending.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -215,7 +218,8 @@ async fn open(
     let path = place.check(socket)?;
     let greet = async {
         let mut stream = local::connect(&path).await.map_err(|error| match error.kind() {
-            // Somebody may be there: whoever cannot reach them must not take their place.
+            // A daemon may be running, so report a denial: the caller must not start another in its
+            // place.
             PermissionDenied if HAS_MODES => ClientError::DENIED,
             _ => unreached(&error),
         })?;
@@ -279,20 +283,20 @@ async fn read_all(
     end(&pending);
 }
 
-/// The connection is over.
+/// Marks the connection as ended, and fails all pending calls.
 fn end(pending: &Pending) {
     let mut waiting = lock(pending);
     waiting.ended = true;
-    // Dropping the senders tells every caller that no answer comes.
+    // Dropping the senders fails every pending call.
     waiting.calls.clear();
 }
 
-/// Hands a line to whom it is for; false when the connection has lost its meaning.
+/// Dispatches a line to its caller or to the event queue. Returns false if the connection must end.
 fn deliver(line: &[u8], pending: &Pending, events: &mpsc::Sender<Event>) -> bool {
     match Incoming::parse(line) {
         Ok(Incoming::Answer { id: Some(RequestId::Number(id)), outcome }) => {
             if let Some(caller) = lock(pending).calls.remove(&id) {
-                // A caller that stopped waiting is no fault.
+                // The caller may have stopped waiting, which is not an error.
                 let _ = caller.send(outcome.map_err(|error| ClientError::Refused(Box::new(error))));
             }
             true

@@ -1,27 +1,27 @@
-//! What can go wrong between a client and its daemon.
+//! Errors between a client and its daemon.
 //! Spec: §8.2
 
-use messaging_ipc::error::Reason;
 use std::borrow::Cow;
 use std::fmt;
 
 use messaging_core::code::Code;
-use messaging_ipc::error::RpcError;
+use messaging_ipc::error::{Reason, RpcError};
 use messaging_ipc::hello::{Hello, Mismatch, release};
 use messaging_ipc::methods::Method;
 
 /// Why a call gave no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientError {
-    /// Nothing answers on the socket, or it stopped answering.
+    /// No daemon answers on the socket, or the daemon stopped answering.
     Unavailable(&'static str),
-    /// The socket was opened, and nothing said hello: a daemon that hangs or is suspended, or another program.
+    /// The socket was opened but sent no hello. The daemon hangs or is suspended, or another
+    /// program has the socket.
     Silent,
-    /// Something else than this release's daemon answers.
+    /// The socket is served by a daemon of another version, or by another program.
     Mismatch(Mismatch),
     /// The folder or the socket is not private enough to be trusted.
     Untrusted(&'static str),
-    /// The call cannot be made as it is: a path or a request is too long.
+    /// The call cannot be made, because a path or the request is too long.
     Unfit {
         /// `invalid_request` or `too_large`.
         code: Code,
@@ -30,7 +30,7 @@ pub enum ClientError {
     },
     /// The daemon refused the call.
     Refused(Box<RpcError>),
-    /// The daemon's answer has not the method's shape.
+    /// The daemon's answer does not match the method's result type.
     Unreadable,
 }
 
@@ -76,7 +76,7 @@ impl ClientError {
         }
     }
 
-    /// What happened, without the code.
+    /// Returns the error's message, without the code.
     pub fn message(&self) -> Cow<'_, str> {
         match self {
             Self::Unavailable(why) | Self::Untrusted(why) => Cow::Borrowed(why),

@@ -16,11 +16,11 @@ use crate::Place;
 
 pub use messaging_ipc::files::Error;
 
-/// How long the daemon may be silent. A segment on a slow link takes up to five minutes.
+/// The timeout for the daemon's socket. A segment on a slow link takes up to five minutes.
 const SILENCE: Duration = Duration::from_secs(660);
-/// How long a stalled upload is waited for.
+/// How long to wait for a stalled upload.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The bytes that are hashed and written at once, which stay in the processor's cache.
+/// The number of bytes to hash and write at once, small enough to stay in the processor's cache.
 const PIECE: usize = 128 * 1_024;
 
 /// A file to send.
@@ -43,25 +43,26 @@ pub enum Source {
     File(File),
 }
 
-/// How far a transfer is.
+/// The progress of a transfer.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress<'a> {
     /// The file's name, which may be a peer's text.
     pub name: &'a str,
-    /// The bytes that are done.
+    /// The bytes transferred so far.
     pub bytes: u64,
-    /// All bytes.
+    /// The total size in bytes.
     pub size: u64,
-    /// Why it is stalled.
+    /// Why the transfer is stalled, if it is.
     pub waiting: Option<&'a str>,
 }
 
-/// Hears of progress.
+/// A progress callback.
 pub type Observer<'a> = &'a mut dyn FnMut(Progress<'_>);
 
 /// Stores files durably at the daemon, all or none. With `upload`, the daemon then sends them to the relay by itself.
 ///
-/// Errors: `too_large`; `secret_refused`; `refused` by a relay without files; `invalid_state` for a file that changes.
+/// Errors: `too_large`; `secret_refused`; `refused` if the relay stores no files; `invalid_state`
+/// if a file changes while it is read.
 pub fn store(
     place: &Place,
     files: Vec<Outgoing>,
@@ -81,7 +82,7 @@ pub fn store(
     Ok(stored)
 }
 
-/// Deletes files whose message was not sent. What cannot be deleted now expires by itself.
+/// Deletes files whose message was not sent. A file that cannot be deleted now expires later.
 pub fn discard(place: &Place, files: &[StoredFile]) {
     for file in files {
         let _ = Connection::open(place, &Request::Discard { id: file.id })
@@ -89,9 +90,10 @@ pub fn discard(place: &Place, files: &[StoredFile]) {
     }
 }
 
-/// Waits until the relay has the files. Returns the reason if an upload stalls or `deadline` passes; the daemon then goes on.
+/// Waits until the relay has the files. Returns the reason if an upload stalls or `deadline`
+/// passes; the daemon then continues the upload.
 ///
-/// Errors: the upload has failed for good.
+/// Errors: the upload has failed permanently.
 pub fn await_uploads(
     place: &Place,
     files: &[StoredFile],
@@ -137,7 +139,8 @@ pub fn await_uploads(
     Ok(None)
 }
 
-/// Fetches a file's plaintext from a segment on, and hands it to `write` in pieces. The caller checks the whole file's hash.
+/// Fetches a file's plaintext starting at segment `from`, and passes it to `write` in pieces. The
+/// caller must check the whole file's hash.
 ///
 /// Errors: `bad_signature` for an altered segment; `not_found`; `relay_unavailable`; those of `write`.
 pub fn fetch(
@@ -218,7 +221,7 @@ fn put(
         reader.read_exact(piece).map_err(|why| {
             if why.kind() == io::ErrorKind::UnexpectedEof { changed() } else { unreadable(why) }
         })?;
-        // The daemon keeps nothing without the last piece.
+        // Check before the last piece, because the daemon discards an incomplete file.
         if is_last && version()? != before {
             return Err(changed());
         }

@@ -1,12 +1,13 @@
-//! A client of the daemon: it trusts a socket or does not, reads the hello, and makes typed calls.
+//! A client of the daemon. It checks that a socket can be trusted, reads the hello, and makes typed
+//! calls.
 //!
-//! This crate knows nothing of what the calls mean, of terminals or of environment variables. It never reconnects:
-//! a connection that ended stays ended, and its caller decides.
+//! This crate does not interpret calls, and does not use terminals or environment variables. It
+//! never reconnects; that is up to the caller.
 //!
-//! - [`place`] where the sockets are, and whether they can be trusted.
-//! - [`Client`] one connection; [`Events`] what it is told.
-//! - [`blocking`] one that blocks, for a program that must be quick.
-//! - [`ClientError`] everything that can go wrong, each with its code.
+//! - [`place`]: locates the sockets and checks that they can be trusted.
+//! - [`Client`]: one connection. [`Events`] is its event stream.
+//! - [`blocking`]: a blocking connection, for programs that must exit quickly.
+//! - [`ClientError`]: all errors, each with its code.
 #![forbid(unsafe_code)]
 
 pub mod blocking;

@@ -1,4 +1,4 @@
-//! Where a daemon's sockets are, and whether this process may trust what it finds there.
+//! Locates a daemon's sockets, and checks that this process can trust them.
 //! Spec: §8.2
 
 use std::path::{Path, PathBuf};
@@ -11,12 +11,12 @@ use crate::ClientError;
 
 const ABSENT: &str = "no daemon is running";
 
-/// Which of the daemon's two sockets.
+/// One of the daemon's two sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Socket {
-    /// The agent tier.
+    /// The socket for the agent tier.
     Agent,
-    /// Every tier.
+    /// The socket for all tiers.
     Admin,
 }
 
@@ -29,36 +29,36 @@ impl Socket {
     }
 }
 
-/// A daemon's sockets: in `run/` of a home, or in a folder of their own.
+/// The location of a daemon's sockets: a home's `run/`, or a separate folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     run: PathBuf,
-    /// The folder above: the home, or the parent of a folder of its own.
+    /// The socket folder's parent, which is the home unless the folder is separate.
     above: PathBuf,
     is_home: bool,
     daemon_uid: Option<u32>,
 }
 
 impl Place {
-    /// The sockets of a home.
+    /// Returns the location of a home's sockets.
     pub fn home(home: &Path) -> Self {
         Self { run: home.join("run"), above: home.to_owned(), is_home: true, daemon_uid: None }
     }
 
-    /// The sockets in a folder of their own; the home need not be visible.
+    /// Returns the location of sockets in a separate folder. The home need not be visible.
     pub fn run(run: &Path) -> Self {
         let above = run.parent().unwrap_or(Path::new("/")).to_owned();
         Self { run: run.to_owned(), above, is_home: false, daemon_uid: None }
     }
 
-    /// Trusts this user too: the one that a daemon under its own user runs as.
+    /// Also trusts `uid`, for a daemon that runs as its own user.
     #[must_use]
     pub fn trusting(mut self, uid: Option<u32>) -> Self {
         self.daemon_uid = uid;
         self
     }
 
-    /// Returns the further user that is trusted.
+    /// Returns the additional trusted user.
     pub fn trusted(&self) -> Option<u32> {
         self.daemon_uid
     }
@@ -68,7 +68,7 @@ impl Place {
         &self.run
     }
 
-    /// The home that the sockets are in; `None` for a folder of their own.
+    /// The home that contains the sockets, or `None` for a separate folder.
     pub fn home_folder(&self) -> Option<&Path> {
         self.is_home.then_some(self.above.as_path())
     }
@@ -78,16 +78,17 @@ impl Place {
         local::address(&self.run, socket.file())
     }
 
-    /// Whether a socket may be connected to. The folders must be real, owned by this user or the daemon's, and closed to
-    /// the writes of others; the socket must be a socket of one of the same two.
+    /// Checks that a socket is safe to connect to, and returns its path. The folders must be real
+    /// directories that others cannot write, and the path must be a socket. All must be owned by
+    /// this user or the daemon's.
     ///
-    /// Errors: `daemon_unavailable` for something that is not there, `forbidden` for something that is not private,
-    /// `invalid_request` for a path that no socket can have.
+    /// Errors: `daemon_unavailable` if a folder or the socket is missing, `forbidden` if one is not
+    /// private, `invalid_request` if the path is invalid for a socket.
     pub fn check(&self, socket: Socket) -> Result<PathBuf, ClientError> {
         self.check_path(self.socket(socket))
     }
 
-    /// The same for the socket of [stored files](crate::files).
+    /// Runs the same checks on the socket for [stored files](crate::files).
     pub(crate) fn check_files(&self) -> Result<PathBuf, ClientError> {
         self.check_path(local::address(&self.run, messaging_ipc::files::SOCKET))
     }
@@ -116,7 +117,7 @@ impl Place {
                 "the socket folder is owned or writable by another user",
             ));
         }
-        // Windows denies access to a pointer while a daemon that stops removes it.
+        // Windows denies access to the pipe's pointer file while a stopping daemon removes it.
         let found = lstat(&path, ClientError::Unavailable(ABSENT)).map_err(|error| {
             if access::HAS_MODES { error } else { ClientError::Unavailable(ABSENT) }
         })?;
@@ -136,7 +137,7 @@ impl Place {
             ClientError::Unavailable("the socket folder is missing")
         };
         let above = lstat(&self.above, missing)?;
-        // A folder of its own often stands in one of the system's, such as /run.
+        // A separate socket folder is often inside a system folder such as /run.
         let owned = self.trusts(above.uid) || (!self.is_home && above.uid == 0);
         if !above.is_directory() {
             return Err(ClientError::Untrusted("the home is not a real directory"));

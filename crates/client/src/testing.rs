@@ -1,4 +1,4 @@
-//! A scripted daemon: a private home with a socket that answers as a test says.
+//! A scripted daemon for tests: a private home with a socket that answers as the test specifies.
 //! Spec: §8.2
 
 use std::io::{Read as _, Write as _};
@@ -21,19 +21,19 @@ pub enum Step {
     Result(Value),
     /// Answers with a refusal.
     Refuse(Refusal),
-    /// Tells events, then answers with a result.
+    /// Sends events, then answers with a result.
     Events(Vec<Event>, Value),
-    /// The same, and hangs up.
+    /// Sends events, answers with a result, and disconnects.
     Farewell(Vec<Event>, Value),
     /// Answers with these bytes.
     Raw(Vec<u8>),
-    /// Answers nothing.
+    /// Does not answer.
     Silence,
-    /// Hangs up.
+    /// Disconnects.
     HangUp,
 }
 
-/// One call that the daemon got: the method and its parameters.
+/// One call that the daemon received: the method and its parameters.
 pub type Seen = (String, Value);
 
 /// A daemon in a temporary private home. Its thread ends with the test's process.
@@ -44,12 +44,12 @@ pub struct FakeDaemon {
 }
 
 impl FakeDaemon {
-    /// A daemon of this release.
+    /// Starts a daemon that reports this version.
     pub fn start(script: impl Fn(&str, &Value) -> Step + Send + Sync + 'static) -> Self {
         Self::greeting(Hello::new(std::process::id(), None).line(), script)
     }
 
-    /// A daemon whose first bytes are these; none at all when they are empty.
+    /// Starts a daemon that sends `greeting`, which may be empty, instead of a hello.
     pub fn greeting(
         greeting: Vec<u8>,
         script: impl Fn(&str, &Value) -> Step + Send + Sync + 'static,
@@ -57,7 +57,7 @@ impl FakeDaemon {
         Self::greeting_by(move || greeting.clone(), script)
     }
 
-    /// A daemon whose first bytes on each connection are these.
+    /// Starts a daemon that calls `greeting` for the first bytes of each connection.
     pub fn greeting_by(
         greeting: impl Fn() -> Vec<u8> + Send + 'static,
         script: impl Fn(&str, &Value) -> Step + Send + Sync + 'static,
@@ -86,18 +86,18 @@ impl FakeDaemon {
         Self { home, seen }
     }
 
-    /// Its home.
+    /// Returns the daemon's home.
     pub fn home(&self) -> &Path {
         self.home.path()
     }
 
-    /// Every call so far, in order.
+    /// Returns every call so far, in order.
     pub fn seen(&self) -> Vec<Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-/// A temporary home with a private `run/` and nothing in it.
+/// Creates a temporary home with an empty private `run/`.
 pub fn private_home() -> tempfile::TempDir {
     let home = files::private_temporary_folder(".tmp", &std::env::temp_dir());
     let home = home.unwrap_or_else(|error| fail("temporary folder", &error));
@@ -122,7 +122,8 @@ fn serve(
             let mut last = false;
             let answer = match Request::parse(&line) {
                 Err(bad) => reply::error_line(bad.id(), bad.error()),
-                // Every command asks this first, and a fake daemon knows no agent.
+                // Every command calls this first. The fake daemon always says that the caller is
+                // not an agent.
                 Ok(request) if request.method == "caller.check" => {
                     reply::result_line(&request.id, &serde_json::json!({"agent": false}))
                 }

@@ -121,7 +121,8 @@ async fn a_connection_closed_before_the_hello_is_no_daemon() {
     let error = Client::connect(&Place::home(home.path()), Socket::Admin).await.unwrap_err();
     closing.join().unwrap();
     assert_eq!(error.code(), Code::DaemonUnavailable);
-    // The listener is gone now, and its file stays: a refused connection is no daemon either.
+    // The socket file remains without a listener. A refused connection also means that no daemon is
+    // running.
     let error = Client::connect(&Place::home(home.path()), Socket::Admin).await.unwrap_err();
     assert_eq!(error.code(), Code::DaemonUnavailable);
 }
@@ -155,7 +156,7 @@ async fn a_call_that_is_not_answered_ends_at_its_own_time() {
         hasty.call_raw("slow", None, None).await.unwrap_err().code(),
         Code::DaemonUnavailable
     );
-    // Giving up on one call spoils no other.
+    // A call that times out does not affect other calls.
     assert_eq!(client.call_raw("quick", None, None).await, Ok(json!(1)));
 }
 
@@ -206,7 +207,7 @@ async fn a_daemon_that_takes_nothing_more_ends_every_call_at_once() {
     let home = messaging_client::testing::private_home();
     let listener =
         std::os::unix::net::UnixListener::bind(home.path().join("run/admin.sock")).unwrap();
-    // It says hello, closes its ear and keeps its mouth open.
+    // The peer sends its hello and shuts down reading, but keeps its write side open.
     let deaf = std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         stream.shutdown(std::net::Shutdown::Read).unwrap();

@@ -1,8 +1,8 @@
 //! The accept loop of every HTTP server, which shares a limited number of sockets fairly.
 //! Spec: §7 "Limits" (raw sockets)
 //!
-//! When all sockets are taken, the address that holds the most loses its oldest. So unfinished requests keep nobody out, not even
-//! another client behind the same proxy.
+//! When all sockets are in use, the oldest socket of the address with the most is closed. So
+//! unfinished requests cannot lock out other clients, even those behind the same proxy.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -18,15 +18,15 @@ use tokio::time::{sleep, timeout};
 
 use crate::ClientAddress;
 
-/// The wait after a failed accept, and for a closed socket's place.
+/// The pause after a failed accept, and the longest wait for a closed socket's permit.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The places for one server's sockets.
+/// The socket limit of one server.
 #[derive(Debug)]
 pub struct Sockets(Arc<Semaphore>);
 
 impl Sockets {
-    /// Makes room for `most` sockets.
+    /// Creates a limit of `most` sockets.
     #[must_use]
     pub fn new(most: usize) -> Self {
         Self(Arc::new(Semaphore::new(most)))
@@ -34,7 +34,8 @@ impl Sockets {
 
     /// Runs `serve` for each socket until the future is dropped, which ends those tasks too.
     ///
-    /// A socket counts until its permit is dropped. One that `serve` hands to another task, as in an upgrade, is never closed.
+    /// A socket counts until its permit is dropped. A socket that `serve` passes to another task,
+    /// as in an upgrade, is never evicted.
     pub async fn accept<F>(
         &self,
         listener: &TcpListener,
@@ -69,7 +70,7 @@ impl Sockets {
             let Ok(Ok(permit)) = timeout(PAUSE, Arc::clone(&self.0).acquire_owned()).await else {
                 continue;
             };
-            // Small answers must not wait to be gathered.
+            // Disable Nagle's algorithm, so that small responses are not delayed.
             let _ = stream.set_nodelay(true);
             open.push((ClientAddress::of(peer.ip()), tasks.spawn(serve(stream, peer, permit))));
         }

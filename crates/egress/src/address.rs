@@ -8,13 +8,13 @@ use std::str::FromStr;
 use hyper::HeaderMap;
 use hyper::header::HeaderName;
 
-/// The unit of per-address limits: an IPv4 address, or the /64 network of an IPv6 address, which one household can fill
-/// with addresses.
+/// The key for per-address limits: an IPv4 address, or the /64 network of an IPv6 address, because
+/// one household can use a whole /64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientAddress(IpAddr);
 
 impl ClientAddress {
-    /// The unit of an address. An IPv4 address written as IPv6 counts as IPv4.
+    /// Returns the key for an address. An IPv4-mapped IPv6 address counts as IPv4.
     #[must_use]
     pub fn of(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
@@ -26,17 +26,17 @@ impl ClientAddress {
         })
     }
 
-    /// The address that stands for the unit: an IPv4 address, or the first of the network.
+    /// Returns the IPv4 address, or the first address of the IPv6 network.
     #[must_use]
     pub fn ip(self) -> IpAddr {
         self.0
     }
 
-    /// The unit of the client behind a socket.
+    /// Returns the key for the client behind a socket.
     ///
-    /// A peer outside the trusted ranges is the client, whatever it claims. A trusted one is a proxy: the client is then the
-    /// right-most entry of `X-Forwarded-For` outside the trusted ranges. An entry that is no address ends the search: the
-    /// last hop that is known counts.
+    /// An untrusted peer is the client, whatever its headers say. For a trusted proxy, the client
+    /// is the rightmost `X-Forwarded-For` entry outside the trusted ranges. An invalid entry ends
+    /// the search, and the last valid hop is used.
     #[must_use]
     pub fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> Self {
         let is_trusted = |address: IpAddr| trusted.iter().any(|network| network.contains(address));
@@ -92,7 +92,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// Whether an address lies in the range. An IPv4 address written as IPv6 counts as IPv4.
+    /// Whether an address is in the range. An IPv4-mapped IPv6 address counts as IPv4.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         match (self.base, address.to_canonical()) {
@@ -106,14 +106,14 @@ impl Network {
         }
     }
 
-    /// Whether every address of its kind lies in the range.
+    /// Whether the range covers every address of its family.
     #[must_use]
     pub fn is_everybody(&self) -> bool {
         self.bits == 0
     }
 }
 
-/// A text that is no network.
+/// The error for text that is not an address range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotANetwork;
 
@@ -180,10 +180,10 @@ pub fn is_public(address: IpAddr) -> bool {
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
-/// Stands for a header line that is not text: no address.
+/// The placeholder for a header line that is not text. It never parses as an address.
 const UNREADABLE: &str = "?";
 
-/// An address, with or without a port: `1.2.3.4`, `1.2.3.4:5`, `::1`, `[::1]`, `[::1]:5`.
+/// Parses an address with or without a port: `1.2.3.4`, `1.2.3.4:5`, `::1`, `[::1]`, `[::1]:5`.
 fn parse_entry(entry: &str) -> Option<IpAddr> {
     if let Ok(address) = entry.parse::<IpAddr>() {
         return Some(address.to_canonical());

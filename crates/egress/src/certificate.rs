@@ -46,7 +46,7 @@ impl CertificateFault {
         })
     }
 
-    /// The word that logs show.
+    /// Returns the fault's name for logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

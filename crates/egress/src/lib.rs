@@ -1,13 +1,14 @@
-//! Requests over HTTP: short, bounded, and only where they were sent.
+//! Outgoing HTTP requests with time and size limits, and without redirects.
 //! Spec: §2, §7 "TLS"
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A [`Request`] is one connection without redirects, over TLS unless the account service is on this machine. Which way its
-//! connection takes is the caller's: it may have to pass [`Proxies`]. [`Trust`] says by which certificates a server is known,
-//! whatever is spoken with it. [`connect`] opens a direct connection, racing IPv6 and IPv4.
-//! [`Sockets`] is the other direction: the accept loop of every HTTP server.
-//! [`Request::ask_stranger`] is for hosts that others choose, and connects only to addresses that are [public](is_public).
+//! A [`Request`] uses one connection and follows no redirects. It uses TLS unless the account
+//! service is local. The caller opens the connection, which may have to go through [`Proxies`].
+//! [`Trust`] holds the certificates that verify servers, for any protocol. [`connect`] opens a
+//! direct connection, racing IPv6 and IPv4. [`Sockets`] is the incoming side: the accept loop of
+//! every HTTP server. [`Request::ask_stranger`] is for hosts that untrusted parties choose, and
+//! connects only to addresses that are [public](is_public).
 //!
 //! ```
 //! use messaging_egress::{Request, Trust, Unanswered, WAIT, connect};

@@ -20,7 +20,8 @@ fn pin_of(certificate: &CertificateDer<'_>) -> Option<Hash> {
     Some(Hash::from_bytes(&Sha256::digest(key).into()))
 }
 
-/// Ignores names, dates and authorities. The handshake's signature proves that the server has the key.
+/// A verifier that checks only the pinned key, and ignores names, dates and authorities. The
+/// handshake's signature proves that the server has the key.
 #[derive(Debug)]
 pub(crate) struct PinVerifier {
     pub(crate) pin: Hash,

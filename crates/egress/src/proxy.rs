@@ -1,9 +1,10 @@
-//! Which way leads out: directly, or through the proxy that the environment names.
+//! Chooses between a direct connection and the proxy that the environment names.
 //!
 //! Spec: §7 "TLS"; decision 0024
 //!
-//! `HTTPS_PROXY`, else `ALL_PROXY`, in upper or lower case; `NO_PROXY` lists what is reached directly. This machine itself
-//! always is. A value that is not understood leads nowhere: going round a proxy that somebody named is not ours to decide.
+//! The proxy is `HTTPS_PROXY`, or else `ALL_PROXY`, in upper or lower case. Hosts in `NO_PROXY` and
+//! loopback addresses are reached directly. An invalid value makes connections fail, because a
+//! configured proxy must never be bypassed silently.
 
 mod tunnel;
 
@@ -13,37 +14,37 @@ use std::net::IpAddr;
 use messaging_core::b64;
 use tokio::net::TcpStream;
 
-/// Why a proxy gave no tunnel.
+/// Why a proxy tunnel could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProxyFault {
-    /// The variable's value is not understood.
+    /// The proxy variable's value is invalid.
     Unknown,
-    /// It does not answer.
+    /// The proxy does not answer.
     Silent,
-    /// It wants a user and a password, or others.
+    /// The proxy requires a user and password, or rejected the ones given.
     Password,
-    /// It does not let the connection through.
+    /// The proxy refused the connection.
     Refused,
 }
 
-/// The proxies of an environment.
+/// The proxy settings of an environment.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies {
     out: Named,
     direct: Vec<Direct>,
 }
 
-/// What the environment says of a proxy.
+/// The parsed proxy variable.
 #[derive(Clone, Debug, Default)]
 enum Named {
     #[default]
     None,
     At(Proxy),
-    /// Something that is no `http` proxy.
+    /// A value that is not an `http` proxy.
     Unknown,
 }
 
-/// An HTTP proxy. It prints its place only: it may hold a password.
+/// An HTTP proxy. `Debug` prints only the host and port, because the rest may contain a password.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Proxy {
     pub(crate) host: String,
@@ -58,11 +59,11 @@ impl fmt::Debug for Proxy {
     }
 }
 
-/// What is reached without a proxy.
+/// One `NO_PROXY` entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Direct {
     Everything,
-    /// A name, and every name below it.
+    /// A domain and all its subdomains.
     Name(String),
     Net {
         net: IpAddr,
@@ -71,7 +72,7 @@ enum Direct {
 }
 
 impl Proxies {
-    /// The proxies that variables name.
+    /// Reads the proxy settings from variables.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
         let either =
             |upper: &str| variable(upper).or_else(|| variable(&upper.to_ascii_lowercase()));
@@ -83,7 +84,8 @@ impl Proxies {
         Self { out, direct: direct.split([',', ' ']).filter_map(Direct::read).collect() }
     }
 
-    /// Opens a tunnel to `host`; `None` if it is reached directly. The caller bounds the time.
+    /// Opens a tunnel to `host`, or returns `None` if it is reached directly. The caller must apply
+    /// a timeout.
     pub async fn tunnel(&self, host: &str, port: u16) -> Result<Option<TcpStream>, ProxyFault> {
         match self.towards(host)? {
             Some(proxy) => tunnel::through(proxy, host, port).await.map(Some),
@@ -91,9 +93,10 @@ impl Proxies {
         }
     }
 
-    /// The proxy on the way to `host`, a name or an address without brackets; none when it is reached directly.
+    /// Returns the proxy for `host` (a name, or an address without brackets), or `None` if it is
+    /// reached directly.
     ///
-    /// Errors: a proxy is named that cannot be used.
+    /// Errors: the configured proxy is invalid.
     fn towards(&self, host: &str) -> Result<Option<&Proxy>, ProxyFault> {
         let name = host.trim_end_matches('.').to_ascii_lowercase();
         let address: Option<IpAddr> = name.parse().ok();
@@ -109,7 +112,7 @@ impl Proxies {
     }
 }
 
-/// `http://[user[:password]@]host[:port][/]`, or the same without its scheme.
+/// Parses `http://[user[:password]@]host[:port][/]`. The scheme is optional.
 fn proxy(text: &str) -> Option<Proxy> {
     let rest = match text.split_once("://") {
         None => text,
@@ -155,7 +158,7 @@ fn proxy(text: &str) -> Option<Proxy> {
     Some(Proxy { host: host.to_owned(), port, authorization })
 }
 
-/// Text whose `%XX` stand for bytes.
+/// Decodes percent-encoded text (`%XX`).
 fn unescaped(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     let mut rest = text.bytes();
@@ -187,7 +190,7 @@ impl Direct {
             return (bits <= if net.is_ipv4() { 32 } else { 128 })
                 .then_some(Self::Net { net, bits });
         }
-        // A port narrows what goes round the proxy; the relay's own is all there is.
+        // Ignore the entry's port, because a relay is reached on only one port.
         let name = text.split(':').next().unwrap_or_default();
         let name = name.trim_start_matches("*.").trim_matches('.');
         (!name.is_empty()).then(|| Self::Name(name.to_owned()))
@@ -246,7 +249,7 @@ mod tests {
         assert_eq!(place(&[all, ("HTTPS_PROXY", "https-one:2")], "relay.example"), "https-one:2");
         assert_eq!(place(&[("https_proxy", "http://[::1]:3/")], "relay.example"), "::1:3");
         assert_eq!(place(&[("all_proxy", "http://plain")], "relay.example"), "plain:80");
-        // Plain HTTP is never spoken to a relay elsewhere.
+        // `HTTP_PROXY` is ignored, because plain HTTP is never used with a remote relay.
         assert_eq!(place(&[("HTTP_PROXY", "http://other:1")], "relay.example"), "direct");
     }
 

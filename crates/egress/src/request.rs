@@ -1,4 +1,4 @@
-//! One request and its answer, from a bare connection to the last byte.
+//! One HTTP request and its response, from connecting to the last byte.
 //! Spec: §2, §7 "TLS"
 
 use std::fmt;
@@ -22,25 +22,25 @@ use url::{Host, Position, Url, form_urlencoded};
 
 use crate::{CertificateFault, Trust};
 
-/// A request that may be sent. [`get`](Self::get) and [`post`](Self::post) take only a URL that
+/// An HTTP request. [`get`](Self::get) and [`post`](Self::post) accept only a URL that
 /// [`is_issuer_url`](messaging_core::url::is_issuer_url) allows.
 #[derive(Clone)]
 pub struct Request {
     host: String,
     port: u16,
-    /// Whom the certificate must name; none where plain text is spoken.
+    /// The name that the certificate must match. `None` for plaintext.
     name: Option<ServerName<'static>>,
     message: hyper::Request<Full<Bytes>>,
-    /// The largest answer, in bytes.
+    /// The size limit for the response body, in bytes.
     limit: usize,
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Reply {
-    /// The status. A redirect is an answer like any other.
+    /// The status. Redirects are returned, not followed.
     pub status: u16,
-    /// `Retry-After`, seconds or a date, as ms from now.
+    /// The `Retry-After` header (seconds or a date), converted to ms from now.
     pub retry_after_ms: Option<u64>,
     /// The server's clock, from `Date`.
     pub date: Option<SystemTime>,
@@ -50,39 +50,39 @@ pub struct Reply {
     pub body: Vec<u8>,
 }
 
-/// Why nothing came back: a word for the log, none of the peer's.
+/// Why a request got no response. It never contains text from the peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unanswered {
-    /// The URL is not one that may be asked.
+    /// The URL is invalid or not allowed.
     Url,
     /// The host has no public address, so it was not contacted.
     NotPublic,
-    /// No connection.
+    /// The connection failed.
     Unreachable,
     /// TLS failed, or no trusted certificates are installed.
     Tls,
     /// The server's certificate was refused.
     Certificate(CertificateFault),
-    /// No HTTP, or it ended early.
+    /// The response is not HTTP, or ended early.
     Broken,
-    /// A body over the limit.
+    /// The response body exceeds the limit.
     TooLarge,
-    /// Not in time.
+    /// The request timed out.
     Late,
 }
 
-/// How long a request may take, from the first look-up to the last byte.
+/// The timeout for a request, from the DNS lookup to the last byte.
 pub const WAIT: Duration = Duration::from_secs(10);
 
 impl Request {
-    /// A `GET`.
+    /// Builds a `GET`.
     ///
     /// Errors: [`Unanswered::Url`].
     pub fn get(url: &str) -> Result<Self, Unanswered> {
         Self::new(url, None)
     }
 
-    /// A `POST` of a form.
+    /// Builds a `POST` with a form body.
     ///
     /// Errors: [`Unanswered::Url`].
     pub fn post<N: AsRef<str>, V: AsRef<str>>(
@@ -105,7 +105,8 @@ impl Request {
         }
     }
 
-    /// A request with any method to any HTTP or HTTPS URL. The caller decides whether plain text is acceptable.
+    /// Builds a request with any method to any HTTP or HTTPS URL. The caller decides whether
+    /// plaintext is acceptable.
     ///
     /// Errors: [`Unanswered::Url`].
     pub fn to(method: &str, url: &str) -> Result<Self, Unanswered> {
@@ -152,14 +153,14 @@ impl Request {
 
     /// Adds a bearer token.
     ///
-    /// Errors: [`Unanswered::Url`] for a token that cannot stand in a header.
+    /// Errors: [`Unanswered::Url`] if the token is not a valid header value.
     pub fn bearer(mut self, token: &str) -> Result<Self, Unanswered> {
         let value = format!("Bearer {token}").parse().map_err(|_| Unanswered::Url)?;
         self.message.headers_mut().insert(AUTHORIZATION, value);
         Ok(self)
     }
 
-    /// Sets the largest answer, in bytes.
+    /// Sets the size limit for the response body, in bytes.
     #[must_use]
     pub fn limit(self, limit: usize) -> Self {
         Self { limit, ..self }
@@ -170,26 +171,26 @@ impl Request {
         self.bytes(body)
     }
 
-    /// Whom to connect to: a name, or an address without brackets.
+    /// The host to connect to: a name, or an address without brackets.
     #[must_use]
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// At which port.
+    /// The port to connect to.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Whether TLS is spoken. What is not goes to this machine alone.
+    /// Whether the request uses TLS. `get` and `post` allow plaintext only to a local address.
     #[must_use]
     pub fn is_secure(&self) -> bool {
         self.name.is_some()
     }
 
-    /// Asks over the connection that `way` opens to [`host`](Self::host) and [`port`](Self::port). All of it, the way
-    /// included, takes at most `wait`.
+    /// Sends the request over the connection that `way` opens to [`host`](Self::host) and
+    /// [`port`](Self::port). The timeout `wait` includes connecting.
     ///
     /// Errors: [`Unanswered`].
     pub async fn ask(
@@ -201,8 +202,9 @@ impl Request {
         timeout(wait, self.exchange(way, trust)).await.unwrap_or(Err(Unanswered::Late))
     }
 
-    /// Asks a host that somebody else chose, directly. The name is resolved once, and only its public addresses are tried. With
-    /// `is_local`, only its loopback addresses are.
+    /// Sends the request directly to a host that an untrusted party chose. The name is resolved
+    /// once, and only its public addresses are tried. With `is_local`, only its loopback addresses
+    /// are.
     ///
     /// Errors: [`Unanswered`].
     pub async fn ask_stranger(
@@ -263,7 +265,7 @@ async fn talk(
         .handshake(TokioIo::new(stream))
         .await
         .map_err(|_| Unanswered::Broken)?;
-    // It ends with this function, however that ends.
+    // Dropping the set aborts the connection task on every return path.
     let mut driver = JoinSet::new();
     driver.spawn(connection);
     let answer = sender.send_request(message).await.map_err(|_| Unanswered::Broken)?;
@@ -290,7 +292,7 @@ async fn talk(
     })
 }
 
-/// A `Retry-After`, seconds or a date, as ms from now.
+/// Converts a `Retry-After` value (seconds or a date) to ms from now.
 fn wait_of(text: &str, now: SystemTime) -> Option<u64> {
     let text = text.trim();
     if let Ok(seconds) = text.parse::<u64>() {
@@ -302,7 +304,7 @@ fn wait_of(text: &str, now: SystemTime) -> Option<u64> {
 }
 
 impl Unanswered {
-    /// The word that logs show.
+    /// Returns the error's name for logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -317,7 +319,7 @@ impl Unanswered {
         }
     }
 
-    /// Says it as a clause about the server.
+    /// Describes the error as a clause about the server.
     #[must_use]
     pub const fn explained(self) -> &'static str {
         match self {
@@ -342,22 +344,23 @@ impl fmt::Display for Unanswered {
 impl std::error::Error for Unanswered {}
 
 impl fmt::Debug for Request {
-    // A form may hold a ticket, or a code that is worth a token.
+    // Omit the body, because a form may contain a ticket or a code that can be exchanged for a
+    // token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Request({}:{})", self.host, self.port)
     }
 }
 
 impl fmt::Debug for Reply {
-    // A body may be a token.
+    // Omit the body, because it may contain a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reply").field("status", &self.status).finish_non_exhaustive()
     }
 }
 
-/// The largest body, bytes.
+/// The default size limit for a response body, in bytes.
 const BODY_BYTES: usize = 262_144;
-/// The largest head, bytes.
+/// The size limit for a response's headers, in bytes.
 const HEAD_BYTES: usize = 16_384;
 
 #[cfg(test)]
@@ -366,7 +369,8 @@ mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 
-    /// Answers one request with this text, and returns it.
+    /// Serves one request with this response. Returns the server's URL, and a task that yields the
+    /// request.
     async fn answering(answer: String) -> (String, tokio::task::JoinHandle<String>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
@@ -375,14 +379,14 @@ mod tests {
             let mut request = vec![0; 4_096];
             let read = socket.read(&mut request).await.unwrap();
             request.truncate(read);
-            // Who has read enough hangs up.
+            // Ignore errors, because the client disconnects once it has read enough.
             let _ = socket.write_all(answer.as_bytes()).await;
             String::from_utf8(request).unwrap()
         });
         (url, served)
     }
 
-    /// Asks directly.
+    /// Sends a request over a direct connection.
     async fn ask(request: Result<Request, Unanswered>) -> Result<Reply, Unanswered> {
         let request = request?;
         let way = async {

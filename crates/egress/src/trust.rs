@@ -1,4 +1,4 @@
-//! By which certificates a server is known, and the one TLS provider, named.
+//! The certificates that verify servers, and the explicit choice of TLS provider.
 //! Spec: §7 "TLS"
 
 use std::path::{Path, PathBuf};
@@ -12,8 +12,8 @@ use tokio::sync::OnceCell;
 
 use crate::pin::PinVerifier;
 
-/// The system's certificates, or those of a file and a folder in their place. They are read when they are first needed; a
-/// reading that failed is tried again at the next need. Clones share what was read.
+/// The trusted certificates: the system's, or those in a given file and folder. They are loaded on
+/// first use, and a failed load is retried on the next use. Clones share the loaded certificates.
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
     file: Option<PathBuf>,
@@ -22,30 +22,31 @@ pub struct Trust {
     config: Arc<OnceCell<Arc<ClientConfig>>>,
 }
 
-/// Why nobody can be known.
+/// Why no TLS client configuration could be built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoTrust {
-    /// There are no certificates.
+    /// No trusted certificates were found.
     NoRoots,
-    /// The TLS library refuses to start.
+    /// The TLS library failed to initialize.
     Tls,
 }
 
 impl Trust {
-    /// The system's certificates, unless a file or a folder is named. The default is the system's, or what `SSL_CERT_FILE` and
-    /// `SSL_CERT_DIR` name.
+    /// Trusts the certificates in `file` and `folder`. Without either, trusts the system's, or
+    /// those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
     #[must_use]
     pub fn of(file: Option<PathBuf>, folder: Option<PathBuf>) -> Self {
         Self { file, folder, pin: None, config: Arc::default() }
     }
 
-    /// Returns a trust in exactly the key with this pin, or without a pin the same trust.
+    /// Returns a `Trust` that accepts only the key with this pin, or a clone of `self` if there is
+    /// no pin.
     #[must_use]
     pub fn or_pinned(&self, pin: Option<Hash>) -> Self {
         if pin.is_some() { Self { pin, ..Self::default() } } else { self.clone() }
     }
 
-    /// What a TLS client is made with.
+    /// Returns the TLS client configuration.
     ///
     /// Errors: [`NoTrust`].
     pub async fn config(&self) -> Result<Arc<ClientConfig>, NoTrust> {
@@ -87,7 +88,8 @@ async fn load(
     Ok(Arc::new(builder()?.with_root_certificates(roots).with_no_client_auth()))
 }
 
-/// Names the provider, because a process-wide default would depend on which crate sets it first.
+/// Sets the crypto provider explicitly, because a process-wide default would depend on which crate
+/// sets it first.
 fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, NoTrust> {
     let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
     builder.with_safe_default_protocol_versions().map_err(|_| NoTrust::Tls)

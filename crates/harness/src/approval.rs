@@ -2,8 +2,8 @@
 //! Spec: §11 "MCP server"
 //!
 //! The server runs outside the harness's sandbox, so a pre-approved call could read or write a file
-//! that the harness would refuse. A hook makes the harness ask, and leaves a ticket in the seat. The
-//! server refuses a call without its ticket, so a hook that is turned off opens nothing.
+//! that the harness would refuse. A hook makes the harness ask, and leaves a ticket in the seat.
+//! The server refuses a call without its ticket, so disabling the hook grants no access.
 
 use std::time::{Duration, Instant};
 
@@ -25,8 +25,8 @@ pub const TOOLS: [&str; 8] = [
     "messaging_task_cancel",
 ];
 
-/// The tools that it also approves with `--workers`. `messaging_spawn` is never approved, because it
-/// starts a program outside the harness's sandbox.
+/// The tools that `--allow` also approves with `--workers`. `messaging_spawn` is never approved,
+/// because it starts a program outside the harness's sandbox.
 pub const WORKER_TOOLS: [&str; 2] = ["messaging_workers", "messaging_note"];
 
 /// The most tickets that a seat keeps. A call that the person refuses leaves its ticket behind.

@@ -129,7 +129,8 @@ impl Attachable {
         {
             return Err(Refusal::Private);
         }
-        // Opening a device or a FIFO can have effects. The check that counts is on the open file, below.
+        // Check early, because opening a device or a FIFO can have side effects. The authoritative
+        // check is on the open file, below.
         if !resolved.is_file() {
             return Err(Refusal::NotRegular);
         }

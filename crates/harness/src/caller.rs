@@ -1,7 +1,7 @@
 //! Identifies who runs a process: the person, or an agent in its shell.
 //! Spec: §8.2 "Two sockets"
 //!
-//! The command line, the SCP server and the daemon all ask here. See
+//! The command line, the SCP server and the daemon all use this module. See
 //! `docs/decisions/0026-an-agents-shell.md`.
 
 use std::path::PathBuf;
@@ -22,13 +22,14 @@ use crate::table::Harness;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Caller {
-    /// A person, or their script: its parents are in sight, and none is an agent.
+    /// A person or their script: the process's ancestors are visible, and none is an agent.
     Person,
     /// The agent of this session.
     Agent(Box<Record>),
-    /// An agent whose session is not known here: it has several, or none in this home.
+    /// An agent whose session cannot be determined, because it has several or none in this home.
     SomeAgent,
-    /// Its parents are gone or hidden, and nothing shows an agent. A service looks like this.
+    /// The process's ancestors are gone or hidden, and nothing indicates an agent. This is typical
+    /// of a service.
     Unseen,
     /// The process table cannot be read, so an agent's shell looks like a person's.
     Unknown,
@@ -73,15 +74,15 @@ impl Caller {
         }
     }
 
-    /// Whether it is an agent, so that a model reads what is printed.
+    /// Whether the caller is an agent, in which case a model reads the output.
     #[must_use]
     pub const fn is_agent(&self) -> bool {
         matches!(self, Self::Agent(_) | Self::SomeAgent)
     }
 }
 
-/// Whether a process is an agent's by what shows without a home: an ancestor has run one of this
-/// user's agents, or its parents are gone and have left it a harness's variables.
+/// Whether a process belongs to an agent, judged without a home: an ancestor has run one of this
+/// user's agents, or the process is orphaned and has inherited a harness's variables.
 #[must_use]
 pub fn shows_agent(family: &Family) -> bool {
     let is_below_host = hosts().is_some_and(|(folder, world)| {
@@ -102,9 +103,10 @@ pub fn variables() -> impl Iterator<Item = &'static str> {
         .chain([worker::VARIABLE, messaging_runtime::group::VARIABLE])
 }
 
-/// Returns the values of the marks that a job still has after its parents have gone.
+/// Returns the values of the marker variables that an orphaned job has inherited.
 ///
-/// Marks below a harness that still runs are ignored: without our set-up it is the person's own tool.
+/// Markers are ignored under a harness that is still running. Without our setup, that harness is
+/// the person's own tool.
 fn inherited(family: &Family) -> Vec<String> {
     let all = family.adopted().map(|process| process.variables()).unwrap_or_default();
     all.into_iter()
@@ -128,14 +130,15 @@ fn daemon_knows(place: &Place, family: &Family) -> bool {
     ask().is_some_and(|checked| checked.agent)
 }
 
-/// Records, for every home of this user, that a process runs an agent. Forgets those that have ended.
+/// Records, for all of this user's homes, that a process runs an agent. Deletes the records of
+/// exited processes.
 pub(crate) fn record_host(host: Process) {
     let Some((folder, world)) = hosts().filter(|(folder, _)| folder::prepare(folder)) else {
         return;
     };
     for entry in std::fs::read_dir(&folder).into_iter().flatten().flatten() {
         let name = entry.file_name().into_string().unwrap_or_default();
-        // Another world may be a running container that shares this folder.
+        // A record with another prefix may belong to a running container that shares this folder.
         let process =
             name.strip_prefix(&world).and_then(|rest| rest.strip_prefix('.')?.split_once('.'));
         let process = process.and_then(|(pid, start)| {
@@ -148,7 +151,7 @@ pub(crate) fn record_host(host: Process) {
                 .is_ok_and(|at| at.elapsed().is_ok_and(|age| age > MONTH))
         };
         if process.map_or_else(is_old, |process| !process.lives()) {
-            // The next agent tries again.
+            // On failure, the next agent retries.
             let _ = std::fs::remove_file(entry.path());
         }
     }
@@ -163,9 +166,11 @@ pub fn forget_hosts() {
     let _ = folder.ancestors().skip(1).take(3).try_for_each(std::fs::remove_dir);
 }
 
-/// Returns the folder of recorded hosts, and the name of the world in which their ids are valid.
+/// Returns the folder of recorded hosts, and a name for the boot or container in which their PIDs
+/// are valid.
 ///
-/// It depends on nothing but the home folder, because a harness may hide other variables from its server.
+/// The path depends only on the home folder, because a harness may hide other variables from its
+/// server.
 fn hosts() -> Option<(PathBuf, String)> {
     let user = std::env::var_os(if cfg!(windows) { "USERPROFILE" } else { "HOME" })?;
     let folder = PathBuf::from(user).join(".local/state/messaging/hosts");

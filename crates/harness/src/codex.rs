@@ -1,4 +1,4 @@
-//! Reads what Codex's hook events do not say, from its transcript and its processes.
+//! Reads the information that Codex's hook events lack from its transcript and its processes.
 //! Spec: §11 "After-tool delivery"
 
 mod app_server;
@@ -34,8 +34,8 @@ fn lines(transcript: &Path, from: u64) -> Option<impl Iterator<Item = Line>> {
     Some(lines.filter_map(|line| serde_json::from_slice(&line).ok()))
 }
 
-/// Whether the model was asked again after the transcript had `length` bytes: a tool's output
-/// follows, and then a new call. One script raises many hook events, so events cannot tell.
+/// Whether the model was called again after the transcript had `length` bytes, shown by a tool
+/// output followed by a new call. Hook events cannot show this, because one script raises many.
 pub(crate) fn answered_since(transcript: &Path, length: u64) -> bool {
     let items = lines(transcript, length).into_iter().flatten();
     let mut kinds =

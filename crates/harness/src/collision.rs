@@ -1,7 +1,8 @@
 //! Finds the uncommitted work of other agents that a tool call would overwrite.
 //! Spec: §11 "Collisions"
 //!
-//! The daemon knows who edited which file. Only a match there makes [`Inspector`] ask git whether that work is still there.
+//! The daemon tracks who edited which file. Only when it reports a match does [`Inspector`] ask git
+//! whether that work is still uncommitted.
 
 mod git_command;
 mod inspect;
@@ -94,7 +95,7 @@ fn resolve(path: &Path) -> Option<PathBuf> {
     })
 }
 
-/// Writes a path below a root as git does.
+/// Formats a path relative to `root`, with forward slashes as git does.
 fn below(root: &Path, path: &Path) -> Option<PathText> {
     let parts: Option<Vec<_>> =
         path.strip_prefix(root).ok()?.iter().map(|it| it.to_str()).collect();

@@ -1,4 +1,4 @@
-//! The folder in which the programs of one user agree on sessions: private, or not used.
+//! The folder in which one user's programs share session state. It is used only if it is private.
 //! Spec: §8.1
 
 use std::ffi::OsString;
@@ -10,13 +10,14 @@ use messaging_client::Place;
 use messaging_runtime::access::{self, Status};
 use messaging_runtime::files;
 
-/// The folder's name, in a home or under the user's state.
+/// The folder's name, in a home or in the user's state folder.
 const NAME: &str = "harness";
-/// The longest file that is read.
+/// The size limit for reading a file.
 const FILE_BYTES: u64 = 65_536;
 
-/// Where the sessions of a daemon's clients are written down: in its home when that is this user's, else in the user's own
-/// state, where every daemon has its own names.
+/// Returns the folder that records the sessions of a daemon's clients. It is in the daemon's home
+/// if this user owns that. Otherwise it is in the user's state folder, where file names are scoped
+/// per daemon.
 #[must_use]
 pub fn of(place: &Place) -> Option<PathBuf> {
     of_with(place, std::env::var_os("XDG_STATE_HOME"), std::env::home_dir())
@@ -32,27 +33,29 @@ fn of_with(place: &Place, state: Option<OsString>, user: Option<PathBuf>) -> Opt
     Some(state.join("messaging").join(NAME))
 }
 
-/// Makes the folder, if it is not there; whether it can be used: a real one that is this user's alone.
+/// Creates the folder if it is missing. Returns whether it is usable: a real directory that is
+/// private to this user.
 #[must_use]
 pub fn prepare(folder: &Path) -> bool {
-    // Whether it is there is looked at next.
+    // The check below catches a failure.
     let _ = files::create_private_folders(folder);
     is_usable(folder)
 }
 
-/// Whether a folder is a real one that is this user's alone.
+/// Whether a folder is a real directory that is private to this user.
 #[must_use]
 pub fn is_usable(folder: &Path) -> bool {
     access::of_path(folder).is_ok_and(|found| found.is_directory() && found.is_private())
 }
 
-/// The text of a private file of the folder; `None` for one that is not there, not private, or too long.
+/// Reads a private file in the folder. Returns `None` if it is missing, not private or too long.
 #[must_use]
 pub fn read(path: &Path) -> Option<String> {
     read_open(&mut open(path, false)?)
 }
 
-/// Opens a private file of the folder, for writing too and made if need be when `write` says so.
+/// Opens a private file in the folder. With `write`, also opens it for writing and creates it if
+/// needed.
 #[must_use]
 pub fn open(path: &Path, write: bool) -> Option<File> {
     let file = files::open_unfollowed(files::private().read(true).write(write).create(write), path)
@@ -61,7 +64,7 @@ pub fn open(path: &Path, write: bool) -> Option<File> {
     (found.is_regular() && found.is_private()).then_some(file)
 }
 
-/// The text of an open file, from where it stands.
+/// Reads an open file from its current position.
 #[must_use]
 pub fn read_open(file: &mut File) -> Option<String> {
     let mut text = String::new();

@@ -44,10 +44,10 @@ const SETTINGS: [&str; 8] = [
 /// The settings that name a program, by key.
 pub(crate) type Programs = BTreeMap<String, String>;
 
-/// Tells whether a running command must be given up.
+/// A callback that returns whether to cancel a running command.
 pub(crate) type Cancel<'a> = &'a dyn Fn() -> bool;
 
-/// Git in one folder.
+/// Runs git commands in one folder.
 #[derive(Clone)]
 pub(crate) struct Git<'a> {
     folder: PathBuf,
@@ -94,7 +94,8 @@ impl<'a> Git<'a> {
         Ok(programs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
     }
 
-    /// Runs only the `trusted` filters, and those in `checkout`, where a relative path names the person's file.
+    /// Allows only the `trusted` filters, and runs them in `checkout`, so that a relative path
+    /// refers to the person's file.
     ///
     /// Errors: a filter has a name that `-c` cannot express, so it could not be turned off.
     pub(crate) fn trusting(mut self, trusted: &Programs, checkout: &Path) -> io::Result<Self> {
@@ -207,7 +208,7 @@ impl<'a> Git<'a> {
         self.run(["merge-base", "--is-ancestor", older, newer]).is_ok()
     }
 
-    /// Returns the commit at which two histories part, or else `one`.
+    /// Returns the merge base of two commits, or `one` if there is none.
     pub(crate) fn fork_point(&self, one: &str, other: &str) -> String {
         self.run(["merge-base", one, other]).unwrap_or_else(|_| one.to_owned())
     }

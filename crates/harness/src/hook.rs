@@ -1,8 +1,9 @@
-//! A hook: called by a harness at a moment of an agent's work, it says what is new, and is gone.
+//! The hook: a short-lived process that a harness runs at points in an agent's work to show what is
+//! new.
 //! Spec: §11 "After-tool delivery", "Clients"
 //!
-//! It never fails: whatever goes wrong, it says nothing and succeeds. It acts as the session of
-//! the MCP server that the same harness started ([`crate::seat`]).
+//! The hook never fails: on any error it prints nothing and exits successfully. It acts as the
+//! session of the MCP server that the same harness started ([`crate::seat`]).
 
 mod activity;
 mod choice;
@@ -47,37 +48,38 @@ use stop::{Ending, Wait};
 
 /// How long a daemon has to accept a hook's connection.
 pub const PATIENCE: Duration = Duration::from_millis(150);
-/// How long a daemon that runs has for a hook's calls, some of which wait for the disk.
+/// How long a running daemon has to answer a hook's calls, some of which wait for the disk.
 const CALLS: Duration = Duration::from_millis(1_000);
-/// After which a hook ends whatever keeps it: a harness that does not end its input, a disk that stands still.
+/// The deadline after which a hook exits regardless, for example if the harness keeps stdin open or
+/// the disk hangs.
 const END: Duration = Duration::from_millis(1_500);
 /// The most bytes of input that are read.
 const INPUT_BYTES: u64 = 64 * 1_024 * 1_024;
-/// Entries that are looked at.
+/// The maximum number of news entries fetched.
 const LOOK: u64 = 100;
 /// The longest wait for workers at a stop, in seconds.
 pub const MOST_WAIT: u64 = 3_600;
 
-/// What the person chose for their hooks.
+/// The user's hook options.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// How much is said at a time.
+    /// The size limits of one note.
     pub budget: Budget,
-    /// Whether a turn's end may be held.
+    /// Whether the hook may hold a stop, which makes the turn continue.
     pub hold_stop: bool,
-    /// Whose items hold it too: a person's, or one agent's.
+    /// Senders whose items also hold a stop. Each is a person or one agent.
     pub hold_from: Vec<Sender>,
     /// Shows only a pointer for a guarded sender, because hook text has a privileged role.
     pub pointers: bool,
-    /// The command line of the waiter that wakes the idle agent, when the person wants that.
+    /// The command line of the waiter that wakes the idle agent, if waking is enabled.
     pub waiter: Option<Vec<String>>,
-    /// Lets the tools read and write files without a question.
+    /// Lets the tools read and write files without asking the person.
     pub allow_files: bool,
     /// How long a stop waits for mail and results of the agent's workers.
     pub wait_workers: Duration,
 }
 
-/// Somebody who writes.
+/// A sender to match: a person or one agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sender {
     /// A person and all their agents.
@@ -87,7 +89,7 @@ pub enum Sender {
 }
 
 impl Sender {
-    /// `person`, or `person/agent[@label]`.
+    /// Parses `person` or `person/agent[@label]`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         if text.contains('/') {
@@ -109,9 +111,10 @@ impl Sender {
     }
 }
 
-/// Runs a hook on the process's standard streams. It returns, or ends the process with success.
+/// Runs a hook on the process's standard streams. Either returns, or exits the process with status
+/// 0.
 pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
-    // A panic is no word to a harness either.
+    // Exit silently on a panic too, so that the harness sees no failure.
     std::panic::set_hook(Box::new(|_| std::process::exit(0)));
     let printing = Arc::new(AtomicBool::new(false));
     let extra = Arc::new(AtomicU64::new(0));
@@ -120,7 +123,7 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
     std::thread::spawn(move || {
         std::thread::sleep(END);
         std::thread::sleep(Duration::from_secs(seconds.load(Ordering::SeqCst)));
-        // Half a document must not leave: who prints already goes on.
+        // If printing has begun, let it finish, so that no partial document is written.
         if !guard.swap(true, Ordering::SeqCst) {
             std::process::exit(0);
         }
@@ -178,7 +181,7 @@ impl Hook<'_> {
         }
     }
 
-    /// Follows the turn, and shows the agent its news.
+    /// Updates the turn state, and shows the agent its news.
     fn deliver(
         &self,
         find: impl FnOnce() -> Option<Found>,
@@ -219,13 +222,15 @@ impl Hook<'_> {
         print(&ask(question)).then(|| approval::leave_ticket(seat, question.to_owned()))?
     }
 
-    /// Returns the command line of the waiter that this hook leaves behind, if the agent has a window.
+    /// Returns the command line of the background waiter that this hook spawns, if the agent has a
+    /// window.
     fn queue_waiter(&self, seat: &Found) -> Option<&[String]> {
         let is_headless = || self.event.transcript.as_deref().is_some_and(codex::is_headless);
         self.waiter(Wake::Queue).filter(|_| !seat.record.is_worker && !is_headless())
     }
 
-    /// Returns the waiter's command line, if the person wants wakes and the harness has them in this way.
+    /// Returns the waiter's command line, if waking is enabled and the harness uses this wake
+    /// method.
     fn waiter(&self, way: Wake) -> Option<&[String]> {
         self.options.waiter.as_deref().filter(|_| self.harness.row().wake == Some(way))
     }
@@ -234,18 +239,20 @@ impl Hook<'_> {
         matches!(self.event.moment, Moment::Stop { .. } | Moment::Interrupt)
     }
 
-    /// What an agent that begins is told when there is no daemon: once, since a conversation begins once.
+    /// Returns the notice that the daemon is not running. It is shown only once, when a new
+    /// conversation starts.
     fn notice(&self, error: &ClientError, until: Instant) -> Option<&'static str> {
         let begins = self.event.moment == Moment::Start { afresh: true };
         let is_down = matches!(error, ClientError::Unavailable(_)) && Instant::now() < until;
-        // A home in which no daemon ever ran is somebody who does not use it.
+        // Stay silent if no daemon ever ran in this home, because the person does not use
+        // messaging.
         (begins && is_down && self.place.folder().exists()).then_some(
             "Messaging is set up but its daemon is not running, so nobody can reach you. Your person can start \
              it with `messaging daemon start`.",
         )
     }
 
-    /// Follows the turn, also while there is no daemon, and tells the agent its news.
+    /// Updates the turn state, even without a daemon, and shows the agent its news.
     fn speak(
         &self,
         daemon: Option<Blocking>,
@@ -329,7 +336,8 @@ impl Hook<'_> {
         }
     }
 
-    /// Tells the daemon what the event proves, and that the person acted.
+    /// Reports to the daemon what the event proves about offered news, and whether the person
+    /// acted.
     fn settle(&self, session: &mut Session<'_>, proof: Proof) -> Option<()> {
         let key = session.key();
         let peer = self.event.peer.clone();
@@ -359,7 +367,7 @@ impl Hook<'_> {
             _ => return,
         };
         let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
-        // A peek that lacks a turn is no reason to keep the news back.
+        // A failure only leaves a gap in the peek, and must not block the news.
         let _ = session.daemon.call::<SessionTurn>(&PostTurn { key: session.key(), role, text });
     }
 
@@ -374,8 +382,8 @@ impl Hook<'_> {
         session.daemon.call::<NewsList>(&list).ok()
     }
 
-    /// Prints the words of this moment, if there are any, and offers what they show. Returns the
-    /// mark that covers the offer.
+    /// Prints the text for this event, if any, and records the entries shown as offered. Returns
+    /// the mark that covers the offer.
     fn show(
         &self,
         session: &mut Session<'_>,
@@ -392,7 +400,8 @@ impl Hook<'_> {
         let mut lines = Vec::new();
         let mut pushed = Vec::new();
         match &event.moment {
-            // In a prompt, an address would attach files as `@word`. The prompt's hook introduces instead.
+            // This text would join the prompt, where the `@word` of an address attaches files. The
+            // prompt hook introduces the agent instead.
             Moment::Start { .. }
                 if self.harness.row().hooks.start_joins_prompt
                     && self.is_unattended(session.seat) =>
@@ -435,7 +444,7 @@ impl Hook<'_> {
         texts.extend((!note.text.is_empty()).then(|| note.text.clone()));
         lines.extend_from_slice(&note.lines);
         if !texts.is_empty() {
-            // Print first: a hook that dies in between shows the same again.
+            // Print first, so that a hook that dies in between shows the same entries again.
             print(&self.harness.show(event, &texts.join("\n\n"), &lines)).then_some(())?;
         }
         shown.explained |= event.peer.is_none() && !note.ids.is_empty();
@@ -455,7 +464,8 @@ impl Hook<'_> {
         entries.first()?;
         let bodies = session.bodies(entries.iter().take(budget.items));
         let key = shown.key.get_or_insert_with(|| b64::encode(&random::bytes::<4>(rng)));
-        // A peer turn has its own context. It is the place for a guarded sender's text, and not for the key.
+        // A peer turn has its own context, which may show a guarded sender's text but must not get
+        // the key.
         let is_own = self.event.peer.is_none();
         let style = Style {
             pointers: self.options.pointers && is_own,
@@ -499,7 +509,7 @@ pub(crate) fn interrupt(
     hook.speak(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
 }
 
-/// Frees the seat of a shared server's conversation that was closed, and tells the daemon.
+/// Frees the seat of a shared server's closed conversation, and notifies the daemon.
 pub(crate) fn close(daemon: Option<Blocking>, seat: &Found) {
     // A daemon that misses this keeps the session until its server ends.
     let _ = daemon.and_then(|daemon| unregister(daemon, seat));

@@ -20,14 +20,14 @@ use crate::testing::{ATTACK, harmless, id, item_value};
 #[path = "hook/stop_tests.rs"]
 mod stop_tests;
 
-/// A daemon with news, and the place of one session's hooks.
+/// A scripted daemon with news, and the options for one session's hooks.
 struct Scene {
     daemon: FakeDaemon,
     news: Arc<Mutex<BTreeSet<usize>>>,
     options: Options,
 }
 
-/// Items are numbered; those from 50 on belong to a task, and the first of them asks for it.
+/// Builds item `n`. Items from 50 on belong to a task, and item 50 is its request.
 fn listed(n: usize) -> Value {
     let mut item = item_value(n, ATTACK);
     if n >= 50 {
@@ -112,7 +112,8 @@ impl Scene {
         vec![Found { record, shown: self.shown() }]
     }
 
-    /// One event of the conversation `c`, and what is printed. `takes` is false for a harness that is gone by then.
+    /// Runs the hook for one event of the conversation `c`, and returns its output. With `takes`
+    /// false, printing fails as if the harness had exited.
     fn at(&mut self, moment: Moment, takes: bool) -> Option<Value> {
         let place = Place::home(self.daemon.home());
         let event = Event::new("c", "x", moment);

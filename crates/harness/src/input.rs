@@ -1,7 +1,8 @@
-//! What a harness tells a hook, and how a hook answers.
+//! Parses a harness's input to a hook, and builds the hook's output.
 //! Spec: §11 "Clients"
 //!
-//! The shapes are the harnesses' own and move. Whatever is not understood is no event, and then the hook says nothing.
+//! Each harness defines its own formats, and they change. Input that is not understood yields no
+//! event, and the hook then prints nothing.
 
 use std::path::PathBuf;
 
@@ -38,17 +39,19 @@ impl Harness {
         output
     }
 
-    /// Reads what a harness writes to a hook; `None` for what is no event that a hook answers.
+    /// Parses a harness's input to a hook. Returns `None` unless it is an event that the hook
+    /// handles.
     #[must_use]
     pub fn read(self, input: &[u8]) -> Option<Event> {
-        // It is the host's own JSON and not the wire's: its tools' results are as deep and as odd as they like.
+        // Do not use the strict wire parser: tool results in the host's JSON can have any depth and
+        // content.
         let raw: Raw = serde_json::from_slice(input).ok()?;
         let conversation = raw.conversation_id.as_deref().or(raw.session_id.as_deref())?;
         let hooks = &self.row().hooks;
         let known = hooks.events.iter().find(|event| event.name == raw.hook_event_name)?;
         let is_subagents = raw.agent_id.is_some();
         let has_call = matches!(known.kind, Kind::BeforeTool | Kind::Tool | Kind::Permission);
-        // Mail is not for a subagent, but its tool calls are its parent's.
+        // A subagent gets no mail, but its tool calls count as its parent's.
         if !(1..=256).contains(&conversation.len()) || (is_subagents && !has_call) {
             return None;
         }
@@ -68,7 +71,7 @@ impl Harness {
     }
 }
 
-/// The members that are looked at. Everything else is skipped unread.
+/// The input members that the hook uses. All others are skipped.
 #[derive(Deserialize)]
 struct Raw {
     session_id: Option<String>,
@@ -96,7 +99,7 @@ struct RawCall {
 
 impl Raw {
     fn call(&self, input: &[u8]) -> Option<ToolCall> {
-        /// Read apart from the rest, so that an input of any depth leaves the event readable.
+        /// Parsed separately, so that a tool input of any depth cannot make the event unreadable.
         #[derive(Default, Deserialize)]
         struct Call {
             tool_input: Value,
@@ -132,14 +135,14 @@ impl Raw {
     }
 }
 
-/// One call of a hook.
+/// One invocation of a hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
     /// The harness's id of the conversation.
     pub conversation: String,
-    /// The event, in the harness's words.
+    /// The harness's name for the event.
     pub name: &'static str,
-    /// What it means.
+    /// The event's meaning.
     pub moment: Moment,
     /// Whether the harness passes this event's text on to the model.
     pub takes_text: bool,
@@ -157,16 +160,16 @@ pub struct Event {
     pub summary: Option<String>,
     /// The tool call that the event is about.
     pub call: Option<ToolCall>,
-    /// Whether the event at that call's end has the same tool and input.
+    /// Whether the event that ends the call will report the same tool and input.
     pub names_call: bool,
-    /// Whether a subagent makes that call.
+    /// Whether a subagent makes the call.
     pub is_subagents: bool,
-    /// Whether that call has failed.
+    /// Whether the call failed.
     pub has_failed: bool,
 }
 
 impl Event {
-    /// An event that takes text, with no further details.
+    /// Creates an event that accepts text and has no further details.
     #[must_use]
     pub fn new(conversation: &str, name: &'static str, moment: Moment) -> Self {
         Self {
@@ -188,24 +191,24 @@ impl Event {
     }
 }
 
-/// A moment of an agent's work.
+/// A point in an agent's work at which a hook runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// A conversation begins: afresh, or one that the same process goes on with in another way.
+    /// A conversation starts, either new or continued by the same process.
     Start {
-        /// Whether nothing was before.
+        /// Whether this is a fresh startup.
         afresh: bool,
     },
     /// A prompt was sent.
     Prompt(String),
     /// A tool was used.
     Tool {
-        /// Whether it was one of ours, whose results say themselves what is new.
+        /// Whether it was one of our tools, whose results already include the news.
         ours: bool,
     },
     /// A turn ends.
     Stop {
-        /// Whether the agent goes on already because a hook said so.
+        /// Whether the agent is already continuing because of a hook.
         going_on: bool,
     },
     /// All tools of one model response have run, and the next request follows.
@@ -215,7 +218,7 @@ pub enum Moment {
     },
     /// A request is about to be sent to the model.
     BeforeModel,
-    /// A subagent starts whose events are not marked as its own.
+    /// A subagent starts, and its events will look like the main agent's.
     SubagentStart,
     /// Such a subagent has returned.
     SubagentEnd,
@@ -238,8 +241,9 @@ pub enum Moment {
 }
 
 impl Moment {
-    /// Whether a person sent the prompt. A harness's own prompts begin with a tag or are empty, and
-    /// ours hold a fixed text. A person who begins with a tag only fails to reset the loop budget.
+    /// Whether a person sent the prompt. A harness's own prompts start with a tag or are empty, and
+    /// ours contain a fixed text. If a person's prompt starts with a tag, the only effect is that
+    /// the loop budget is not reset.
     #[must_use]
     pub fn is_persons(&self) -> bool {
         let Self::Prompt(text) = self else { return false };
@@ -252,7 +256,7 @@ impl Moment {
     }
 }
 
-/// Whether a tool of this name is one of the eight, under whatever prefix its server has.
+/// Whether `name` is one of our eight tools, with any server prefix.
 fn is_ours(name: &str) -> bool {
     const TOOLS: &[&str] =
         &["contacts", "inbox", "read", "search", "send", "task_cancel", "task_update", "tasks"];
@@ -324,7 +328,7 @@ mod tests {
             "[".repeat(5_000),
             "]".repeat(5_000)
         );
-        // Too deep is not understood either, and nothing else happens.
+        // Input that is too deep is not understood either, and must not crash.
         let _ = Harness::ClaudeCode.read(deep.as_bytes());
     }
 

@@ -1,16 +1,19 @@
-//! What the programs of one coding harness share.
+//! Code shared by the programs that run under a coding harness.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A harness starts an MCP server for an agent and runs hooks at moments of the agent's work. Both are this person's programs
-//! and act for one agent, so both act as one session with the daemon.
+//! A harness starts an MCP server for an agent, and runs hooks during the agent's work. Both run as
+//! the same person for the same agent, so they share one session with the daemon.
 //!
-//! - [`table`] the facts about each harness; [`settings`] its files.
-//! - [`seat`] the session's key, written by the server for the hooks and for the agent's shell; [`folder`] where it is written.
-//! - [`hook`] what is said at a moment of the agent's work; [`input`] how each harness puts it, [`note`] the words, [`shown`]
-//!   what hooks remember, [`turn`] what an event proves.
+//! - [`table`]: the facts about each harness. [`settings`]: its settings files.
+//! - [`seat`]: the session's key, which the server writes for the hooks and the agent's shell.
+//!   [`folder`]: where it is stored.
+//! - [`hook`]: handles one hook event. [`input`]: each harness's event format. [`note`]: the text
+//!   for the model. [`shown`]: state kept between hooks. [`turn`]: what an event proves about
+//!   delivery.
 //! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
-//! - [`caller`] who runs a command; [`approval`] which tool calls need the person; [`attach`] which files an agent may attach by their path.
+//! - [`caller`]: who runs a command. [`approval`]: which tool calls need the person's approval.
+//!   [`attach`]: which files an agent may attach by path.
 //! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
 #![forbid(unsafe_code)]
 

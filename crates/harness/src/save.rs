@@ -1,8 +1,8 @@
 //! Saves the parts of a message as files: all of them or none, and never over an existing file.
 //! Spec: §11, §6.10
 //!
-//! Each file is written under a hidden name, and gets its own when all are complete and verified. The hidden file of an
-//! interrupted download stays, and the next try continues it.
+//! Each file is written under a hidden name, and renamed once all files are complete and verified.
+//! An interrupted download keeps its hidden file, and the next attempt resumes it.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -25,26 +25,29 @@ use sha2::{Digest as _, Sha256};
 const NAME_BYTES: usize = 249;
 const RAW: &str = "read it with --raw instead.";
 
-/// An open folder. Every name is resolved from it, so a link that is swapped in later leads nowhere.
+/// An open folder. Names are resolved relative to its handle, so a symlink that is swapped in later
+/// has no effect.
 #[derive(Debug)]
 pub struct Folder(disk::Folder);
 
 /// A file to be saved.
 #[derive(Debug)]
 pub struct Entry {
-    /// Its name, which is safe.
+    /// The sanitized file name.
     pub name: String,
     /// Whether the part is a file, and not a text, a link or data.
     pub is_file: bool,
     body: Body,
 }
 
-/// The endings that no tool runs or loads as instructions by itself. Any other name gets [`DEFUSED`].
+/// The extensions that no tool automatically runs or loads as instructions. Any other name gets
+/// [`DEFUSED`].
 const INERT: [&str; 16] = [
     "bin", "csv", "diff", "gif", "gz", "jpeg", "jpg", "log", "patch", "pdf", "png", "tar", "tgz",
     "txt", "webp", "zip",
 ];
-/// The ending that keeps tools from finding a file by its name, such as `conftest.py` or `AGENTS.md`.
+/// The suffix that keeps tools from finding a file by its name, such as `conftest.py` or
+/// `AGENTS.md`.
 const DEFUSED: &str = ".saved";
 
 /// Renames entries so that no tool finds them by name. An agent saves files that its person has not seen.
@@ -63,7 +66,8 @@ enum Body {
     Stored(StoredFile),
 }
 
-/// Names each part by its `filename`, with `part-N-` before a repeated one. Without a safe name it is `part-N`, with an ending of its kind.
+/// Names each part by its `filename`, with `part-N-` before a duplicate. A part without a safe name
+/// becomes `part-N` with an extension for its kind.
 ///
 /// Errors: `invalid_request` for an inline part that is not base64.
 pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
@@ -102,8 +106,8 @@ pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
     Ok(entries)
 }
 
-/// Whether a name that somebody else chose may become a file: one plain visible name that file systems take, no dot in front, and
-/// no dash that a command could take for an option.
+/// Whether a sender's file name is safe to use: a single printable name that file systems accept,
+/// with no leading dot, and no leading dash that a command could read as an option.
 fn is_safe(name: &str) -> bool {
     Part::is_file_name(name)
         && name.len() <= NAME_BYTES
@@ -168,7 +172,8 @@ impl Folder {
         saved
     }
 
-    /// Opens a hidden file to continue it, unless another process has it or it is more than a plain file.
+    /// Opens and locks a hidden file for resuming. Fails if another process has locked it, or if it
+    /// is not a regular file with a single link.
     fn lock(&self, name: &str) -> Result<File, Error> {
         let file = self.0.file(name).map_err(unwritable)?;
         if !file.metadata().is_ok_and(|found| found.is_file())
@@ -188,7 +193,7 @@ impl Folder {
         Ok(file)
     }
 
-    /// Gives every file its name, or none.
+    /// Renames all staged files to their final names, or none of them.
     fn publish(&self, entries: &[Entry], staged: &[(String, File)]) -> Result<(), Error> {
         for (done, (entry, (hidden, _))) in entries.iter().zip(staged).enumerate() {
             if let Err(why) = self.0.rename_new(hidden, &entry.name) {

@@ -1,9 +1,12 @@
-//! One session of one harness: its key, written down by the MCP server for the hooks beside it.
+//! A seat records one session of a harness. The MCP server writes the session's key there for the
+//! harness's hooks.
 //! Spec: §8.2 "Sessions", §11 "MCP server"
 //!
-//! A seat belongs to a process that runs agents (the host) and is held by one MCP server that the host started. A server
-//! that serves several conversations has a further seat for each ([`conversations`]). A server that replaces itself finds its own seat; one that follows a server that is gone takes its seat
-//! with its key; one that stands beside another has a seat of its own. See `docs/decisions/0027-a-seat-for-each-session.md`.
+//! A seat belongs to a process that runs agents (the host), and is held by one MCP server that the
+//! host started. A server with several conversations has an additional seat for each
+//! ([`conversations`]). A server that re-executes itself finds its own seat. One that succeeds a
+//! dead server takes over its seat and key. One that runs alongside another gets a separate seat.
+//! See `docs/decisions/0027-a-seat-for-each-session.md`.
 
 pub mod conversations;
 pub mod worker;
@@ -30,15 +33,15 @@ use crate::shown::look;
 use crate::workspace::Workspace;
 use crate::{caller, folder};
 
-/// Bytes of a session key.
+/// The length of a session key in bytes.
 const KEY_BYTES: usize = 32;
-/// Seats of one host.
+/// The maximum number of seats per host.
 const SEATS: u32 = 200;
-/// How often the folder's lock is tried for, and how long between.
+/// The number of attempts to take the folder's lock, and the delay between them.
 const TRIES: u32 = 250;
 const BETWEEN: Duration = Duration::from_millis(2);
 
-/// What is written down of a session.
+/// The stored record of a session.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Record {
@@ -46,13 +49,13 @@ pub struct Record {
     pub key: SessionKey,
     /// The server that holds the seat.
     pub server: Process,
-    /// What the session registers as.
+    /// The client kind that the session registers as.
     pub agent: ClientKind,
-    /// The name it asks for.
+    /// The requested session name.
     pub name: SessionName,
-    /// How it takes messages at the moment.
+    /// How the session currently receives messages.
     pub tier: SessionTier,
-    /// The file of its host's ticket.
+    /// The file that contains the host's ticket.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ticket_file: Option<PathBuf>,
     /// The server's working directory.
@@ -61,7 +64,7 @@ pub struct Record {
     /// The channels that the agent was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<ChannelName>,
-    /// The key of the server's first seat, in a further seat for another conversation.
+    /// In an additional conversation's seat, the key of the server's first seat.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub beside: Option<SessionKey>,
     /// Whether the session is a worker's.
@@ -70,7 +73,8 @@ pub struct Record {
 }
 
 impl Record {
-    /// What another program of the same agent registers with, to act as this session. `None` when the host's ticket is gone.
+    /// Builds the registration with which another program of the same agent acts as this session.
+    /// Returns `None` if the host's ticket is gone.
     #[must_use]
     pub fn registration(&self, state: SessionState) -> Option<Register> {
         let ticket = match &self.ticket_file {
@@ -100,7 +104,7 @@ impl Record {
     }
 }
 
-/// Adds to a registration where the agent works, and its channels.
+/// Adds the agent's workspace and channels to a registration.
 #[must_use]
 pub fn located(register: Register, cwd: Option<&Path>, channels: &[ChannelName]) -> Register {
     let channels = List::new(channels.to_vec()).ok().filter(|list| !list.is_empty());
@@ -132,10 +136,12 @@ pub struct Seat {
 }
 
 impl Seat {
-    /// Takes a seat for this process, or finds the one it has. `key` is the key of a new one; a seat that a server left
-    /// has its key already. The first server below a worker's keeper gets the worker's key.
+    /// Takes a seat for this process, or finds its existing one. `key` is used only for a new seat,
+    /// because a seat left by another server keeps its key. The first server below a worker's
+    /// keeper gets the worker's key.
     ///
-    /// `None` when sessions cannot be written down here: the system does not tell who started whom, or no folder is private.
+    /// Returns `None` if sessions cannot be recorded here, because process ancestry is unavailable
+    /// or no folder is private.
     #[must_use]
     pub fn take(place: &Place, wish: Wish) -> Option<Self> {
         let family = Family::mine()?;
@@ -150,9 +156,9 @@ impl Seat {
         }
         let _lock = lock(folder)?;
         let scope = scope(place)?;
-        forget_the_dead(folder, &scope);
+        remove_stale_seats(folder, &scope);
         let Wish { key, agent, name, ticket_file, cwd, channels } = wish;
-        // A path that is no text cannot be written down.
+        // A path that is not UTF-8 cannot be stored.
         let cwd = cwd.map(|cwd| PathBuf::from(&*cwd.to_string_lossy()));
         let server = family.me;
         let tier = SessionTier::Pull;
@@ -171,7 +177,7 @@ impl Seat {
         let paths = || (1..=SEATS).map(|number| path_of(folder, &scope, host, number));
         let first = |path: PathBuf| Some((read(&path).filter(|it| it.beside.is_none())?, path));
         let own = paths().filter_map(first).find(|(found, _)| found.server == server);
-        // A server that follows one with the same name, kind and folder is the same session.
+        // A server that succeeds one with the same name, kind and folder continues its session.
         let left = || {
             paths().filter_map(first).find(|(found, _)| {
                 (&found.agent, &found.name, &found.cwd)
@@ -199,7 +205,7 @@ impl Seat {
             }
         };
         if !is_own {
-            // What the hooks of another server showed was shown to another conversation.
+            // Discard the previous server's hook state, which belongs to another conversation.
             let _ = std::fs::remove_file(path.with_extension("shown"));
         }
         record.write(&path)?;
@@ -223,7 +229,7 @@ impl Seat {
         Found { record: self.record.clone(), shown: self.path.with_extension("shown") }
     }
 
-    /// Returns whether the agent is at work, as its hooks last saw it.
+    /// Returns whether the agent is busy or idle, as its hooks last saw it.
     #[must_use]
     pub fn state(&self) -> SessionState {
         let is_busy =
@@ -231,26 +237,27 @@ impl Seat {
         if is_busy { SessionState::Busy } else { SessionState::Idle }
     }
 
-    /// Writes down how the session takes messages from now on.
+    /// Records how the session receives messages from now on.
     pub fn set_tier(&mut self, tier: SessionTier) {
         if self.record.tier != tier {
             self.record.tier = tier;
-            // A hook that reads the old word registers it once, and the server's next call puts it right.
+            // On failure, a hook registers the old tier once, and the server's next call corrects
+            // it.
             let _ = self.record.write(&self.path);
         }
     }
 }
 
-/// What a server asks for.
+/// A server's request for a seat.
 #[derive(Clone)]
 pub struct Wish {
-    /// The key of a seat that nobody had before.
+    /// The key to use if the seat is new.
     pub key: SessionKey,
-    /// What the session registers as.
+    /// The client kind that the session registers as.
     pub agent: ClientKind,
-    /// The name it asks for.
+    /// The requested session name.
     pub name: SessionName,
-    /// The file of its host's ticket.
+    /// The file that contains the host's ticket.
     pub ticket_file: Option<PathBuf>,
     /// The server's working directory.
     pub cwd: Option<PathBuf>,
@@ -261,14 +268,14 @@ pub struct Wish {
 /// A seat as a hook finds it.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// What its server wrote.
+    /// The record that the seat's server wrote.
     pub record: Record,
-    /// Where the hooks of this session keep what they showed.
+    /// The file in which this session's hooks keep their state.
     pub shown: PathBuf,
 }
 
 impl Found {
-    /// Reads the seat that a `.seat` or `.shown` file belongs to, if its server lives.
+    /// Reads the seat that a `.seat` or `.shown` file belongs to, if its server is running.
     pub(crate) fn at(path: &Path) -> Option<Self> {
         let record = read(&path.with_extension("seat")).filter(|record| record.server.lives())?;
         Some(Self { record, shown: path.with_extension("shown") })
@@ -290,7 +297,7 @@ impl Found {
     }
 }
 
-/// The seats of the host that started this process, those whose server lives.
+/// Returns the seats with a running server that belong to the host that started this process.
 #[must_use]
 pub fn around(place: &Place) -> Vec<Found> {
     let found = || Some(around_in(&folder::of(place)?, place, &Family::mine()?));
@@ -298,11 +305,12 @@ pub fn around(place: &Place) -> Vec<Found> {
 }
 
 fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<Found> {
-    // Never further up: an agent may start another harness in its shell, and that one has its own session or none.
+    // Look no further up. An agent may start another harness in its shell, and that harness has its
+    // own session or none.
     nearest(folder, place, family.parent_program())
 }
 
-/// The seats of the first of these hosts that has any, of those whose servers live.
+/// Returns the seats of the first of `hosts` that has any with a running server.
 fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process>) -> Vec<Found> {
     let Some(scope) = Some(place).filter(|_| folder::is_usable(folder)).and_then(scope) else {
         return Vec::new();
@@ -316,9 +324,9 @@ fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process
     all.find(|seats| !seats.is_empty()).unwrap_or_default()
 }
 
-/// The sessions of the agents in whose shell this process runs, however many programs stand between: those of the nearest
-/// ancestor that has any, and only one of them if the shell's environment names its conversation.
-/// None for a person's own program.
+/// Returns the sessions of the agents in whose shell this process runs, at any depth. These are the
+/// sessions of the nearest ancestor that has any, narrowed to one if the environment names its
+/// conversation. The list is empty for a person's own program.
 #[must_use]
 pub fn above(place: &Place, family: &Family) -> Vec<Record> {
     let named: Vec<String> = CONVERSATION.iter().filter_map(|it| std::env::var(it).ok()).collect();
@@ -334,7 +342,7 @@ pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<Record> {
     seats.filter(|seat| ids.iter().any(|id| seat.is_of(id))).map(|seat| seat.record).collect()
 }
 
-/// The variables in which OpenCode's plugin and Codex tell a shell its conversation.
+/// The variables in which OpenCode's plugin and Codex pass the conversation ID to a shell.
 const CONVERSATION: [&str; 3] = ["MESSAGING_CONVERSATION", "CODEX_THREAD_ID", "CODEX_SESSION_ID"];
 
 fn above_in(folder: &Path, place: &Place, family: &Family, named: &[String]) -> Vec<Record> {
@@ -352,7 +360,8 @@ fn read(path: &Path) -> Option<Record> {
     serde_json::from_str(&folder::read(path)?).ok()
 }
 
-/// What names of seats begin with: they mean something to one daemon's clients on one start of one machine.
+/// Returns the prefix of seat file names, which is specific to one daemon on one boot of one
+/// computer.
 fn scope(place: &Place) -> Option<String> {
     let run = std::path::absolute(place.folder()).ok()?;
     // Resolved from the parent, because the folder itself may not exist yet.
@@ -366,7 +375,7 @@ pub(crate) fn short_hash(text: String) -> Option<String> {
     hash.as_str().get(..16).map(ToOwned::to_owned)
 }
 
-/// What a seat's file name says.
+/// The parts of a seat's file name.
 struct Name<'a> {
     scope: &'a str,
     host: Process,
@@ -385,7 +394,7 @@ fn parse_name(name: &str) -> Option<Name<'_>> {
     parts.next().is_none().then_some(Name { scope, host, number })
 }
 
-/// The seats of a scope, by number: whose, and the file.
+/// Lists a scope's seats in number order, each as its host and file name.
 fn names(folder: &Path, scope: &str) -> Vec<(Process, String)> {
     let Ok(entries) = std::fs::read_dir(folder) else { return Vec::new() };
     let files = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
@@ -407,8 +416,8 @@ fn is_free(path: &Path) -> bool {
     }
 }
 
-/// Removes what was written for hosts that are gone.
-fn forget_the_dead(folder: &Path, scope: &str) {
+/// Removes the seats of hosts that have exited.
+fn remove_stale_seats(folder: &Path, scope: &str) {
     for (host, name) in names(folder, scope) {
         if !host.lives() {
             remove(&folder.join(name));
@@ -521,7 +530,7 @@ mod tests {
         assert!(scene.seats(&scene.host).is_empty());
         let mut seat = scene.take(&server, wish(1, "mcp"));
         assert_eq!(seat.key(), &key(1));
-        // A server that replaced itself is the same process.
+        // A server that re-executed itself is still the same process.
         assert_eq!(scene.take(&server, wish(2, "mcp")).key(), &key(1));
         seat.set_tier(SessionTier::Push);
         let found = scene.seats(&scene.host);

@@ -3,12 +3,12 @@
 
 use std::path::PathBuf;
 
-/// Whose sessions are set up.
+/// Which sessions a setup applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// All of this user's.
+    /// All of this user's sessions.
     User,
-    /// Those in a folder.
+    /// The sessions in one project folder.
     Project(PathBuf),
 }
 
@@ -22,10 +22,10 @@ impl Scope {
     }
 }
 
-/// Where a user's settings are.
+/// The locations of a user's settings.
 #[derive(Clone, Debug)]
 pub struct Places {
-    /// The user's own folder.
+    /// The user's home folder.
     pub user: PathBuf,
     /// `XDG_CONFIG_HOME`, or `~/.config`.
     pub config: PathBuf,
@@ -33,7 +33,7 @@ pub struct Places {
     pub claude: Option<PathBuf>,
     /// `CODEX_HOME`, when it is set.
     pub codex: Option<PathBuf>,
-    /// Whether applications keep their settings where macOS wants them.
+    /// Whether applications keep their settings in the macOS locations.
     pub mac: bool,
     /// `%APPDATA%`, on Windows.
     pub roaming: Option<PathBuf>,
@@ -42,13 +42,13 @@ pub struct Places {
 /// One file of a harness, and its format.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// Where it is.
+    /// The file's path.
     pub path: PathBuf,
     /// Its format.
     pub form: Form,
 }
 
-/// What a file is to the harness.
+/// The format of a harness's settings file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// Servers by name under a key of a JSON file.
@@ -60,17 +60,17 @@ pub enum Form {
     },
     /// Hooks by event under `hooks` of a JSON file.
     Hooks,
-    /// The same without groups, and with a `version`.
+    /// Like `Hooks`, but without groups and with a `version`.
     UngroupedHooks,
     /// Claude Code's settings: hooks and permissions.
     Claude,
-    /// Codex's own.
+    /// Codex's configuration file.
     Codex,
-    /// Gemini CLI's own: servers and hooks in one file.
+    /// Gemini CLI's settings, with servers and hooks in one file.
     Gemini,
-    /// OpenCode's own: it holds the server only when there is no plugin.
+    /// OpenCode's configuration. It lists the server only when there is no plugin.
     Opencode,
-    /// A file that is all ours.
+    /// A file that we generate entirely.
     Generated(Generated),
 }
 
@@ -79,18 +79,18 @@ pub enum Form {
 pub enum Shape {
     /// `command` and `args`.
     Plain,
-    /// The same with `type: stdio`.
+    /// Like `Plain`, with `type: stdio`.
     Typed,
     /// One list, with `type: local` and `enabled`.
     Listed,
 }
 
-/// A file that holds nothing but our text.
+/// A file that we generate entirely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Generated {
     /// Lets `messaging send` run outside Codex's sandbox.
     CodexRule,
-    /// Lets Gemini CLI's model use our tools and start the waiter without a question.
+    /// Lets Gemini CLI's model use our tools and start the waiter without asking the person.
     GeminiPolicy,
     /// OpenCode's plugin, with its options.
     OpencodePlugin,

@@ -51,7 +51,7 @@ impl Shell {
     }
 }
 
-/// PowerShell takes each of these for a single quote.
+/// The characters that PowerShell treats as a single quote.
 const QUOTES: [char; 5] = ['\'', '‘', '’', '‚', '‛'];
 
 fn in_powershell(word: &str) -> String {

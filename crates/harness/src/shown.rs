@@ -15,41 +15,42 @@ use crate::folder;
 use crate::input::{Event, Moment};
 use crate::turn::{Proof, Turn};
 
-/// What is remembered between two hooks of a session.
+/// The state that a session's hooks keep between events.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Shown {
     /// The harness's id of the conversation that the session is in.
     pub conversation: Option<String>,
-    /// Whether the conversation was told what the tools are.
+    /// Whether the conversation has been shown the introduction to the tools.
     pub introduced: bool,
-    /// Whether it was told what the fence means.
+    /// Whether the conversation has been shown the explanation of the fence.
     pub explained: bool,
-    /// The key that marks its person's words.
+    /// The key that marks the person's own words.
     pub key: Option<String>,
-    /// The hash of its last summary, where only that shows a compaction.
+    /// The hash of the conversation's last summary, for harnesses in which nothing else reveals a
+    /// compaction.
     pub summary: Option<String>,
     /// The harness's id of the last prompt that a hook has handled.
     pub prompt: Option<String>,
     /// The hashes of the questions about files that the harness was told to ask, newest first.
     pub tickets: Vec<String>,
-    /// The prompts that programs have sent since the person last wrote.
+    /// The number of prompts that programs have sent since the person last wrote.
     pub wakes: u32,
-    /// The reminder that the next prompt shows, where a wake continues the turn instead of a hold.
+    /// The reminder to show with the next prompt, when a wake is used instead of holding the stop.
     pub reminder: Option<Reminder>,
     /// How often a stop was held since the person last wrote.
     pub holds: u32,
     /// How often a stop was held for each further reason since the person last wrote.
     pub stops: Stops,
-    /// When the last prompt of a worker that the agent was told about began.
+    /// The start time of the latest worker permission prompt that the agent was told about.
     pub stuck_since: Option<Ms>,
     /// The lines about collisions that the next note shows.
     pub collisions: Vec<String>,
     /// Unused: the daemon counts reminders.
     pub asked: Vec<Ulid>,
-    /// Where the conversation is in its turn.
+    /// The state of the conversation's turn.
     pub turn: Turn,
-    /// The same for the guarded peer turns that are running, by person.
+    /// The states of the running guarded peer turns, by person.
     pub peers: BTreeMap<PersonId, Turn>,
     /// Offered items. Like the next four fields it is kept for library users only: hooks record
     /// their offers in the daemon, with `news.ack`.
@@ -58,9 +59,9 @@ pub struct Shown {
     pub whole: Vec<Ulid>,
     /// When they were printed.
     pub offered_at: u64,
-    /// Up to when changes of tasks were confirmed.
+    /// The time up to which task changes were confirmed.
     pub tasks: Option<Ms>,
-    /// Up to when changes of tasks were printed.
+    /// The time up to which task changes were printed.
     pub tasks_offered: Option<Ms>,
 }
 
@@ -89,7 +90,7 @@ pub struct Stops {
 }
 
 impl Shown {
-    /// Resets the memory for a conversation in which nothing was shown yet.
+    /// Resets the state for a new conversation.
     pub fn begin(&mut self, conversation: &str, now: Ms) {
         *self = Self {
             conversation: Some(conversation.to_owned()),
@@ -98,7 +99,8 @@ impl Shown {
         };
     }
 
-    /// Notes a prompt, and forgets what the model was told when its context may have lost that.
+    /// Records a prompt, and resets the introduction and explanation flags if the model's context
+    /// may have lost those texts.
     pub(crate) fn follow(&mut self, event: &Event, proof: Proof) {
         if let Moment::Prompt(_) = event.moment {
             self.prompt.clone_from(&event.turn);
@@ -127,12 +129,13 @@ impl Shown {
 #[derive(Debug)]
 pub struct Held {
     locked: Locked,
-    /// What it says.
+    /// The file's contents.
     pub shown: Shown,
 }
 
 impl Held {
-    /// Opens and locks the file, which is made if need be; `None` when another hook of the session has it.
+    /// Opens and locks the file, creating it if needed. Returns `None` if another hook of the
+    /// session holds the lock.
     #[must_use]
     pub fn open(path: &Path) -> Option<Self> {
         let mut locked = Locked::take(folder::open(path, true)?).ok()?;
@@ -140,7 +143,7 @@ impl Held {
         Some(Self { locked, shown })
     }
 
-    /// The same, but waits until `until` for another hook of the session to finish.
+    /// Like `open`, but waits until `until` for another hook of the session to finish.
     pub(crate) fn open_by(path: &Path, until: Instant) -> Option<Self> {
         loop {
             match Self::open(path) {
@@ -150,7 +153,7 @@ impl Held {
         }
     }
 
-    /// Writes it down.
+    /// Writes the state to the file.
     pub fn save(&mut self) -> std::io::Result<()> {
         let mut text = serde_json::to_vec(&self.shown)?;
         let file = self.locked.file();
@@ -162,7 +165,8 @@ impl Held {
     }
 }
 
-/// Returns whether a reminder waits for a wake. Of several callers, only one is told so.
+/// Claims the pending wake for a reminder, and returns whether there was one. Only one of several
+/// callers gets true.
 pub(crate) fn take_wake(path: &Path) -> bool {
     let take = || {
         // Most calls find none, and need no lock.
@@ -174,13 +178,14 @@ pub(crate) fn take_wake(path: &Path) -> bool {
     take().is_some()
 }
 
-/// What a file says, without a lock.
+/// Reads a state file without locking it.
 #[must_use]
 pub fn look(path: &Path) -> Shown {
     parse(folder::read(path))
 }
 
-/// A file that was cut off in the middle of a write says nothing: then things are shown again.
+/// Parses a state file. A partially written file gives the default state, so entries are shown
+/// again.
 fn parse(text: Option<String>) -> Shown {
     text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! The table of harnesses: every fact about one harness is in its row, in its own file.
 //! Spec: §11 "Clients"
 //!
-//! To add a harness, add a file beside the others and a line to the list below.
+//! To add a harness, add a file in `table/` and a line to the list below.
 
 use std::path::PathBuf;
 
@@ -67,7 +67,7 @@ impl Harness {
         self.row().name
     }
 
-    /// Returns its name for people.
+    /// Returns the harness's display name.
     #[must_use]
     pub const fn title(self) -> &'static str {
         self.row().title
@@ -87,7 +87,8 @@ impl Harness {
         !self.row().hooks.events.is_empty()
     }
 
-    /// Whether it runs in a terminal and without one. Only these have `--allow`, `--wake` and workers.
+    /// Whether the harness can run both in a terminal and headless. Only such harnesses support
+    /// `--allow`, `--wake` and workers.
     #[must_use]
     pub const fn runs_unattended(self) -> bool {
         self.row().worker.is_some()
@@ -119,7 +120,7 @@ impl Harness {
 pub struct Row {
     /// Its name on a command line, and its agents' client kind.
     pub name: &'static str,
-    /// Its name for people.
+    /// The display name.
     pub title: &'static str,
     /// The command that starts it.
     pub command: &'static str,
@@ -165,11 +166,12 @@ pub struct Hooks {
     pub(crate) edit_tools: &'static [&'static str],
     /// The tools that run a shell line.
     pub(crate) shell_tools: &'static [&'static str],
-    /// Whether a headless run would wait forever for the answer to that question.
+    /// Whether a headless run would wait forever for the answer to an `ask` prompt.
     pub(crate) ask_needs_window: bool,
-    /// When its window shows a permission prompt, if a hook waits for an answer to it.
+    /// When the window shows a permission prompt, relative to a hook that is waiting for the
+    /// answer.
     pub(crate) dialog: Dialog,
-    /// Whether its window shows a permission prompt now, where it can be asked.
+    /// Checks whether the window is showing a permission prompt, for harnesses that expose this.
     pub(crate) shows_dialog: Option<fn(&Found) -> Option<bool>>,
     /// An allowed command may run outside its sandbox, and the prompt does not say so.
     pub(crate) allows_escape: bool,
@@ -185,11 +187,11 @@ pub struct Hooks {
     pub(crate) keeps_interrupted_text: bool,
     /// Tools run inside a script, so only the transcript shows where a request ends.
     pub(crate) runs_scripts: bool,
-    /// Without a terminal, the text of a conversation's start becomes a part of the prompt.
+    /// In a headless run, the text of the conversation start hook becomes part of the prompt.
     pub(crate) start_joins_prompt: bool,
     /// Whether this process exits after one prompt, which a waiter must not delay.
     pub(crate) is_headless: fn(Process) -> bool,
-    /// Finds out that Esc ended the running turn, where no event says so.
+    /// Detects that Esc ended the running turn, for harnesses that raise no event for it.
     pub(crate) was_interrupted: Option<fn(&Found, &Turn) -> bool>,
 }
 
@@ -232,9 +234,9 @@ impl Hooks {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct HookEvent {
-    /// The harness's name for it.
+    /// The harness's name for the event.
     pub name: &'static str,
-    /// What it means.
+    /// The event's meaning.
     pub kind: Kind,
     /// Restricts the hook to some tools or notifications.
     pub matcher: Option<&'static str>,
@@ -282,7 +284,8 @@ pub enum Kind {
 pub enum Wake {
     /// A background hook writes the prompt on standard error, and exits with status 2.
     Rewake,
-    /// A process that our hook leaves behind gives the prompt to Codex. Before the first hook, our server does.
+    /// A background process spawned by our hook sends the prompt to Codex. Before the first hook,
+    /// our server does this.
     Queue,
     /// A background command, which the model must start, prints the prompt.
     Background,

@@ -31,7 +31,7 @@ impl ToolCall {
     }
 }
 
-/// The members that say what a call acts on, under the names of all harnesses.
+/// The input members that identify a call's target, covering the names used by all harnesses.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct ToolInput {
@@ -51,7 +51,7 @@ impl ToolInput {
         Self::deserialize(input).unwrap_or_default()
     }
 
-    /// Lists the files that a patch names; `None` if the input is no patch.
+    /// Lists the files that a patch names, or returns `None` if the input is not a patch.
     fn patched(&self) -> Option<Vec<&str>> {
         const HEADERS: [&str; 4] =
             ["*** Add File: ", "*** Update File: ", "*** Delete File: ", "*** Move to: "];
@@ -74,7 +74,7 @@ impl ToolInput {
         self.command.as_deref().unwrap_or_default()
     }
 
-    /// Returns the folder in which that line starts, relative to the conversation's.
+    /// Returns the folder in which the shell line starts, relative to the conversation's folder.
     pub(crate) fn folder(&self) -> &str {
         self.workdir.as_deref().unwrap_or_default()
     }

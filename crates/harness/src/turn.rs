@@ -1,7 +1,7 @@
 //! Decides what each hook event proves about the text that was offered before it.
 //! Spec: §11 "After-tool delivery"
 //!
-//! Offers are *sealed* when the harness is about to send a request that holds them. The next
+//! Offers are *sealed* when the harness is about to send a request that contains them. The next
 //! event that the model caused then proves that the request was sent. A later event alone proves
 //! nothing, because both events may belong to one batch of tools.
 
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::codex;
 use crate::input::{Event, Harness, Moment};
 
-/// Where a conversation is in its turn.
+/// The state of a conversation's current turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Turn {
@@ -53,7 +53,7 @@ pub(crate) struct Step {
     pub(crate) proof: Proof,
     /// Text printed now reaches the agent's model.
     pub(crate) shows: bool,
-    /// The next request holds everything that was offered so far.
+    /// The next request contains everything that was offered so far.
     pub(crate) seals: bool,
 }
 
@@ -65,7 +65,7 @@ impl Turn {
         self.open
     }
 
-    /// Whether the agent is at work.
+    /// Whether the agent is busy.
     pub(crate) const fn is_running(&self) -> bool {
         (self.open || self.waiting) && !self.interrupted
     }
@@ -80,7 +80,7 @@ impl Turn {
         self.transcript.as_ref().map(|(path, length)| (path.as_path(), *length))
     }
 
-    /// Takes an event, and says what to do about it.
+    /// Updates the turn for an event, and returns what the hook should do.
     pub(crate) fn step(&mut self, harness: Harness, event: &Event) -> Step {
         let hooks = &harness.row().hooks;
         match &event.moment {
@@ -118,7 +118,7 @@ impl Turn {
                 self.subagents = self.subagents.saturating_add(1);
                 Step { proof, ..SILENT }
             }
-            // Nobody reported its start, so the subagent may have got the offers.
+            // The subagent's start was not reported, so it may have received the offers instead.
             Moment::SubagentEnd if self.subagents == 0 => {
                 self.sealed = None;
                 Step { proof: Proof::Lost, shows: event.takes_text, seals: false }
@@ -135,7 +135,7 @@ impl Turn {
                 let is_batch = matches!(event.moment, Moment::Batch { .. });
                 Step {
                     proof: self.answered(event),
-                    // The results of our own tools say what is new.
+                    // The results of our own tools already include the news.
                     shows: !ours && event.takes_text,
                     seals: is_batch || hooks.runs_scripts,
                 }
@@ -161,7 +161,7 @@ impl Turn {
         }
     }
 
-    /// Takes the proof of an event that the model caused.
+    /// Returns the proof given by an event that the model caused.
     fn answered(&mut self, event: &Event) -> Proof {
         let is_new_request = |length| {
             event.transcript.as_ref().is_some_and(|path| codex::answered_since(path, length))
@@ -175,13 +175,13 @@ impl Turn {
         }
     }
 
-    /// Notes that the stop waits for workers, until the next prompt or stop.
+    /// Records that the stop is waiting for workers, until the next prompt or stop.
     pub(crate) const fn wait(&mut self) {
         self.waiting = true;
     }
 
-    /// Notes that a stop was held. Where a hold may be ignored the turn stays
-    /// open: a prompt that comes next then shows the text again.
+    /// Records that a stop was held. If the harness may ignore a hold, the turn stays open, so that
+    /// a following prompt shows the text again.
     pub(crate) fn held(&mut self, harness: Harness, event: &Event) {
         if harness.row().hooks.may_ignore_hold {
             self.open = true;

@@ -1,7 +1,8 @@
 //! The waiter: blocks until the daemon says that an idle agent should wake, then starts a turn.
 //! Spec: §11 "Clients"
 //!
-//! [`Wake`] lists the ways. The turn's prompt hook then shows the news. The daemon applies consent and the wake budget.
+//! [`Wake`] lists the wake methods. The turn's prompt hook then shows the news. The daemon applies
+//! consent and the wake budget.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -24,9 +25,9 @@ use crate::shown::{look, take_wake};
 use crate::table::Wake;
 use crate::{codex, hook};
 
-/// The pause before the next try, while the server or the daemon is not there.
+/// The retry delay while the server or the daemon is unavailable.
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
-/// How long a server that is starting is waited for.
+/// How long to wait for a server to start.
 const STARTUP: Duration = Duration::from_secs(30);
 /// How long the hook of the same prompt may run.
 const PROMPT_HOOK: Duration = Duration::from_secs(2);
@@ -49,7 +50,7 @@ pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
 /// Wakes the harness that this process descends from.
 fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     let hooks = &harness.row().hooks;
-    // A shell gives its commands no event, and that harness's process has one conversation.
+    // A command run from a shell gets no event. That harness has only one conversation per process.
     let event = match way {
         Wake::Background => None,
         _ => Some(hook::read_event(harness)?),
@@ -108,8 +109,9 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     .ok()
 }
 
-/// Delays every sixth wake until the agent has rested. Claude Code refuses the ninth wake in a row
-/// that closely follows the end of a turn. The daemon's wake budget still ends a loop.
+/// Delays every sixth wake until the agent has been idle for a while. Claude Code refuses the ninth
+/// wake in a row that closely follows the end of a turn. The daemon's wake budget still ends a
+/// loop.
 fn pace(seat: &Found) {
     let rested = seat
         .shown
@@ -122,7 +124,8 @@ fn pace(seat: &Found) {
     }
 }
 
-/// Whether a waiter that starts before any conversation is for this seat: its folder's, and nobody's yet.
+/// Whether a waiter that starts before any conversation belongs to this seat: the folder matches,
+/// and no conversation has claimed it.
 fn is_unclaimed(seat: &Found, event: &Event) -> bool {
     let cwd = event.cwd.as_ref().and_then(|cwd| messaging_runtime::files::real(cwd).ok());
     matches!(event.moment, Moment::Start { .. })
@@ -134,8 +137,8 @@ fn has_parent() -> bool {
     Family::mine().is_some_and(|family| family.agents_host().is_some())
 }
 
-/// Blocks until the session should wake, through restarts of the daemon, and returns the person
-/// of a peer turn. `None` when `find` finds no seat any more, or a newer waiter took over.
+/// Blocks until the session should wake, surviving daemon restarts, and returns the person of a
+/// peer turn. Returns `None` when `find` no longer finds a seat, or a newer waiter took over.
 pub(crate) fn wait(
     place: &Place,
     peer_turns: bool,
@@ -158,7 +161,7 @@ pub(crate) fn wait(
     }
 }
 
-/// Ends the waiter of a seat. `waking` says that it will start a turn.
+/// Ends a seat's waiter. `waking` means that the waiter will start a turn.
 pub(crate) fn dismiss(place: &Place, seat: &Found, waking: bool) {
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
     // A daemon that does not answer has no waiter either.

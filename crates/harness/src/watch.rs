@@ -14,18 +14,19 @@ use crate::table::{Harness, Wake};
 use crate::turn::Turn;
 use crate::{codex, hook};
 
-/// The time between two looks.
+/// The polling interval.
 const TICK: Duration = Duration::from_millis(400);
-/// The time between two looks while no turn runs.
+/// The polling interval while no turn is running.
 const IDLE_TICK: Duration = Duration::from_secs(3);
-/// A server that has never had a window reads the process table at each of this many first ticks,
-/// and then once in this many.
+/// Until it has seen a window, a server reads the process table on each of the first `EAGER_TICKS`
+/// ticks, and then once every `EAGER_TICKS`.
 const EAGER_TICKS: u32 = 25;
 
 /// Watches a server's agent in a thread, if its harness needs that.
 ///
-/// With `wake`, mail starts a turn in a Codex window that has had no prompt. `is_open` is told when
-/// the last window closes, and when one opens again: Codex keeps the server for minutes after that.
+/// With `wake`, mail starts a turn in a Codex window that has had no prompt. `is_open` is called
+/// when the last window closes and when one opens again, because Codex keeps the server running for
+/// minutes without a window.
 pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Send + 'static) {
     let seat = seat.found();
     let place = place.clone();
@@ -66,7 +67,8 @@ fn windows(harness: Harness, place: &Place, seat: &Found, wake: bool, is_open: i
     let mut windows: Vec<Process> = Vec::new();
     // `None` until a window is seen. An editor's conversations never have one.
     let mut has_window = None;
-    // It wakes once. If no hook runs in that turn, another would show the model nothing new.
+    // This waiter wakes only once. If no hook runs in that turn, a second wake would show the model
+    // nothing new.
     let mut waiter: Option<JoinHandle<Option<()>>> = None;
     for tick in 0.. {
         let is_due = has_window.is_some() || tick < EAGER_TICKS || tick % EAGER_TICKS == 0;
@@ -95,7 +97,7 @@ fn windows(harness: Harness, place: &Place, seat: &Found, wake: bool, is_open: i
     }
 }
 
-/// Closes the server's conversations. Returns false while one of them is still at work.
+/// Closes the server's conversations. Returns false while one of them is still busy.
 fn close(place: &Place, seat: &Found) -> bool {
     let seats = seat.siblings();
     if seats.iter().any(|seat| look(&seat.shown).turn.is_running()) {

@@ -1,8 +1,8 @@
 //! Starts a worker: checks the request, and hands it to a detached keeper process.
 //! Spec: §11 "Workers"
 //!
-//! The keeper is the calling program again, so the worker has the caller's environment and sandbox.
-//! See `docs/decisions/0070-a-keeper-for-each-worker.md`.
+//! The keeper is a new process of the calling program, so the worker inherits the caller's
+//! environment and sandbox. See `docs/decisions/0070-a-keeper-for-each-worker.md`.
 
 mod daemon;
 mod gate;
@@ -41,7 +41,7 @@ pub use preset::Preset;
 use worktree::Draft;
 pub use worktree::{Merged, Worktree};
 
-/// The first argument of the process that becomes a keeper's command.
+/// The first argument of the gate, the process that becomes a keeper's command.
 const GATE: &str = "--worker-gate";
 
 /// What a worker runs.
@@ -51,7 +51,7 @@ pub enum Job {
     Command(Vec<OsString>),
     /// A coding harness.
     Harness {
-        /// Which one.
+        /// The harness to run.
         preset: Preset,
         /// Its task.
         prompt: String,
@@ -67,9 +67,9 @@ pub enum Job {
 pub struct Request {
     /// The parent session.
     pub parent: SessionKey,
-    /// What it runs.
+    /// The command or harness to run.
     pub job: Job,
-    /// Its name; by default the program's, with a random suffix.
+    /// The worker's name. Defaults to the program's name with a random suffix.
     pub name: Option<SessionName>,
     /// Its title; by default the prompt's first line, or the program's name.
     pub title: Option<String>,
@@ -77,21 +77,21 @@ pub struct Request {
     pub scope: Option<WorkerScope>,
     /// Its working folder.
     pub cwd: PathBuf,
-    /// Runs it in a new git worktree of that folder's repository.
+    /// Whether to run the worker in a new git worktree of that folder's repository.
     pub worktree: bool,
-    /// The branch of the worktree that a resumed worker is in already.
+    /// The branch of a resumed worker's existing worktree.
     pub branch: Option<String>,
     /// Its time limit.
     pub limit_seconds: Option<u64>,
-    /// Keeps the parent's stop hook from waiting for it.
+    /// Keeps the parent's stop hook from waiting for the worker.
     pub no_push: bool,
-    /// Keeps it from waiting for answers to permission prompts.
+    /// Keeps the worker from waiting for answers to permission prompts.
     pub no_ask: bool,
     /// The groups that it joins.
     pub groups: Vec<GroupName>,
     /// Records its turns for peeks.
     pub peek: bool,
-    /// Makes a repeated request return the first worker.
+    /// An idempotency key. A repeated request returns the first worker.
     pub key: Option<Printable<1, 128>>,
 }
 
@@ -125,7 +125,8 @@ pub struct Started {
     /// The daemon's record.
     #[serde(flatten)]
     pub spawned: Spawned,
-    /// Lines for the person, safe for a terminal: what its worktree lacks, and what it may do there.
+    /// Terminal-safe notes for the person: what the worktree lacks, and what the worker may do
+    /// there.
     #[serde(default)]
     pub notes: Vec<String>,
 }
@@ -194,13 +195,13 @@ pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
     let plan = serde_json::to_string(&plan(place, request)?).map_err(std::io::Error::other)?;
     let mut command = program::this_program()?;
     program::will_detach(&mut command);
-    // A worker's worker is no member of its group: it has a keeper of its own.
+    // A nested worker has its own keeper, so it is not in its parent's process group.
     command.env_remove(group::VARIABLE);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut keeper = command.spawn()?;
     let mut input = keeper.stdin.take();
     let output = keeper.stdout.take();
-    // Collects the keeper if this process outlives it.
+    // Reap the keeper if this process outlives it.
     std::thread::spawn(move || keeper.wait());
     input.as_mut().map(|input| writeln!(input, "{plan}")).transpose()?;
     let mut answer = String::new();

@@ -34,7 +34,7 @@ impl Workspace {
         Self { repo, branch: checkout.branch().map(str::to_owned), folder: checkout.root }
     }
 
-    /// The folder's name as a session name; none if it has no ASCII letter or digit.
+    /// Returns the folder's name as a session name, or `None` if it has no ASCII letter or digit.
     #[must_use]
     pub fn name(&self) -> Option<SessionName> {
         let folder = self.folder.file_name()?.to_string_lossy().to_ascii_lowercase();
@@ -79,7 +79,8 @@ impl Checkout {
         self.head.strip_prefix("ref: refs/heads/").filter(|name| *name != ".invalid")
     }
 
-    /// Reads the commit that is checked out, unless only git can: its branch is packed, or has no commit.
+    /// Reads the checked-out commit without running git. Returns `None` if the branch is packed or
+    /// has no commit.
     pub(crate) fn loose_head(&self) -> Option<String> {
         let id = match self.head.strip_prefix("ref: ") {
             Some(name) => first_line(&self.common_dir()?.join(name))?,
@@ -89,7 +90,7 @@ impl Checkout {
     }
 }
 
-/// Whether a text is a whole SHA-1 or SHA-256 id, which git cannot take for an option.
+/// Whether a text is a full SHA-1 or SHA-256 ID, which git cannot mistake for an option.
 pub(crate) fn is_object_id(text: &str) -> bool {
     [40, 64].contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }

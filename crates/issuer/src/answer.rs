@@ -1,10 +1,10 @@
-//! What is asked of the service, and what it says.
+//! The service's request and response types.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-/// A request, as far as the service looks at one.
+/// The parts of a request that the service uses.
 #[derive(Clone, Copy, Debug)]
 pub struct Ask<'a> {
     /// Whether it is a `POST`; anything else is read as a `GET`.
@@ -16,57 +16,57 @@ pub struct Ask<'a> {
 }
 
 impl<'a> Ask<'a> {
-    /// A field of the form; empty when it is missing.
+    /// Returns a form field, or an empty string if it is missing.
     #[must_use]
     pub fn field(&self, name: &str) -> &'a str {
         self.form.get(name).map_or("", String::as_str)
     }
 }
 
-/// What the service answers.
+/// The service's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// The HTTP status.
     pub status: u16,
-    /// What it says.
+    /// The response body.
     pub body: Body,
     /// `Retry-After`, seconds.
     pub retry_after_s: Option<u64>,
-    /// How long the answer is held back, ms: a fault.
+    /// An injected delay before the response is sent, in ms.
     pub delay_ms: u64,
 }
 
-/// What an answer says.
+/// A response body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// A document.
+    /// A JSON document.
     Json(Value),
-    /// A page for a person.
+    /// An HTML page.
     Page(String),
-    /// Go to this path: what a form did is shown there.
+    /// A redirect to this path, which shows the result of a form.
     See(&'static str),
 }
 
 impl Answer {
-    /// A document.
+    /// Creates a JSON response.
     #[must_use]
     pub fn json(status: u16, value: Value) -> Self {
         Self { status, body: Body::Json(value), retry_after_s: None, delay_ms: 0 }
     }
 
-    /// A page for a person.
+    /// Creates an HTML response.
     #[must_use]
     pub fn page(text: String) -> Self {
         Self { status: 200, body: Body::Page(text), retry_after_s: None, delay_ms: 0 }
     }
 
-    /// A redirect to a path of this service.
+    /// Creates a redirect to a path of this service.
     #[must_use]
     pub fn see(path: &'static str) -> Self {
         Self { status: 303, body: Body::See(path), retry_after_s: None, delay_ms: 0 }
     }
 
-    /// A refusal by its name, as OAuth writes one.
+    /// Creates an OAuth-style error response.
     #[must_use]
     pub fn refusal(status: u16, error: &str) -> Self {
         Self::json(status, json!({"error": error}))

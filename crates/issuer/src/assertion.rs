@@ -1,4 +1,5 @@
-//! Who reads the feed: a service that signs an assertion with a key of its own key set.
+//! Authenticates the feed's reader: a service that signs an assertion with a key from its own key
+//! set.
 //! Spec: §15.10 "The service key", §15.2
 
 use std::collections::BTreeMap;
@@ -9,27 +10,28 @@ use messaging_core::keys::PublicKey;
 use messaging_core::time::Ms;
 use serde_json::Value;
 
-/// The type that a form names.
+/// The required `client_assertion_type`.
 const KIND: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
-/// Longest assertion, bytes.
+/// The maximum length of an assertion, in bytes.
 const MOST_BYTES: usize = 4_096;
-/// Longest life, and how far ahead one may be issued, seconds.
+/// An assertion's maximum lifetime, and how far in the future it may be issued, in seconds.
 const LIFE_S: u64 = 60;
 
-/// The service's keys, and the assertions it has used.
+/// The reader's keys, and the assertions that it has already used.
 #[derive(Debug, Default)]
 pub struct Clients {
     keys: BTreeMap<String, PublicKey>,
-    /// Used names and when they may be forgotten, Unix seconds.
+    /// The used `jti` values and their expiry times, in Unix seconds.
     used: BTreeMap<String, u64>,
 }
 
 impl Clients {
-    /// Takes the service's published key set; says whether it is one.
+    /// Replaces the trusted keys with the reader's published key set. Returns whether the set is
+    /// valid.
     pub fn trust(&mut self, key_set: &Value) -> bool {
         let read = |key: &Value| {
             let x = MachineId::parse(key.get("x")?.as_str()?).ok()?;
-            // A private half in a published document is a fault that must show at once.
+            // Reject a published private key, so that the mistake is noticed immediately.
             let public = key.get("d").is_none().then(|| PublicKey::of(&x))??;
             Some((key.get("kid")?.as_str()?.to_owned(), public))
         };
@@ -40,7 +42,8 @@ impl Clients {
         is_one
     }
 
-    /// Judges an assertion of the client `name` for this issuer, once.
+    /// Verifies an assertion from the client `name` for this issuer. Each assertion is accepted
+    /// only once.
     pub(crate) fn admits(
         &mut self,
         (kind, text): (&str, &str),

@@ -1,4 +1,4 @@
-//! Account events: what happened to accounts, page by page.
+//! The paginated feed of account events.
 //! Spec: §15.10 "Jelly ID's deletion feed", §15.2
 
 use messaging_core::ids::AccountId;
@@ -8,12 +8,13 @@ use serde_json::{Value, json};
 use crate::answer::Answer;
 use crate::visits::digest;
 
-/// How soon a directory is to ask again, so that a deletion holds within a minute.
+/// The polling interval for a directory, chosen so that a deletion takes effect within a minute.
 const POLL_SECONDS: u64 = 20;
 
 /// Every event, the oldest first.
 ///
-/// A cursor names a place and a hash of all events before it. So it expires when a restore changes them, and the reader starts over.
+/// A cursor contains a position and a hash of all events before it. It therefore expires when a
+/// restore changes those events, and the reader starts over.
 #[derive(Debug, Default)]
 pub struct Feed {
     events: Vec<Event>,
@@ -46,12 +47,12 @@ impl Feed {
         });
     }
 
-    /// Every cursor that was given out is too old from now on.
+    /// Expires all cursors issued so far.
     pub fn forget_cursors(&mut self) {
         self.times_forgotten = self.times_forgotten.saturating_add(1);
     }
 
-    /// The page after a cursor, or the first one.
+    /// Returns the page after `cursor`, or the first page for an empty cursor.
     pub(crate) fn page(&self, cursor: &str, issuer: &str, most: usize) -> Answer {
         let start = if cursor.is_empty() {
             Some(0)

@@ -1,4 +1,4 @@
-//! The HTTP side of an account service: small requests in, answers out.
+//! The HTTP server of an account service.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -24,13 +24,14 @@ use crate::{Answer, Ask, Body};
 const MOST_BYTES: usize = 64 * 1_024;
 /// The most open connections.
 const CONNECTIONS: usize = 512;
-/// No page runs a script, loads anything, posts elsewhere or stands in a frame.
+/// The content security policy: no page may run a script, load anything, post elsewhere or be
+/// framed.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
 
 /// A response.
 pub type Reply = Response<Full<Bytes>>;
 
-/// A request that was read whole.
+/// A fully read request.
 pub struct Received {
     pub(crate) peer: IpAddr,
     pub(crate) head: Parts,
@@ -39,13 +40,13 @@ pub struct Received {
 }
 
 impl Received {
-    /// What the service looks at.
+    /// Returns the parts of the request that the service uses.
     #[must_use]
     pub fn ask(&self) -> Ask<'_> {
         Ask { post: self.head.method == Method::POST, path: self.head.uri.path(), form: &self.form }
     }
 
-    /// Whether a page of another origin has posted it.
+    /// Whether the request is a cross-origin `POST`.
     #[must_use]
     pub fn is_forged(&self, own: &str) -> bool {
         self.head.method == Method::POST
@@ -107,7 +108,7 @@ where
     Sockets::new(CONNECTIONS).accept(&listener, drop, serve).await
 }
 
-/// Writes an answer.
+/// Converts an answer to an HTTP response.
 #[must_use]
 pub fn reply(answer: &Answer) -> Reply {
     let (kind, text) = match &answer.body {

@@ -9,28 +9,28 @@ use serde_json::{Value, json};
 /// A key that signs tokens, and its name.
 #[derive(Clone, Debug)]
 pub struct Signer {
-    /// The name.
+    /// The key ID.
     pub kid: String,
     /// The key.
     pub key: SigningKey,
 }
 
-/// A public key, and the Unix seconds in which it signed.
+/// A public key and its validity period, in Unix seconds.
 #[derive(Clone, Debug)]
 pub struct KeyRecord {
-    /// Its name.
+    /// The key ID.
     pub kid: String,
     /// The key.
     pub x: MachineId,
-    /// When it began.
+    /// When the key became valid.
     pub nbf: u64,
     /// When it was replaced.
     pub retired_at: Option<u64>,
-    /// From when nothing that it signs counts.
+    /// The time from which the key's signatures are invalid.
     pub revoked_at: Option<u64>,
 }
 
-/// The key that signs, and every key that ever did.
+/// The current signing key and the history of all keys.
 #[derive(Clone, Debug)]
 pub struct KeyChain {
     pub(crate) signer: Signer,
@@ -95,12 +95,12 @@ impl KeyChain {
         std::mem::replace(&mut self.signer, next)
     }
 
-    /// The keys that sign now.
+    /// Returns the JWK set with the current signing key.
     pub(crate) fn key_set(&self) -> Value {
         json!({"keys": [self.signer.record(0).document()]})
     }
 
-    /// Every key that ever signed, and when.
+    /// Returns the JWK set of all keys, with their validity periods.
     pub(crate) fn history(&self) -> Value {
         let keys = self.records.iter().map(|key| {
             let mut document = key.document();

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use crate::visits::digest;
 use crate::{Account, http};
 
-/// Never `none`, and never a MAC, whose key others have too.
+/// The allowed signature algorithms. They exclude `none` and MACs, whose keys are shared.
 const ALGORITHMS: [Algorithm; 9] = [
     Algorithm::RsaSsaPkcs1V15Sha256,
     Algorithm::RsaSsaPkcs1V15Sha384,
@@ -44,7 +44,7 @@ type Client = CoreClient<
     EndpointMaybeSet,
     EndpointMaybeSet,
 >;
-/// Why a sign-in failed, for the page and the log. It holds nothing that the provider said.
+/// Why a sign-in failed, for the page and the log. It contains no text from the provider.
 pub(crate) type Refused = &'static str;
 
 /// A failed sign-in, with the provider's error code for the log.
@@ -55,7 +55,8 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// Keeps only a code that looks like one, because a stranger can write it.
+    /// Creates a failure, keeping `code` only if it looks like an error code, because an attacker
+    /// can supply it.
     pub(crate) fn coded(why: Refused, code: &str) -> Self {
         let is_word =
             code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
@@ -69,18 +70,18 @@ impl From<Refused> for Failure {
     }
 }
 
-/// The one failure of discovery that needs a change of the settings.
+/// The only discovery failure that requires a configuration change.
 pub(crate) const OTHER_ISSUER: Refused =
     "the provider's `issuer` differs from --oidc-issuer, perhaps by a final slash";
 
-/// The provider, and who may sign in.
+/// The provider's settings, and who may sign in.
 #[derive(Clone)]
 pub struct ProviderSettings {
     /// The provider, exactly as its tokens write `iss`.
     pub issuer: String,
-    /// This service's id there.
+    /// This service's client ID at the provider.
     pub client_id: String,
-    /// Its secret; `None` for a public client.
+    /// The client secret, or `None` for a public client.
     pub client_secret: Option<String>,
     /// The allowed email domains, in lower case.
     pub domains: Vec<String>,
@@ -144,7 +145,7 @@ impl Provider {
         Ok(Self { settings: settings.clone(), client, keys, http })
     }
 
-    /// Returns where the browser goes to sign in.
+    /// Returns the URL that the browser is redirected to for signing in.
     pub(crate) fn authorize_url(&self, Attempt { state, nonce, verifier }: Attempt) -> String {
         let request = self.client.authorize_url(
             CoreAuthenticationFlow::AuthorizationCode,
@@ -249,7 +250,7 @@ fn verify(
     payload.and_then(|payload| serde_json::from_slice(&payload).ok()).ok_or(INVALID)
 }
 
-/// Decides whether verified claims are those of somebody who may sign in.
+/// Builds the account from verified claims, if that person may sign in.
 fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refused> {
     let email = claims["email"]
         .as_str()
@@ -262,7 +263,8 @@ fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refus
         return Err("the provider has not verified your email address");
     }
     let domain = email.rsplit('@').next().unwrap_or_default();
-    // Anybody who once had a company's address can keep a private Google account under it. Only a managed one has `hd`.
+    // A former employee can keep a private Google account under a company address. Only a managed
+    // account has `hd`.
     let is_private =
         settings.issuer == GOOGLE && domain != "gmail.com" && claims.get("hd").is_none();
     if is_private || !settings.domains.iter().any(|allowed| allowed == domain) {
@@ -281,7 +283,8 @@ fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refus
     })
 }
 
-/// The library's requests, through the same client and TLS roots as all others. It follows no redirect.
+/// The HTTP client for the OIDC library. It uses the same client and TLS roots as all other
+/// requests, and follows no redirects.
 #[derive(Clone)]
 struct Http(Trust);
 

@@ -28,7 +28,8 @@ const LAYOUT: Layout = Layout {
         CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT NULL);",
     growth: &[Growth {
         schema: 2,
-        // A resumed subject keeps its row, so that a directory which starts the feed over hears of it.
+        // A resumed subject keeps its row, so that a directory that restarts the feed still sees
+        // the event.
         steps: &[Step::Create("CREATE TABLE IF NOT EXISTS suspensions(subject TEXT PRIMARY KEY, kind TEXT NOT NULL, at INTEGER NOT NULL)")],
     }],
     ignored: &["_litestream_"],
@@ -68,7 +69,7 @@ impl Records {
         Ok(Self(store))
     }
 
-    /// Signs with a new key from now on, and destroys the private half of the old one. Returns the new key's name.
+    /// Rotates the signing key and destroys the old private key. Returns the new key's ID.
     pub fn rotate_key(
         &self,
         revoke: bool,
@@ -90,10 +91,11 @@ impl Records {
         self.select("ORDER BY email, id", None)
     }
 
-    /// Deletes an account for good, and tells the directory through the feed.
+    /// Deletes an account permanently, and notifies the directory through the feed.
     pub fn delete(&self, id: &AccountId, now: Ms) -> Result<(), StoreError> {
         self.0.write(|tx| {
-            // The directory ignores the deletion of a stranger, who may still hold an unused token.
+            // Also suspend it: the directory ignores the deletion of an unknown account, which may
+            // still have an unused token.
             tx.execute(
                 "INSERT OR REPLACE INTO suspensions VALUES (?1, ?2, ?3)",
                 params![id.as_str(), SUSPENDED, now.as_i64()],
@@ -107,12 +109,12 @@ impl Records {
         self.0.checkpoint()
     }
 
-    /// Suspends an account or lets it in again, and tells the directory through the feed.
+    /// Suspends or resumes an account, and notifies the directory through the feed.
     pub fn suspend(&self, id: &AccountId, is_suspended: bool, now: Ms) -> Result<(), StoreError> {
         self.tell(id.as_str(), if is_suspended { SUSPENDED } else { "account.resumed" }, now)
     }
 
-    /// Cuts a device off or lets it in again, through the feed.
+    /// Suspends or resumes a device, through the feed.
     pub fn cut_off(&self, device: &MachineId, is_cut_off: bool, now: Ms) -> Result<(), StoreError> {
         self.tell(
             device.as_str(),

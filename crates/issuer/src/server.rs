@@ -26,11 +26,12 @@ use crate::{Answer, Outcome, ProviderSettings, Records, Service, pages};
 
 /// Wrong codes that one account may type in an hour. There are 20^8 codes.
 const GUESSES_PER_HOUR: u64 = 10;
-/// How long the directory's keys are believed, ms. It also limits how often a stranger can have them fetched.
+/// How long the directory's keys are cached, in ms. This also limits how often a stranger can
+/// trigger a fetch.
 const CLIENT_KEYS_MS: u64 = 10_000;
 const TOO_MANY: Refused = "there were too many sign-ins from your network; wait a few minutes";
 
-/// What an operator sets.
+/// The operator's settings.
 pub struct Config {
     /// The public origin, which is the `iss` of the tokens.
     pub url: String,
@@ -40,11 +41,11 @@ pub struct Config {
     pub client_keys: String,
     /// The provider.
     pub provider: ProviderSettings,
-    /// The proxies whose `X-Forwarded-For` is believed.
+    /// The proxies whose `X-Forwarded-For` is trusted.
     pub trusted_proxies: Vec<Network>,
-    /// Sign-ins from one address in an hour.
+    /// The limit on sign-ins per IP address per hour.
     pub sign_ins_per_hour: u64,
-    /// The file that is kept as a copy of the database.
+    /// The file in which a backup of the database is kept.
     pub backup: Option<PathBuf>,
 }
 
@@ -59,24 +60,25 @@ pub struct Issuer {
 
 struct State {
     records: Records,
-    /// The version of `records` that `service` has.
+    /// The version of `records` that `service` was last loaded from.
     version: Option<i64>,
     service: Service,
-    /// As last discovered; `None` while that fails.
+    /// The provider as last discovered, or `None` while discovery fails.
     provider: Option<Provider>,
     counts: upkeep::Counts,
     visits: Visits,
     codes: Limit<IpAddr>,
     callbacks: Limit<IpAddr>,
     guesses: Limit<String>,
-    /// Until when the directory's keys are not fetched again, and whether they came.
+    /// When the cache of the directory's keys expires, and whether the last fetch succeeded.
     client_keys: (Mono, bool),
 }
 
 impl Issuer {
-    /// Reads the keys, and discovers the provider. One that is down is tried again while the issuer serves.
+    /// Reads the keys and discovers the provider. An unreachable provider is retried while the
+    /// issuer serves.
     ///
-    /// Errors: the cause, in words.
+    /// Errors: a message that describes the cause.
     pub async fn start(
         config: Config,
         records: Records,
@@ -157,7 +159,7 @@ impl Issuer {
                 }
             },
             (true, "/link") => self.state().decide(&request, cookie, now, &self.log),
-            // Not 401, which the directory would take for a wrong key.
+            // Do not return 401, which the directory would interpret as a wrong key.
             (true, EVENTS) if !self.knows_directory(now.mono).await => {
                 Answer::refusal(503, "temporarily_unavailable")
             }
@@ -190,7 +192,7 @@ impl Issuer {
         self.with_cookie(with(http::reply(&Answer::see("/")), LOCATION, &url), &cookie)
     }
 
-    /// Takes the provider's answer. Returns the cookie of the browser that is now signed in.
+    /// Handles the provider's callback. Returns the new cookie of the signed-in browser.
     async fn come_back(
         &self,
         request: &Received,
@@ -211,7 +213,7 @@ impl Issuer {
             )
         })?;
         self.state().callbacks.take(from, self.clock.now().mono).map_err(|_| TOO_MANY)?;
-        // Each time, because the provider may have changed its keys.
+        // Repeat discovery each time, because the provider may have changed its keys.
         let provider =
             Provider::discover(&self.config.provider, callback(&self.config), &self.trust).await?;
         let account = provider.redeem(code, attempt).await?;
@@ -247,7 +249,8 @@ impl Issuer {
         state.client_keys.1
     }
 
-    /// The prefix keeps a sibling domain from setting the cookie, and needs HTTPS.
+    /// Returns the cookie's name. The `__Host-` prefix keeps a sibling domain from setting the
+    /// cookie, and needs HTTPS.
     fn cookie_name(&self) -> &'static str {
         if self.config.url.starts_with("https:") { "__Host-messaging" } else { "messaging" }
     }
@@ -269,7 +272,7 @@ impl Issuer {
 }
 
 impl State {
-    /// Takes a typed code, and then the decision about it.
+    /// Handles the form: first the typed code, then the decision to approve or deny.
     fn decide(&mut self, request: &Received, cookie: &str, now: Now, log: &Logger) -> Answer {
         let ask = request.ask();
         let csrf = self.visits.csrf(cookie);

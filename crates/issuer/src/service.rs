@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::sign_in::{LIFE_S, Poll};
 use crate::{Answer, Ask, Clients, Feed, KeyChain, SignIns};
 
-/// The name of the resource: the client of a sign-in, and the reader of the feed.
+/// The name of the resource. It is the client ID for sign-ins and for the feed's reader.
 pub const CLIENT: &str = "messaging";
 pub(crate) const AUTHORIZE: &str = "/device/authorize";
 pub(crate) const EVENTS: &str = "/account-events";
@@ -24,28 +24,28 @@ pub struct Service {
     pub resource: String,
     /// See [`CLIENT`].
     pub client: String,
-    /// How often a device that signs in may ask, seconds.
+    /// The minimum polling interval during a device sign-in, in seconds.
     pub poll_interval_s: u64,
     /// Events on one page of the feed.
     pub events_per_page: usize,
-    /// Its keys.
+    /// The signing keys.
     pub keys: KeyChain,
-    /// Who may read the feed.
+    /// The clients that may read the feed.
     pub clients: Clients,
-    /// The sign-ins that wait.
+    /// The pending sign-ins.
     pub sign_ins: SignIns,
-    /// What happened to accounts.
+    /// The account events.
     pub feed: Feed,
 }
 
-/// What a request comes to.
+/// The outcome of a request.
 #[derive(Debug)]
 pub enum Outcome {
-    /// This answer.
+    /// Respond with this answer.
     Answer(Answer),
     /// An account approved this device. Answer with [`Service::collected`].
     Approved(String, MachineId),
-    /// The route is none of these.
+    /// The service does not handle this route.
     Unknown,
 }
 

@@ -1,4 +1,5 @@
-//! Device sign-in: a device shows a code, a person types it and says yes or no, the device collects a token.
+//! Device sign-in: a device shows a code, a person types it and approves or denies, and the device
+//! collects a token.
 //! Spec: §15.9 "Signing in through the browser"
 
 use messaging_core::b64;
@@ -10,12 +11,12 @@ use messaging_core::random::{self, Random};
 use messaging_core::time::Ms;
 use serde_json::Value;
 
-/// How long a code waits, seconds.
+/// The lifetime of a code, in seconds.
 pub(crate) const LIFE_S: u64 = 600;
 /// A device that polls too early waits this much longer, ms.
 const SLOWER_MS: u64 = 5_000;
 
-/// The most sign-ins that wait. It also bounds the chance of guessing a code.
+/// The maximum number of pending sign-ins. This also limits the chance of guessing a code.
 const MOST_WAITING: usize = 10_000;
 
 /// One sign-in.
@@ -24,11 +25,11 @@ pub struct SignIn {
     pub(crate) device_code: String,
     /// The code that the person types.
     pub user_code: String,
-    /// The device that asks.
+    /// The device that is signing in.
     pub device: MachineId,
-    /// What the device calls itself.
+    /// The label that the device reported.
     pub label: Label,
-    /// What kind of device it says it is.
+    /// The kind that the device reported.
     pub kind: DeviceKind,
     ends: Ms,
     interval_ms: u64,
@@ -38,17 +39,17 @@ pub struct SignIn {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Decision {
-    /// By the account of this name.
+    /// Approved by this account.
     Approved(String),
     Denied,
 }
 
-/// What a poll finds.
+/// The result of a poll.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Poll {
     /// This account approved this device. The code is spent.
     Approved(String, MachineId),
-    /// The name of a refusal.
+    /// The OAuth error code.
     Refused(&'static str),
 }
 
@@ -57,7 +58,8 @@ pub(crate) enum Poll {
 pub struct SignIns(Vec<SignIn>);
 
 impl SignIns {
-    /// Begins one for the key, label and kind of a form. Errors: the name of the refusal and its detail.
+    /// Starts a sign-in for the key, label and kind in a form. Errors: the OAuth error code and its
+    /// detail.
     pub(crate) fn begin(
         &mut self,
         (jwk, label, kind): (&str, &str, &str),
@@ -88,7 +90,7 @@ impl SignIns {
         self.0.last().ok_or(("server_error", None))
     }
 
-    /// The undecided one of a code as a person types it.
+    /// Finds the undecided sign-in for a code as a person typed it.
     #[must_use]
     pub fn find(&self, typed: &str, now: Ms) -> Option<&SignIn> {
         let typed = letters(typed);
@@ -97,7 +99,8 @@ impl SignIns {
         })
     }
 
-    /// Decides one: the account approves, or nobody does. Says whether there was one.
+    /// Approves a sign-in as `account`, or denies it for `None`. Returns whether the sign-in
+    /// existed.
     pub fn decide(&mut self, typed: &str, account: Option<&str>, now: Ms) -> bool {
         let Some(code) = self.find(typed, now).map(|one| one.device_code.clone()) else {
             return false;
@@ -110,7 +113,7 @@ impl SignIns {
         })
     }
 
-    /// What a device learns that polls.
+    /// Handles a device's poll.
     pub(crate) fn poll(&mut self, device_code: &str, now: Ms) -> Poll {
         let Some(at) = self.0.iter().position(|one| one.device_code == device_code) else {
             return Poll::Refused("invalid_grant");
@@ -137,7 +140,7 @@ impl SignIns {
     }
 }
 
-/// The usable key of a `cnf_jwk`: exactly these three members.
+/// Parses a usable key from a `cnf_jwk`, which must have exactly `kty`, `crv` and `x`.
 fn key(jwk: &str) -> Option<MachineId> {
     let jwk = json::parse(jwk.as_bytes(), 1_024).ok()?;
     let is = |name: &str, value: &str| jwk.get(name).and_then(Value::as_str) == Some(value);
@@ -146,7 +149,7 @@ fn key(jwk: &str) -> Option<MachineId> {
     PublicKey::of(&x).map(|key| key.id())
 }
 
-/// Letters that are not taken for one another.
+/// The alphabet for codes, without easily confused letters.
 const LETTERS: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
 
 fn user_code(random: &mut impl Random) -> String {

@@ -1,4 +1,4 @@
-//! Browsers: what ties a request to one, who has signed in there, and how often anybody may try.
+//! Browser sessions: cookies, signed-in accounts and rate limits.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,13 +11,14 @@ use serde_json::json;
 use crate::Account;
 use crate::oidc::Attempt;
 
-/// How long a sign-in at the provider lasts here, ms. It ends earlier with its one decision.
+/// The lifetime of a browser session, in ms. A session ends earlier once it has made a decision.
 pub(crate) const VISIT_MS: u64 = 600_000;
 const HOUR_MS: u64 = 3_600_000;
 /// The most keys of one [`Limit`].
 const MOST_KEYS: usize = 100_000;
 
-/// A browser is known by a random cookie. Everything else is derived from that, so a stranger's visit costs no memory.
+/// The browser sessions, each identified by a random cookie. All other values derive from the
+/// cookie, so an anonymous visit uses no memory.
 pub(crate) struct Visits {
     secret: String,
     signed_in: HashMap<String, (Account, Mono)>,
@@ -34,12 +35,13 @@ impl Visits {
         Attempt { state, nonce, verifier }
     }
 
-    /// Returns the value that this browser's forms have to carry.
+    /// Returns the CSRF token for this browser's forms.
     pub(crate) fn csrf(&self, cookie: &str) -> String {
         digest(&[&self.secret, "csrf", cookie])
     }
 
-    /// Returns a new cookie, so that nobody who knew the old one is signed in.
+    /// Starts a session under a new cookie, which prevents session fixation, and returns the
+    /// cookie.
     pub(crate) fn begin(
         &mut self,
         account: Account,
@@ -61,7 +63,7 @@ impl Visits {
     }
 }
 
-/// So many an hour for each key.
+/// An hourly rate limit per key.
 pub(crate) struct Limit<K> {
     per_hour: u64,
     buckets: BTreeMap<K, TokenBucket>,
@@ -77,7 +79,7 @@ impl<K: Ord> Limit<K> {
         self.buckets.get(key).is_some_and(|bucket| bucket.wait_for(1, now) > 0)
     }
 
-    /// Spends one. Errors: the ms until there is one.
+    /// Takes one token. Errors: the time in ms until one is available.
     pub(crate) fn take(&mut self, key: K, now: Mono) -> Result<(), u64> {
         if self.sweep_at <= now {
             self.buckets.retain(|_, bucket| !bucket.is_full(now));
@@ -99,11 +101,11 @@ pub(crate) fn token(random: &mut impl Random) -> String {
 
 /// Hashes a list of texts without ambiguity.
 pub(crate) fn digest(parts: &[&str]) -> String {
-    // Texts always have a canonical form.
+    // Strings always have a canonical form.
     b64::encode(&jcs::canonical(&json!(parts)).map(|text| text.digest()).unwrap_or_default())
 }
 
-/// Compares in a time that says nothing about `secret`.
+/// Compares without leaking anything about `secret` through timing.
 pub(crate) fn matches(secret: &str, given: &str) -> bool {
     digest(&[secret]) == digest(&[given])
 }

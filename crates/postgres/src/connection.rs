@@ -23,7 +23,7 @@ pub(crate) type Params = Vec<Box<dyn ToSql + Sync>>;
 
 pub(crate) struct Connection {
     client: Client,
-    /// Runs only during a call, on the caller's thread. `None` only while it is dropped.
+    /// The runtime runs only during a call, on the caller's thread. It is `None` only during drop.
     runtime: Option<Runtime>,
     pub(crate) patience: Cell<Duration>,
     is_lost: Cell<bool>,
@@ -38,7 +38,8 @@ impl Connection {
         let mut failure = Error::Unreachable;
         let (client, connection) = loop {
             let host = hosts.next().ok_or(failure)?;
-            // The library's own timeout ends with the TCP handshake, so it never passes a host that accepts and stays silent.
+            // The library's timeout covers only the TCP handshake, so it would never skip a host
+            // that accepts and then stays silent.
             let patience =
                 hosts.peek().and(host.get_connect_timeout().copied()).unwrap_or(PATIENCE);
             match runtime.block_on(async { timeout(patience, host.connect(tls.clone())).await }) {
@@ -83,7 +84,7 @@ impl Connection {
         self.wait(self.client.prepare(&sql.replace('?', "$")))
     }
 
-    /// Runs a statement that is not needed again.
+    /// Runs a one-off statement.
     pub(crate) fn once(&self, sql: &str, params: Vec<Value>) -> Result<Rows, Error> {
         Ok(self.pipeline(&[(self.prepare(sql)?, scalars(params))])?.0)
     }
@@ -126,7 +127,8 @@ impl Connection {
         Ok((rows, stream.rows_affected().unwrap_or(0)))
     }
 
-    /// A late statement is never cancelled: a commit that waits for a standby would then report success.
+    /// Blocks on `work` with a timeout. A late statement is never cancelled, because a commit that
+    /// waits for a standby would then report success.
     fn wait<T>(
         &self,
         work: impl Future<Output = Result<T, tokio_postgres::Error>>,

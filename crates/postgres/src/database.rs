@@ -1,4 +1,4 @@
-//! Where a shard is: the URL, the shard's name and the password.
+//! A shard's connection settings: the URL, the shard's name and the password.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -38,9 +38,9 @@ impl Database {
         })
     }
 
-    /// Reads a URL as libpq writes it.
+    /// Parses a URL in libpq's format.
     ///
-    /// Errors: the rule that it breaks.
+    /// Errors: a message that states the violated rule.
     pub fn new(
         url: &str,
         shard: Shard,

@@ -1,4 +1,4 @@
-//! Why a database cannot be used. No error holds text from the URL or from the server.
+//! Database errors. None contains text from the URL or from the server.
 
 use std::error::Error as _;
 use std::fmt;
@@ -33,7 +33,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns the word for logs, the cause, and the next step.
+    /// Returns the name for logs, the cause, and the next step.
     const fn words(self) -> [&'static str; 3] {
         match self {
             Self::Held => {
@@ -84,19 +84,19 @@ impl Error {
         }
     }
 
-    /// The word that logs show.
+    /// Returns the error's name for logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.words()[0]
     }
 
-    /// What an operator can do next.
+    /// Returns the suggested next step for an operator.
     #[must_use]
     pub const fn next(self) -> &'static str {
         self.words()[2]
     }
 
-    /// Whether it may pass without a change of the settings.
+    /// Whether the error may clear without a configuration change.
     #[must_use]
     pub const fn is_temporary(self) -> bool {
         matches!(self, Self::Held | Self::Unreachable | Self::Statement(_))
@@ -114,7 +114,7 @@ impl std::error::Error for Error {}
 impl From<tokio_postgres::Error> for Error {
     fn from(error: tokio_postgres::Error) -> Self {
         let Some(code) = error.code().map(|state| state.code()) else {
-            // The library shows the kind of its own errors only as text.
+            // The library exposes the kind of its own errors only as text.
             let kind = error.to_string();
             let io = error.source().and_then(|cause| cause.downcast_ref::<std::io::Error>());
             let is_reset = io.is_some_and(|io| io.kind() != std::io::ErrorKind::InvalidData);

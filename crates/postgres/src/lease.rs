@@ -16,13 +16,15 @@ pub const RENEW: Duration = Duration::from_secs(1);
 /// How long a statement may take while the holder loads its state, which reads whole tables.
 const LOADING: Duration = Duration::from_secs(120);
 
-/// Tells others that this session renews its lease from now on.
+/// Marks this session as serving, which tells other relays that it renews its lease from now on.
 pub(crate) const SERVING: &str = "SET application_name = 'messaging-relay'";
-/// Part of every commit. It fails if the lease has passed on, which the lock alone would miss behind a connection pooler.
+/// The fencing statement in every commit. It fails if another relay has taken the lease, which the
+/// lock alone would miss behind a connection pooler.
 pub(crate) const FENCE: &str =
     "UPDATE lease SET renewed_at = now(), term = CASE WHEN term = ?1 THEN term END";
 
-/// Every statement has an index, but a plan made for an empty queue would ignore it. A commit must wait for the disk.
+/// The session settings. Every statement has an index, but a plan made for an empty queue would
+/// ignore it. A commit must wait for the disk.
 const SETTINGS: &str = "SET application_name = 'messaging-relay loading'; SET client_min_messages = error;
     SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off; SET plan_cache_mode = force_generic_plan;
     SET statement_timeout = 0;
@@ -31,16 +33,17 @@ const SETTINGS: &str = "SET application_name = 'messaging-relay loading'; SET cl
 const KEY: &str =
     "('x' || left(encode(sha256(convert_to(?1, 'UTF8')), 'hex'), 16))::bit(64)::bigint";
 
-/// A layout, and the records that a new store gets beside its own.
+/// A layout, and the additional records for a new store.
 type New<'a> = (&'a Layout, &'a [(&'a str, &'a str)]);
 
 impl Database {
-    /// Takes the lease, without waiting for it. With `create`, a missing shard is created, and an older one grows.
+    /// Takes the lease without waiting for it. With `create`, creates a missing shard or migrates
+    /// an older one.
     pub fn lease(&self, create: Option<New<'_>>) -> Result<Session, Error> {
         self.lease_within(0, create)
     }
 
-    /// As [`lease`](Self::lease), but waits up to `seconds` for the holder to go.
+    /// Like [`lease`](Self::lease), but waits up to `seconds` for the holder to release it.
     pub fn lease_within(&self, seconds: u32, create: Option<New<'_>>) -> Result<Session, Error> {
         let connection = self.connect()?;
         let mut waits = 0..seconds * 4;
@@ -56,12 +59,14 @@ impl Database {
         if let Some((layout, _)) = create {
             grow(&connection, layout)?;
         }
-        // Without it, a publication of all tables refuses every update of `lease`. Only the table's owner may set it.
+        // Without a replica identity, a publication of all tables makes every update of `lease`
+        // fail. Only the table's owner may set it.
         let lacks_identity = "SELECT 1 FROM pg_class WHERE oid = 'lease'::regclass AND relreplident <> 'f' AND pg_has_role(relowner, 'USAGE')";
         if !connection.once(lacks_identity, Vec::new())?.is_empty() {
             connection.script("ALTER TABLE lease REPLICA IDENTITY FULL")?;
         }
-        // A commit, so a synchronous standby has everything that this session will read.
+        // This commit ensures that a synchronous standby has everything that this session will
+        // read.
         let term = connection.once(
             "UPDATE lease SET term = term + 1, renewed_at = now() RETURNING term",
             Vec::new(),
@@ -84,11 +89,13 @@ impl Database {
         }
     }
 
-    /// Tries what a relay needs beyond a login: a session of its own, and a schema that it can use. Changes nothing.
+    /// Checks what a relay needs beyond a login: a dedicated session and a usable schema. Changes
+    /// nothing.
     pub fn check(&self) -> Result<(), Error> {
         let first = Connection::open(self)?;
         let backend = first.backend()?;
-        // A pooler lends one server process to both connections, or another one to the next statement.
+        // A pooler gives both connections the same server process, or runs the next statement in a
+        // different one.
         if Connection::open(self)?.backend()? == backend || first.backend()? != backend {
             return Err(Error::Pooler);
         }

@@ -35,15 +35,16 @@ const UNSUPPORTED: &[(&str, &str, &[&str], &str)] = unsupported! {
 /// The parameters of a connection.
 #[derive(Default)]
 pub(crate) struct Parameters {
-    /// The library knows neither the verifying modes nor `sslrootcert`.
+    /// Handled here, because the library supports neither the verifying modes nor `sslrootcert`.
     pub(crate) sslmode: Option<String>,
     pub(crate) sslrootcert: Option<String>,
-    /// The others, as a query for the library.
+    /// The other parameters, as a query string for the library.
     pub(crate) rest: String,
 }
 
 impl Parameters {
-    /// Reads a query. As in libpq, a variable counts where the query is silent.
+    /// Parses a query string. As in libpq, an environment variable applies when the query omits the
+    /// parameter.
     pub(crate) fn read(
         query: &str,
         variable: impl Fn(&str) -> Option<String>,

@@ -1,6 +1,7 @@
 //! A session as the store uses it: writes wait for the next round trip, and small results are cached.
 //!
-//! The cache is safe because the holder of the lease is the only writer: a write forgets the results that name its table.
+//! The cache is safe because the lease holder is the only writer, and each write invalidates the
+//! results that name its table.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -31,7 +32,7 @@ struct State {
     term: Vec<Value>,
     tables: Vec<String>,
     statements: HashMap<String, Prepared>,
-    /// What has not been sent yet.
+    /// The statements that have not been sent yet.
     queue: Vec<Queued>,
     transaction: Transaction,
     /// When the lease was last renewed; `None` while the holder loads.
@@ -47,7 +48,7 @@ enum Transaction {
 
 struct Prepared {
     statement: Statement,
-    /// The tables that it names, as bits.
+    /// A bitmask of the tables that the statement names.
     tables: u64,
     results: HashMap<String, Rows>,
 }
@@ -72,7 +73,7 @@ impl Session {
         }))
     }
 
-    /// Runs `act`, unless the transaction has failed. A failure of `act` fails it.
+    /// Runs `act`, unless the transaction has failed. If `act` fails, so does the transaction.
     fn guarded<T>(
         &self,
         act: impl FnOnce(&mut State) -> Result<T, Error>,
@@ -136,7 +137,8 @@ impl Remote for Session {
         self.guarded(|state| {
             let tables = state.prepare(sql)?.tables;
             state.forget(tables);
-            // It joins an earlier run of the same statement, but does not pass a command or a write to its table.
+            // Batch the write with an earlier run of the same statement, but never move it ahead of
+            // a command or another write to its table.
             match state
                 .queue
                 .iter_mut()
@@ -160,7 +162,7 @@ impl Remote for Session {
             match sql {
                 "COMMIT" => return state.commit(),
                 "BEGIN IMMEDIATE" => state.transaction = Transaction::Open,
-                // Back to a savepoint, which changes every table.
+                // A rollback to a savepoint can change every table.
                 _ if sql.starts_with("ROLLBACK") => {
                     state.forget(u64::MAX);
                     state.queue.push(Queued {
@@ -220,7 +222,7 @@ impl State {
         self.statements.get_mut(sql).ok_or(Error::Statement(StoreError::Other))
     }
 
-    /// Forgets the cached results that name one of `tables`.
+    /// Invalidates the cached results that name one of `tables`.
     fn forget(&mut self, tables: u64) {
         for prepared in
             self.statements.values_mut().filter(|prepared| prepared.tables & tables != 0)
@@ -243,7 +245,8 @@ impl State {
         Ok(())
     }
 
-    /// A broken constraint is the fence, or means that somebody else has written. Either ends the session.
+    /// Flushes the queue. A constraint violation means that the fence failed or another process has
+    /// written, and either ends the session.
     fn flush_fenced(&mut self) -> Result<(), Error> {
         let done = self.flush().map(drop);
         if done == Err(Error::Statement(StoreError::Constraint)) {

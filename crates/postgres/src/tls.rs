@@ -19,9 +19,9 @@ use crate::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Check {
     Nothing,
-    /// A trusted authority has signed it.
+    /// Verify that a trusted authority signed the certificate.
     Issuer,
-    /// It also names the host.
+    /// Also verify the host name.
     Name,
 }
 

@@ -51,7 +51,8 @@ impl FromSql<'_> for Datum {
     }
 }
 
-/// Removes U+0000, which PostgreSQL refuses, and which a user can put into a name or a search. The order of texts stays.
+/// Escapes U+0000, which PostgreSQL refuses but a user can put into a name or a search. The
+/// escaping preserves sort order.
 fn escape(text: &str) -> Cow<'_, str> {
     if text.contains('\0') || text.contains('\u{1}') {
         text.replace('\u{1}', "\u{1}\u{3}").replace('\0', "\u{1}\u{2}").into()

@@ -1,11 +1,12 @@
-//! One executable that can be all four programs: the name it is called by decides.
+//! A multi-call executable: the name it is invoked by selects one of four programs.
 //! Spec: §8.10, §8.1
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A link or copy named `messaging`, `messagingd`, `messaging-relay` or `messaging-mcp` (any case, `.exe` too) is that
-//! program. Under another name the first argument may say which; else the executable is what it was built as.
-//! `messagingd cli …` is the command line.
+//! A link or copy named `messaging`, `messagingd`, `messaging-relay` or `messaging-mcp`
+//! (case-insensitive, with or without `.exe`) runs that program. Under another name, the first
+//! argument may select the program. Otherwise it runs the program it was built as. `messagingd cli
+//! …` runs the command line.
 #![forbid(unsafe_code)]
 
 use std::ffi::{OsStr, OsString};
@@ -30,7 +31,7 @@ pub enum Program {
 }
 
 impl Program {
-    /// The program of a name; `None` for a name that is none of them.
+    /// Returns the program with this name, if any.
     fn named(name: &OsStr) -> Option<Self> {
         let name = Path::new(name).file_name()?.to_str()?.to_ascii_lowercase();
         match name.strip_suffix(".exe").unwrap_or(&name) {
@@ -72,7 +73,7 @@ fn dispatch(built_as: Program, args: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// Which program is meant, and its own arguments.
+/// Returns the selected program and its arguments.
 fn choose(built_as: Program, mut args: Vec<OsString>) -> (Program, Vec<OsString>) {
     let by_name = args.first().and_then(|name| Program::named(name));
     let first = args.get(1).cloned();

@@ -1,8 +1,8 @@
-//! Who owns a file, and who else may touch it.
+//! File ownership and permissions.
 //! Spec: §8.1
 //!
-//! Windows has access lists instead. There a [`Status`] has the owner and the mode that mean the same: this user, and 0700 for a
-//! private list, 0777 for one by which others may write, and 0755 for any other.
+//! Windows has access lists instead. There a [`Status`] has an equivalent owner and mode: this
+//! user, and 0700 for a private list, 0777 for one that lets others write, and 0755 for any other.
 
 use std::fs::Metadata;
 use std::io;
@@ -13,7 +13,7 @@ pub use crate::os::access::{
     permissions, set_mode_and_group, user_id,
 };
 
-/// What a folder's entry is, and whose.
+/// The type, owner and mode of a file or folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status {
     /// Its owner.
@@ -24,16 +24,16 @@ pub struct Status {
     pub mode: u32,
     /// Whether only their owners may remove the entries of this folder.
     pub sticky: bool,
-    /// What it is.
+    /// Its file type.
     pub kind: Kind,
 }
 
-/// What a folder's entry is.
+/// The type of a file system entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A folder.
     Directory,
-    /// A plain file.
+    /// A regular file.
     Regular,
     /// A Unix socket.
     Socket,
@@ -58,7 +58,7 @@ impl Status {
         self.kind == Kind::Directory
     }
 
-    /// Whether it is a plain file.
+    /// Whether it is a regular file.
     #[must_use]
     pub fn is_regular(self) -> bool {
         self.kind == Kind::Regular
@@ -82,14 +82,14 @@ impl Status {
         self.mode & 0o077 != 0
     }
 
-    /// Whether it is this user's alone.
+    /// Whether this user owns it and no other user has access.
     #[must_use]
     pub fn is_private(self) -> bool {
         self.is_mine() && !self.open_to_others()
     }
 }
 
-/// Describes what is at a path itself; `None` if nothing is.
+/// Returns the status of a path without following a link, or `None` if it does not exist.
 pub fn stat(path: &Path) -> io::Result<Option<Status>> {
     match of_path(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

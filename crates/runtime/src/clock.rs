@@ -1,11 +1,11 @@
-//! The system's clocks as the protocol reads them.
+//! The system's wall and monotonic clocks, in the protocol's units.
 //! Spec: §2
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use messaging_core::time::{Mono, Ms, Now};
 
-/// Reads both clocks. Clones share the start of the monotonic one, so their readings compare.
+/// A reader of both clocks. Clones share the monotonic origin, so their readings are comparable.
 #[derive(Clone, Copy, Debug)]
 pub struct SystemClock {
     start: Duration,
@@ -13,14 +13,14 @@ pub struct SystemClock {
 }
 
 impl SystemClock {
-    /// A clock whose monotonic reading starts at 0 now, and stands still while the machine sleeps.
+    /// Returns a clock whose monotonic reading starts at 0 now, and pauses while the system sleeps.
     #[must_use]
     pub fn start() -> Self {
-        Self::reading(waking)
+        Self::reading(elapsed_without_sleep)
     }
 
-    /// As [`start`](Self::start), but it counts while the machine sleeps, as the wall clock does: the two still
-    /// agree after a sleep.
+    /// Like [`start`](Self::start), but keeps counting while the system sleeps, so it still agrees
+    /// with the wall clock afterwards.
     #[must_use]
     pub fn start_sleepless() -> Self {
         Self::reading(steady)
@@ -30,13 +30,13 @@ impl SystemClock {
         Self { start: read(), read }
     }
 
-    /// Both readings. A wall clock before 1970 reads 0.
+    /// Reads both clocks. A wall clock before 1970 reads 0.
     #[must_use]
     pub fn now(&self) -> Now {
         Now { wall: wall(), mono: Mono(whole_ms(self.elapsed())) }
     }
 
-    /// How long from now until the monotonic clock reads `deadline`; zero when it is past.
+    /// Returns the time until the monotonic clock reads `deadline`, or zero if it has passed.
     #[must_use]
     pub fn until(&self, deadline: Mono) -> Duration {
         Duration::from_millis(deadline.0).saturating_sub(self.elapsed())
@@ -47,12 +47,12 @@ impl SystemClock {
     }
 }
 
-/// Time since it was first asked, without the machine's sleep.
-fn waking() -> Duration {
+/// Returns the time since the first call, excluding system sleep.
+fn elapsed_without_sleep() -> Duration {
     Duration::from_nanos(stopwatch())
 }
 
-/// Time since the machine started, its sleep included.
+/// Returns the time since boot, including system sleep.
 #[cfg(any(target_os = "linux", target_os = "macos"))]
 fn steady() -> Duration {
     #[cfg(target_os = "linux")]
@@ -63,14 +63,14 @@ fn steady() -> Duration {
     Duration::try_from(rustix::time::clock_gettime(clock)).unwrap_or_default()
 }
 
-/// Elsewhere, without it.
+/// The fallback for other systems, which excludes sleep.
 #[cfg(not(any(target_os = "linux", target_os = "macos")))]
 fn steady() -> Duration {
-    waking()
+    elapsed_without_sleep()
 }
 
-/// A monotonic reading, ns, for measuring how long something took. It begins at 0 when it is first asked, and stands still while
-/// the machine sleeps.
+/// Returns a monotonic reading in ns, for measuring durations. It starts at 0 on the first call,
+/// and pauses while the system sleeps.
 #[must_use]
 pub fn stopwatch() -> u64 {
     static START: std::sync::OnceLock<Instant> = std::sync::OnceLock::new();
@@ -85,14 +85,14 @@ pub fn thread_cpu() -> Duration {
     Duration::try_from(used).unwrap_or_default()
 }
 
-/// The wall clock, Unix milliseconds.
+/// Returns the wall clock in Unix milliseconds.
 #[must_use]
 pub fn wall() -> Ms {
     Ms(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, whole_ms)).plus(ahead())
 }
 
-/// How far ahead of the system a debug build reads the wall clock, ms: a test of the real programs lets days pass so. What
-/// ships has no such thing.
+/// Returns the offset in ms that a debug build adds to the wall clock, so that end-to-end tests can
+/// skip days. Release builds have no offset.
 #[cfg(debug_assertions)]
 fn ahead() -> u64 {
     static AHEAD: std::sync::OnceLock<u64> = std::sync::OnceLock::new();

@@ -26,22 +26,22 @@ pub struct Invocation<'a> {
     pub input: &'a str,
     /// After this time its process group is killed.
     pub time: Duration,
-    /// How much of its standard output is kept. With 0, all is discarded.
+    /// The number of bytes of standard output to keep. With 0, all output is discarded.
     pub output_bytes: u64,
-    /// Whether further output is discarded. Otherwise the pipe is closed.
+    /// Whether output beyond the limit is read and discarded. Otherwise the pipe is closed.
     pub drains: bool,
 }
 
-/// Why a command gave no output.
+/// Why a command failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// The program is missing, or could not be started.
     NotStarted,
     /// Another user could have changed the program.
     Unsafe,
-    /// It ended with this status, or by a signal.
+    /// The command exited with this status, or was ended by a signal.
     Status(Option<i32>),
-    /// Its time ran out.
+    /// The command timed out and was killed.
     Killed,
 }
 
@@ -55,7 +55,8 @@ pub fn inherited(variable: impl Fn(&str) -> Option<OsString>) -> Vec<(OsString, 
     VARIABLES.iter().filter_map(|&name| Some((name.into(), value(name)?))).collect()
 }
 
-/// Checks that a path is absolute, and leads to a plain file of this user or root that nobody else may write.
+/// Checks that a path is absolute, and leads to a regular file of this user or root that no other
+/// user can write.
 pub fn check_program(path: &Path) -> Result<(), Failure> {
     let found =
         std::fs::metadata(path).ok().filter(|_| path.is_absolute()).ok_or(Failure::NotStarted)?;
@@ -68,7 +69,7 @@ impl Invocation<'_> {
         let [program, arguments @ ..] = self.argv else { return Err(Failure::NotStarted) };
         check_program(Path::new(program))?;
         let mut command = Command::new(program);
-        // With a group of its own, what it started ends with it when its time is over.
+        // Use a separate process group, so that a timeout also kills the command's children.
         Tree::prepare(command.as_std_mut());
         let mut child = command
             .args(arguments)
@@ -84,7 +85,8 @@ impl Invocation<'_> {
         let group = child.id().and_then(Tree::adopt).ok_or(Failure::NotStarted)?;
         let input = child.stdin.take();
         let output = child.stdout.take();
-        // A command may read nothing. After an error its output is incomplete, and its reader refuses that.
+        // Ignore I/O errors: a command need not read its input, and the caller rejects incomplete
+        // output.
         let tell = async { input?.write_all(self.input.as_bytes()).await.ok() };
         let mut printed = Vec::new();
         let listen = async {

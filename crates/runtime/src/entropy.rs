@@ -6,7 +6,8 @@ use crate::fatal;
 
 /// Random bytes from the operating system.
 ///
-/// A system that has none to give cannot make keys or nonces: the process ends with status 70 rather than guess.
+/// If the system provides none, the process exits with status 70, because it cannot generate keys
+/// or nonces.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemRandom;
 

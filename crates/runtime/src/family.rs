@@ -1,8 +1,8 @@
-//! Which processes one descends from, as the system says it, and whether one of them is still the same.
+//! Process ancestry from the system's process table, and checks that a process is still alive.
 //! Spec: §8.2 "Sessions"
 //!
-//! A process is its id and its start time, because ids are reused. Where the process table cannot be read there is no family,
-//! and callers must do without.
+//! A process is identified by its id and start time, because ids are reused. If the process table
+//! cannot be read, no ancestry is available and callers must cope without it.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::table::{Entry, System, Table};
 
-/// One process, however often its id was used before.
+/// A process identity that stays unique when ids are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Process {
@@ -36,13 +36,13 @@ impl Process {
         Some(System.own_entry()?.process)
     }
 
-    /// Whether it is there still.
+    /// Whether the process is still running.
     #[must_use]
     pub fn lives(&self) -> bool {
         System.entry(self.pid).is_some_and(|found| found.process == *self && !found.is_zombie)
     }
 
-    /// The file of its program.
+    /// Returns the path of its executable.
     #[must_use]
     pub fn program(&self) -> Option<PathBuf> {
         System.program(self.pid)
@@ -72,7 +72,7 @@ impl Process {
     }
 }
 
-/// A process and those it descends from.
+/// A process and its ancestors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Family {
     /// The process itself.
@@ -81,17 +81,17 @@ pub struct Family {
     pub ancestors: Vec<(Process, String)>,
 }
 
-/// Ancestors that are looked at.
+/// The most ancestors to read.
 const DEPTH: usize = 64;
 
 impl Family {
-    /// The family of this process; `None` where the system does not tell.
+    /// Returns this process's ancestry, or `None` if the system does not provide it.
     #[must_use]
     pub fn mine() -> Option<Self> {
         Some(Self::read(&System, System.own_entry()?))
     }
 
-    /// The family of another process; `None` when it is gone, or out of sight.
+    /// Returns another process's ancestry, or `None` if it has exited or is not visible.
     #[must_use]
     pub fn of(pid: u32) -> Option<Self> {
         Some(Self::read(&System, System.entry(pid)?))
@@ -108,22 +108,23 @@ impl Family {
         Self { me: me.process, ancestors }
     }
 
-    /// The process that runs the agent: the nearest ancestor that is no shell and no launcher. A process that was left by
-    /// whoever started it has none: it belongs to the system, which takes up everybody.
+    /// Returns the process that runs the agent: the nearest ancestor that is not a shell or
+    /// launcher. An orphan has none, because process 1 adopts every orphan.
     #[must_use]
     pub fn host(&self) -> Option<Process> {
         self.parent_program().filter(|process| process.pid != 1)
     }
 
-    /// The nearest ancestor that is no shell and no launcher, even if that is process 1: a harness
-    /// is process 1 in a container, but so is whatever adopts orphans.
+    /// Returns the nearest ancestor that is not a shell or launcher, even if it is process 1. In a
+    /// container, process 1 may be the harness or just the reaper of orphans.
     #[must_use]
     pub fn parent_program(&self) -> Option<Process> {
         self.starter().map(|(process, _)| *process)
     }
 
-    /// The process that runs the agent for which this one speaks: its host, or the process itself when a person started it by
-    /// hand. Everything else that the person does descends from the same terminal, and is no agent's.
+    /// Returns the process that runs this process's agent: its host, or the process itself if a
+    /// person started it by hand. The terminal cannot be the host, because the person's other
+    /// commands descend from it too.
     #[must_use]
     pub fn agents_host(&self) -> Option<Process> {
         self.agents_host_in(&System)
@@ -131,16 +132,18 @@ impl Family {
 
     fn agents_host_in(&self, table: &impl Table) -> Option<Process> {
         let (process, name) = self.starter()?;
-        // Process 1 started this process if they share a session. An adopted orphan keeps its own.
+        // Process 1 started this process only if they share a session. An adopted orphan keeps its
+        // own session.
         let session = |pid: u32| table.entry(pid).map(|found| found.session);
         if process.pid == 1 && session(1) != session(self.me.pid) {
             return None;
         }
-        Some(if is_persons(name) { self.me } else { *process })
+        Some(if is_interactive_parent(name) { self.me } else { *process })
     }
 
-    /// Returns the process or the ancestor whose parent is the system. In an orphaned background job,
-    /// this is the job's first process, which still has the variables of the shell that started it.
+    /// Returns the process or ancestor whose parent is init or another reaper. In an orphaned
+    /// background job, this is the job's first process, which still has the variables of the shell
+    /// that started it.
     #[must_use]
     pub fn adopted(&self) -> Option<Process> {
         let adopts = |(process, name): &(Process, String)| {
@@ -148,14 +151,14 @@ impl Family {
         };
         let below = match self.ancestors.iter().position(adopts) {
             Some(at) => self.ancestors.get(..at)?,
-            // Windows adopts nobody: an orphan's parent is simply gone.
+            // Windows does not reparent orphans: their parent is simply gone.
             None => Some(self.ancestors.as_slice()).filter(|_| cfg!(windows))?,
         };
         Some(below.last().map_or(self.me, |(process, _)| *process))
     }
 
-    /// Whether the process was seen to be typed by a person: it is the foreground job of a terminal,
-    /// reads that terminal, and only shells stand between it and a known terminal program or editor.
+    /// Whether a person evidently typed this command: it is a terminal's foreground job, reads that
+    /// terminal, and has only shells between it and a known terminal program or editor.
     #[must_use]
     pub fn is_typed(&self) -> bool {
         self.is_typed_in(&System)
@@ -164,18 +167,20 @@ impl Family {
     fn is_typed_in(&self, table: &impl Table) -> bool {
         // Process 1 adopts orphans, whatever its name.
         let starter = self.starter().filter(|(process, _)| process.pid != 1);
-        starter.is_some_and(|(_, name)| is_persons(name) || EDITORS.contains(&name.as_str()))
-            && table.reads_terminal(self.me.pid)
+        starter.is_some_and(|(_, name)| {
+            is_interactive_parent(name) || EDITORS.contains(&name.as_str())
+        }) && table.reads_terminal(self.me.pid)
             && table.is_foreground(self.me.pid)
     }
 
-    /// The nearest ancestor that is no shell and no launcher.
+    /// Returns the nearest ancestor that is not a shell or launcher.
     fn starter(&self) -> Option<&(Process, String)> {
         self.ancestors.iter().find(|(_, name)| !is_between(name))
     }
 }
 
-/// How many processes of the program `name` read a terminal and work in `folder`.
+/// Counts the processes of the program `name` that read a terminal and have `folder` as their
+/// working folder.
 #[must_use]
 pub fn windows(name: &str, folder: &Path) -> usize {
     window_processes(name, folder).len()
@@ -197,13 +202,13 @@ fn windows_in(table: &impl Table, name: &str, folder: &Path) -> Vec<Process> {
         .collect()
 }
 
-/// Among which processes ids mean anything: this start of this machine, this container.
+/// Identifies the scope in which process ids are valid: this boot and this container.
 #[must_use]
 pub fn world() -> Option<String> {
     System.world()
 }
 
-/// Programs that only start others, or take up the processes that others left.
+/// Programs that only start other programs or adopt orphans.
 const BETWEEN: &[&str] = &[
     "ShellLauncher",
     "arch",
@@ -239,8 +244,8 @@ const BETWEEN: &[&str] = &[
     "zsh",
 ];
 
-/// Programs from which a person starts others: terminals, what keeps them open, ways into a machine, desktops. Names are cut
-/// after [`NAME_BYTES`].
+/// Programs from which a person starts commands: terminals, multiplexers, login services and
+/// desktops. Names are truncated to [`NAME_BYTES`].
 const PERSONS: &[&str] = &[
     "Hyprland",
     "Terminal",
@@ -300,7 +305,7 @@ fn is_between(name: &str) -> bool {
 /// Linux keeps this many bytes of a program's name; macOS keeps one more.
 const NAME_BYTES: usize = 15;
 
-fn is_persons(name: &str) -> bool {
+fn is_interactive_parent(name: &str) -> bool {
     // iTerm2's server has its version in its name.
     PERSONS.contains(&name.get(..NAME_BYTES).unwrap_or(name))
         || name.starts_with("iTermServer")

@@ -1,8 +1,9 @@
-//! The honest end: a process that panicked logs where, never what, and exits with status 70.
+//! Fatal errors: a process that panics logs the location but never the message, and exits with
+//! status 70.
 //! Spec: §7 "Process", §8.1
 //!
-//! A panic in a spawned task would otherwise leave the process running on state that nobody can vouch for. The panic's
-//! message may quote peer data, so neither the log nor stderr gets it.
+//! A panic in a spawned task would otherwise leave the process running on possibly inconsistent
+//! state. The panic's message may quote peer data, so neither the log nor stderr gets it.
 
 use std::io::Write as _;
 use std::panic::Location;
@@ -46,7 +47,8 @@ fn to_stderr(event: &'static str, fields: &[(&'static str, Value)]) {
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
 
-/// A source location from the crate's own folder on, so that no folder of the machine that built it is named.
+/// Formats a source location starting at the crate's folder, so that it reveals no path of the
+/// build machine.
 fn place(location: &Location<'_>) -> String {
     format!("{}:{}", below_package(location.file()), location.line())
 }

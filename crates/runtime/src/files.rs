@@ -13,7 +13,7 @@ pub use crate::os::files::{
 };
 pub use crate::os::folder::{Folder, open_without_links};
 
-/// Whether a path is known not to exist. An error, as of a disk that is away, does not count.
+/// Whether a path is known not to exist. An error, such as from a disconnected disk, gives false.
 #[must_use]
 pub fn is_gone(path: &Path) -> bool {
     path.try_exists().is_ok_and(|exists| !exists)
@@ -30,14 +30,14 @@ pub fn real(path: impl AsRef<Path>) -> io::Result<PathBuf> {
     dunce::canonicalize(path)
 }
 
-/// Creates a folder and those above it, where they are missing, for this user alone.
+/// Creates a folder and any missing parents, private to this user.
 pub fn create_private_folders(path: &Path) -> io::Result<()> {
     let above = path.parent().filter(|above| !above.as_os_str().is_empty() && !above.exists());
     above.map_or(Ok(()), create_private_folders)?;
     create_private_folder(path).or_else(|error| if path.is_dir() { Ok(()) } else { Err(error) })
 }
 
-/// Creates a temporary folder in `base`, for this user alone.
+/// Creates a temporary folder in `base`, private to this user.
 pub fn private_temporary_folder(prefix: &str, base: &Path) -> io::Result<TempDir> {
     let mut builder = tempfile::Builder::new();
     crate::access::permissions(0o700).map(|mode| builder.permissions(mode));
@@ -45,7 +45,7 @@ pub fn private_temporary_folder(prefix: &str, base: &Path) -> io::Result<TempDir
     crate::access::set_mode_and_group(folder.path(), 0o700, None).map(|()| folder)
 }
 
-/// Writes and syncs a file that must not exist, for this user alone.
+/// Writes and syncs a new file that is private to this user. Fails if it exists.
 pub fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = create_new(path)?;
     file.write_all(bytes)?;
@@ -61,7 +61,7 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     sync(folder_of(path))
 }
 
-/// Closes a temporary file and puts it in the place of `path`, by [`rename`].
+/// Closes a temporary file and moves it to `path` with [`rename`].
 pub fn persist(file: NamedTempFile, path: &Path) -> io::Result<()> {
     let staged = file.into_temp_path().keep()?;
     rename(&staged, path).inspect_err(|_| drop(std::fs::remove_file(&staged)))

@@ -1,10 +1,12 @@
-//! Ends a server with the process that started it, even one that was killed: the demo's servers, and the daemon's tau hub.
+//! Ends a server when its parent process ends, even if the parent is killed. Used by the demo's
+//! servers and the daemon's tau hub.
 //! Spec: §11
 
-/// The variable that names the process to follow.
+/// The variable that holds the id of the parent process to follow.
 pub const VARIABLE: &str = "MESSAGING_FOLLOW";
 
-/// Ends this process when its parent goes, if the variable names the parent. Returns whether it does.
+/// Arranges for this process to end with its parent, if the variable is set to a process id.
+/// Returns whether it is.
 pub fn parent_if_asked() -> bool {
     std::env::var(VARIABLE).ok().and_then(|text| text.parse().ok()).map(follow).is_some()
 }
@@ -12,10 +14,10 @@ pub fn parent_if_asked() -> bool {
 #[cfg(any(target_os = "linux", target_os = "freebsd"))]
 fn follow(parent: i32) {
     use rustix::process::{Signal, getppid, set_parent_process_death_signal};
-    // A system that cannot do it leaves the parent to end its children itself.
+    // If this fails, the parent has to end its children itself.
     let _ = set_parent_process_death_signal(Some(Signal::TERM));
     if getppid().is_none_or(|pid| pid.as_raw_nonzero().get() != parent) {
-        // It went before we asked.
+        // The parent exited before the signal was set up.
         std::process::exit(0);
     }
 }

@@ -8,13 +8,14 @@ use crate::table::{Entry, System, Table as _};
 
 /// The first argument of a worker's keeper.
 pub const KEEPER: &str = "--worker-keeper";
-/// The variable that marks a group's processes, so that they are found after their parents have gone.
+/// The variable that marks a group's processes, so that they can be found after their parents have
+/// exited.
 pub const VARIABLE: &str = "MESSAGING_WORKER_GROUP";
 
 /// Lists the running processes that `is_root` picks, and their descendants.
 ///
-/// Another worker's keeper is left out with all below it: it must commit that worker's files and
-/// report. So is a daemon, which serves everybody.
+/// Another worker's keeper and its descendants are excluded, because it must commit that worker's
+/// files and report. A daemon is excluded too, because other clients depend on it.
 pub(crate) fn members(is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
     let table = Vec::from_iter(System.pids().into_iter().filter_map(|pid| System.entry(pid)));
     let mut children = BTreeMap::<u32, Vec<&Entry>>::new();

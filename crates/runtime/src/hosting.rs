@@ -11,18 +11,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::files;
 
-/// The most bytes of stored files.
+/// The limit on stored files, in bytes.
 pub const FILE_BYTES: u64 = 10 << 30;
-/// The most bytes of queued mail.
+/// The limit on queued mail, in bytes.
 pub const QUEUE_BYTES: u64 = 1 << 30;
 const STOPPED: &str = "relay/stopped.json";
 
-/// The content of `relay/host.json`, which exists while the home hosts.
+/// The content of `relay/host.json`, which exists while the home hosts a relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hosting {
     /// The URL that members connect to.
     pub relay: RelayUrl,
-    /// The local address.
+    /// The address to listen on.
     pub listen: SocketAddr,
     /// The only device that may create a team there.
     pub founder: MachineId,
@@ -35,7 +35,7 @@ impl Hosting {
         serde_json::from_slice(&std::fs::read(home.join("relay/host.json")).ok()?).ok()
     }
 
-    /// Reads the settings with which a home last hosted, if its team is still at `relay`.
+    /// Reads the settings from when the home last hosted a relay, if its team is still at `relay`.
     #[must_use]
     pub fn stopped(home: &Path, relay: Option<&RelayUrl>) -> Option<Self> {
         let stopped: Self =
@@ -43,7 +43,8 @@ impl Hosting {
         (Some(&stopped.relay) == relay).then_some(stopped)
     }
 
-    /// Writes a home's settings, or with `None` puts them aside. The relay's key and data stay.
+    /// Writes a home's settings, or with `None` moves them aside. The relay's key and data are
+    /// kept.
     pub fn write(home: &Path, hosting: Option<&Self>) -> io::Result<()> {
         let path = home.join("relay/host.json");
         let Some(hosting) = hosting else { return files::rename(path, home.join(STOPPED)) };
@@ -57,7 +58,7 @@ impl Hosting {
         home.join("relay/relay.db-tls.crt")
     }
 
-    /// Returns the path of the relay's warnings since its last start.
+    /// Returns the path of the relay's log, which has the warnings since its last start.
     #[must_use]
     pub fn log(home: &Path) -> PathBuf {
         home.join("relay/relay.log")

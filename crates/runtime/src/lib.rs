@@ -1,9 +1,10 @@
-//! What every process of the stack does once: clocks, randomness, log lines, signals, and an honest end after a panic.
+//! Process-level services for every program: clocks, randomness, logging, signals, and a safe exit
+//! after a panic.
 //! Spec: §7, §8.1
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! Shells use this crate, engines do not: an engine is lent time and randomness and never asks for them.
+//! Only the I/O shells use this crate. Engines get time and randomness from their caller.
 //!
 //! It is also the one interface to the operating system: [`access`], [`files`], [`lock`], [`local`], [`process`], [`family`],
 //! [`program`], [`group`], [`command`], [`follow`], [`stop`] and [`terminal`] have the same items on Linux, macOS and Windows.

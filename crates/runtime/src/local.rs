@@ -1,4 +1,4 @@
-//! Connections between the programs of one machine: Unix sockets, or named pipes on Windows.
+//! Local connections between programs: Unix sockets, or named pipes on Windows.
 //! Spec: §8.2
 
 use std::path::{Path, PathBuf};

@@ -1,19 +1,20 @@
-//! A lock on a file that is free the moment it is dropped.
+//! A file lock that is released as soon as it is dropped.
 //! Spec: §7, §8.1
 //!
-//! Closing the file is not enough. A child that another thread is just starting holds a copy of every descriptor until it runs its
-//! program, and the lock lasts as long as any copy does.
+//! Closing the file is not enough. A child that another thread is spawning holds a copy of every
+//! descriptor until it calls `exec`, and the lock lasts as long as any copy does.
 
 use std::fs::{File, TryLockError};
 
-/// A file that nobody else can lock, until this is dropped or the process ends.
+/// A file that is exclusively locked until this is dropped or the process ends.
 #[derive(Debug)]
 pub struct Locked(File);
 
 impl Locked {
     /// Locks a file without waiting.
     ///
-    /// Errors: [`TryLockError::WouldBlock`] while somebody else has it; the system's where it has no locks.
+    /// Errors: [`TryLockError::WouldBlock`] if the file is already locked, or the system's error if
+    /// locks are unsupported.
     pub fn take(file: File) -> Result<Self, TryLockError> {
         crate::os::files::lock(&file)?;
         Ok(Self(file))
@@ -30,7 +31,7 @@ impl Locked {
         )
     }
 
-    /// The file, to read and to write.
+    /// Returns the locked file, for reading and writing.
     pub fn file(&mut self) -> &mut File {
         &mut self.0
     }
@@ -38,7 +39,7 @@ impl Locked {
 
 impl Drop for Locked {
     fn drop(&mut self) {
-        // Failing that, it ends with the last copy.
+        // If unlocking fails, the lock ends when the last descriptor is closed.
         let _ = crate::os::files::unlock(&self.0);
     }
 }

@@ -23,16 +23,16 @@ use crate::clock;
 use rotate::RotatingFile;
 use subscriber::{JsonLines, Output, Sink, TARGET};
 
-/// How much an event matters, most first.
+/// The severity of an event, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// A fault of this program or its machine.
+    /// An internal error or a system failure.
     Error,
     /// Something a person should look at.
     Warn,
-    /// The course of things.
+    /// Normal operation.
     Info,
-    /// Detail for finding faults.
+    /// Detail for debugging.
     Debug,
 }
 
@@ -40,7 +40,7 @@ impl Level {
     /// Every level, most important first.
     pub const ALL: [Level; 4] = [Level::Error, Level::Warn, Level::Info, Level::Debug];
 
-    /// The level as it is written.
+    /// Returns the level's name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -51,14 +51,14 @@ impl Level {
         }
     }
 
-    /// The level of a word, `None` for any other text.
+    /// Parses a level's name, or returns `None`.
     #[must_use]
     pub fn parse(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|level| level.as_str() == word)
     }
 }
 
-/// Writes log lines. Clones write to the same place.
+/// A writer of log lines. Clones share the destination.
 ///
 /// A line that cannot be written is lost: a full disk must not stop a server. Each line is one write, so the lines of
 /// several threads do not mix.
@@ -71,20 +71,21 @@ pub struct Logger {
 }
 
 impl Logger {
-    /// Lines of `level` and more important ones, to stderr.
+    /// Returns a logger that writes events of `level` and above to stderr.
     #[must_use]
     pub fn stderr(level: Level) -> Self {
         Self { is_stderr: true, ..Self::to(level, io::stderr()) }
     }
 
-    /// Lines to a file of mode 0600, which is renamed to `<path>.1` when it would pass 10 MiB; five old files are kept.
+    /// Returns a logger that writes to a file with mode 0600. The file is rotated to `<path>.1`
+    /// before it would exceed 10 MiB, and five old files are kept.
     ///
-    /// Errors: the file cannot be made, opened or made private.
+    /// Errors: the file cannot be created, opened or made private.
     pub fn file(level: Level, path: &Path) -> io::Result<Self> {
         Ok(Self::to(level, RotatingFile::open(path)?))
     }
 
-    /// Lines to any writer.
+    /// Returns a logger that writes to any writer.
     #[must_use]
     pub fn to(level: Level, writer: impl Write + Send + 'static) -> Self {
         let sink: Sink = Arc::new(Mutex::new(writer));
@@ -123,7 +124,8 @@ impl Logger {
         });
     }
 
-    /// Writes one line unless another thread, or this one, is just writing; says whether it did.
+    /// Writes one line unless the sink is locked, even by this thread. Returns whether the line was
+    /// written.
     pub(crate) fn write_without_waiting(
         &self,
         level: Level,
@@ -146,7 +148,8 @@ impl fmt::Debug for Logger {
     }
 }
 
-/// One line, its end included. `ts`, `level` and `event` come first, then the fields in their order.
+/// Formats one line, including its line feed. `ts`, `level` and `event` come first, then the fields
+/// in order.
 #[must_use]
 pub fn line(at: Ms, level: Level, event: &'static str, fields: &[(&'static str, Value)]) -> String {
     format_line(at, level, event, Members(fields))
@@ -157,7 +160,8 @@ fn format_line(at: Ms, level: Level, event: &str, members: impl Display) -> Stri
     format!("{{\"ts\":{at},\"level\":\"{}\",\"event\":{event}{members}}}\n", level.as_str())
 }
 
-/// An event's fields as JSON members, each after a comma. They are one `tracing` field, whose names are fixed per call site.
+/// An event's fields as JSON members, each after a comma. They are passed as a single `tracing`
+/// field, because `tracing` fixes field names per call site.
 struct Members<'a>(&'a [(&'static str, Value)]);
 
 impl Display for Members<'_> {
@@ -172,7 +176,7 @@ mod tests {
     use super::*;
     use std::sync::mpsc;
 
-    /// A writer that hands every line on.
+    /// A writer that sends each line to a channel.
     struct Lines(mpsc::Sender<String>);
 
     impl Write for Lines {

@@ -2,7 +2,7 @@
 //! of this crate build on them.
 //! Spec: §8.1, §8.2
 
-// Windows' rules that need no call, so that every system runs their tests.
+// Windows logic that makes no system calls, so that its tests run on every system.
 #[cfg(any(windows, test))]
 mod access_list;
 #[cfg(any(windows, test))]

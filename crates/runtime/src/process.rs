@@ -40,7 +40,7 @@ pub fn cpu_of(pid: u32) -> Option<Duration> {
     System.cpu(pid)
 }
 
-/// Whether a process has ended and waits for its parent to collect it.
+/// Whether a process has ended and is waiting to be reaped by its parent.
 #[must_use]
 pub fn is_zombie(pid: u32) -> bool {
     System.entry(pid).is_some_and(|entry| entry.is_zombie)
@@ -85,7 +85,7 @@ mod tests {
     fn an_open_file_is_counted_and_memory_is_in_use() {
         assert!(resident_bytes().unwrap() > 100_000);
         let before = open_files().unwrap();
-        // Other tests of this process open and close files too: many of ours stand out.
+        // Open many files, because other tests in this process open and close files too.
         let held: Vec<_> = (0..64).map(|_| std::fs::File::open("/dev/null").unwrap()).collect();
         assert!(open_files().unwrap() >= before + 32);
         drop(held);

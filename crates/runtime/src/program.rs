@@ -35,10 +35,11 @@ pub fn find(program: &OsStr, folder: &Path) -> Option<PathBuf> {
         .find(|file| is_executable(file))
 }
 
-/// Returns a path of this program that outlasts an upgrade: the link by which `path` finds it or it was started, or else its file.
-/// Homebrew and Nix keep the file in a folder that is named after the version.
+/// Returns a path of this program that survives an upgrade: a link to it that is on `path` or was
+/// used to start it, or else its file. Homebrew and Nix keep the file in a folder that is named
+/// after the version.
 ///
-/// Errors: the system does not tell which program this is.
+/// Errors: the path of this program cannot be determined.
 pub fn lasting_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf> {
     let own = std::env::current_exe()?;
     let real = crate::files::real(&own)?;

@@ -5,8 +5,8 @@ use std::io;
 
 use crate::os::signals::Signals;
 
-/// Hears SIGTERM and SIGINT from the moment it is made, so that none between start and wait is missed. On Windows it hears Ctrl+C,
-/// Ctrl+Break and the closing of the console.
+/// A listener for SIGTERM and SIGINT. It is active from its creation, so no signal before the first
+/// wait is missed. On Windows it listens for Ctrl+C, Ctrl+Break and the closing of the console.
 #[derive(Debug)]
 pub struct StopSignal(Signals);
 
@@ -18,13 +18,14 @@ impl StopSignal {
         Signals::stop().map(Self)
     }
 
-    /// Waits for the first of them.
+    /// Waits for a stop signal.
     pub async fn requested(&mut self) {
         self.0.next().await;
     }
 }
 
-/// Hears the signals that would end an interactive program before it has cleaned up: also SIGHUP and SIGQUIT.
+/// A listener for the signals that would end an interactive program before it has cleaned up:
+/// SIGTERM, SIGINT, SIGHUP and SIGQUIT.
 #[derive(Debug)]
 pub struct Endings(Signals);
 
@@ -35,13 +36,13 @@ impl Endings {
         Self(Signals::endings())
     }
 
-    /// Waits for one of them.
+    /// Waits for one of these signals.
     pub async fn next(&mut self) {
         self.0.next().await;
     }
 }
 
-/// Hears the signals of a shell's job control. Windows has none.
+/// A listener for a shell's job control signals. Windows has none.
 #[derive(Debug)]
 pub struct JobControl {
     suspend: Signals,
@@ -55,7 +56,8 @@ impl JobControl {
         Self { suspend: Signals::suspend(), resume: Signals::resume() }
     }
 
-    /// Waits until the process continues after a suspension. At SIGTSTP it calls `before`, and suspends the process.
+    /// Waits until the process continues after a suspension. On SIGTSTP it calls `before` and
+    /// suspends the process.
     pub async fn resumed(&mut self, before: fn()) {
         loop {
             tokio::select! {
@@ -69,7 +71,7 @@ impl JobControl {
     }
 }
 
-/// Hears SIGHUP, which from then on never ends the process. Windows has no such signal.
+/// A listener for SIGHUP, which then no longer ends the process. Windows has no such signal.
 #[derive(Debug)]
 pub struct Hangups(Signals);
 
@@ -81,7 +83,7 @@ impl Hangups {
         Signals::hangup().map(Self)
     }
 
-    /// Waits for the next one.
+    /// Waits for the next SIGHUP.
     pub async fn next(&mut self) {
         self.0.next().await;
     }

@@ -30,9 +30,10 @@ pub(crate) struct Entry {
     pub(crate) group: u32,
     /// The session's id; 0 if it is unknown.
     pub(crate) session: u32,
-    /// The program's name, cut after 15 bytes on Linux and 16 on macOS. On Windows it is in lower case, without `.exe`.
+    /// The program's name, truncated to 15 bytes on Linux and 16 on macOS. On Windows it is
+    /// lowercase, without `.exe`.
     pub(crate) name: String,
-    /// Whether the process has ended and waits for its parent to collect it.
+    /// Whether the process has ended and is waiting to be reaped by its parent.
     pub(crate) is_zombie: bool,
 }
 
@@ -73,7 +74,7 @@ pub(crate) trait Table {
     fn folder(&self, pid: u32) -> Option<PathBuf>;
 }
 
-/// Reads what a process uses, and the state of its program file.
+/// Reads a process's resource usage, and the state of its program file.
 pub(crate) trait Usage {
     /// Resident memory, bytes.
     fn resident_bytes(&self, pid: u32) -> Option<u64>;

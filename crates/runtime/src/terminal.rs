@@ -1,4 +1,4 @@
-//! The terminal's size, echo and waiting input.
+//! The terminal's size, echo and pending input.
 //! Spec: §11
 
 pub use crate::os::terminal::{KEYBOARD, MARKS_PASTES, Quiet, enable_escapes, has_input, size};

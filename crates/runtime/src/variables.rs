@@ -1,4 +1,5 @@
-//! Environment variables and paths, without what an env file with CRLF line ends or a missing shell leaves in them.
+//! Reads environment variables and paths, cleaning up what env files leave in them: CRLF line ends,
+//! and quotes or `~` that no shell processed.
 //! Spec: §11, §7
 
 use std::ffi::OsString;
@@ -6,7 +7,7 @@ use std::path::PathBuf;
 
 use messaging_core::input;
 
-/// Returns a variable's value, read as a [`path`] is. A blank value counts as none.
+/// Returns a variable's value, cleaned up like a [`path`]. A blank value counts as unset.
 #[must_use]
 pub fn variable(name: &str) -> Option<OsString> {
     let value = path(std::env::var_os(name)?.into());

@@ -1,5 +1,5 @@
-//! The person's acts on contacts. Each is one transaction, and an envelope that it queues is returned for
-//! [`first_try`](crate::outbox::first_try).
+//! The person's actions on contacts. Each is one transaction, and returns any envelope that it
+//! queues for [`first_try`](crate::outbox::first_try).
 
 use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
@@ -27,7 +27,8 @@ pub fn find(node: &Node, address: &Address) -> Result<Contact, Error> {
     known(&node.view(), address)
 }
 
-/// Asks another tau to become a contact, and tries to send the request. One that has asked already is accepted.
+/// Queues a contact request to another tau and tries to send it. If that tau has already asked,
+/// accepts it instead.
 pub async fn add(node: &Node, address: &Address, text: &str) -> Result<(Contact, Entry), Error> {
     if node.own()?.1 == *address {
         return Err(Error::invalid(
@@ -65,7 +66,8 @@ fn request(
             return Err(Error::new(Code::InvalidState, format!("the keys of {address} have changed")).next(next));
         }
         if contact.state == State::PendingIn {
-            // Their request arrived while the card was fetched. Ours is then taken as an acceptance.
+            // Their request arrived while the card was being fetched, so ours counts as an
+            // acceptance.
             contact.state = State::Accepted;
         }
         let entry = outbox::queue(node, tx, &contact, (Place::first(Id::random(&mut SystemRandom)), content), Author::Command, now)?;
@@ -109,7 +111,7 @@ pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error>
     })
 }
 
-/// Drops everything from an address, known or not.
+/// Blocks an address, known or not, so that everything from it is dropped.
 pub fn block(node: &Node, address: &Address) -> Result<Contact, Error> {
     let now = wall();
     node.write(|tx| {
@@ -128,7 +130,7 @@ pub fn remove(node: &Node, address: &Address) -> Result<bool, Error> {
     })
 }
 
-/// Lets agents begin threads with an accepted contact, or stops that.
+/// Sets whether agents may start threads with an accepted contact.
 pub fn allow(node: &Node, address: &Address, agents: bool) -> Result<Contact, Error> {
     node.write(|tx| {
         let contact = if agents { accepted(tx, address)? } else { known(tx, address)? };

@@ -1,4 +1,4 @@
-//! The one error of this crate.
+//! This crate's error type.
 
 use std::fmt;
 use std::path::Path;
@@ -7,7 +7,7 @@ use messaging_client::ClientError;
 use messaging_core::code::Code;
 use messaging_store::StoreError;
 
-/// Why something failed. It never holds a message's text, a key or a token.
+/// A failure. It never contains a message's text, a key or a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
     /// The kind of failure.
@@ -27,13 +27,13 @@ impl Error {
         Self { next: Some(next.into()), ..self }
     }
 
-    /// A file that cannot be read or written.
+    /// Creates the error for a file that cannot be read or written.
     pub(crate) fn file(path: &Path, why: impl fmt::Display) -> Self {
         Self::new(Code::Internal, format!("cannot use {}: {why}", path.display()))
             .next("check the file and the free disk space.")
     }
 
-    /// A value that the person has to correct.
+    /// Creates the error for a value that the person has to correct.
     pub(crate) fn invalid(message: impl Into<String>, next: impl Into<String>) -> Self {
         Self::new(Code::InvalidRequest, message).next(next)
     }

@@ -20,7 +20,7 @@ const THREADS: u32 = 5;
 pub(crate) struct Letter {
     pub(crate) id: Ulid,
     pub(crate) session: SessionName,
-    /// Whether the person wrote it, who has no limits.
+    /// Whether the person wrote the mail, in which case no limits apply.
     pub(crate) is_person: bool,
     pub(crate) reply_to: Option<Ulid>,
     pub(crate) text: String,
@@ -57,7 +57,7 @@ pub(crate) fn take(
     Ok(mail::take(tx, letter.id, to, &letter.session, role, now)?)
 }
 
-/// Every refusal comes before the first write.
+/// Queues a letter for a contact. All checks run before the first write.
 fn send(
     node: &Node,
     tx: &mut Tx<'_>,
@@ -117,7 +117,7 @@ fn send(
     Ok(role)
 }
 
-/// Takes a first line such as `/coach` off a text.
+/// Splits a first line such as `/coach` from a text.
 fn split_sub(text: &str) -> (Option<Sub>, String) {
     let named = text
         .split_once('\n')

@@ -4,13 +4,15 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! # State
-//! A [`Node`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`). The hub and the commands
-//! open it side by side, and meet only there.
+//! A [`Node`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`).
+//! The hub and the commands open it concurrently, and communicate only through it.
 //! # The person's acts
-//! [`acts`] changes contacts and queues messages; [`outbox`] posts them; [`spine`] calls the own spine.
+//! [`acts`] changes contacts and queues messages. [`outbox`] posts them. [`spine`] calls this tau's
+//! own spine.
 //! # The hub
-//! [`main`] runs four loops. `link` fetches envelopes, and `receive` turns each into rows. `turns` runs commands for them,
-//! and `mailroom` files them as mail and takes the guests' mail (`guest_mail`). [`outbox`] sends. [`status`] is its report.
+//! [`main`] runs the loops. `link` fetches envelopes, and `receive` turns each into rows. `turns`
+//! runs commands for them. `mailroom` delivers them as mail and processes the guests' mail
+//! (`guest_mail`). [`outbox`] sends. [`status`] reports the hub's state.
 #![forbid(unsafe_code)]
 
 pub mod acts;

@@ -1,4 +1,5 @@
-//! Waits for envelopes at the own spine: on its doorbell, or by long poll where that fails.
+//! Waits for envelopes at this tau's spine, on its doorbell WebSocket or, if that fails, by long
+//! poll.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -98,7 +99,7 @@ impl Waiter<'_> {
     }
 
     async fn poll(&mut self) -> Result<(), Error> {
-        // A spine that never holds the request must not be asked in a tight loop.
+        // Avoid a tight loop if the spine answers long polls immediately.
         let earliest = Instant::now() + Duration::from_secs(1);
         if self.fetch_until_done(self.settings.poll_timeout_seconds).await? == 0 {
             sleep_until(earliest).await;
@@ -157,7 +158,7 @@ impl Waiter<'_> {
                         .await?;
                     self.is_published = true;
                 }
-                // After a failure the first answer comes at once, so that the status is soon right again.
+                // After a failure, do not long poll, so that the status recovers quickly.
                 self.fetch(if failures > 0 { 0 } else { seconds }).await
             };
             let fetched = attempt.await;
@@ -206,7 +207,7 @@ impl Waiter<'_> {
     }
 }
 
-/// Returns the text of an error after which the link goes on. A refused token is passed on as the error.
+/// Returns the text of a recoverable error. A refused token is fatal, and is returned as the error.
 fn survivable(error: Error) -> Result<String, Error> {
     if error.code == Code::Forbidden { Err(error) } else { Ok(error.message) }
 }

@@ -1,4 +1,5 @@
-//! Connects the hub to the daemon: registers a guest for each contact, files messages as its mail, and reads its inbox.
+//! Connects the hub to the daemon. It registers a guest for each contact, delivers the contact's
+//! messages as that guest's mail, and reads the guest's inbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -40,7 +41,7 @@ struct Mailroom<'a> {
     unread: BTreeSet<Guest>,
 }
 
-/// Serves the daemon, and waits for it while it is away, until the future is dropped.
+/// Serves the daemon, reconnecting whenever it is down, until the future is dropped.
 pub(crate) async fn serve(hub: &Hub) {
     loop {
         if let Ok((client, events)) = Client::connect(&hub.place, Socket::Admin).await {
@@ -116,7 +117,7 @@ impl Mailroom<'_> {
         Ok(key)
     }
 
-    /// Files all waiting mail. Returns whether some has to be tried again later.
+    /// Delivers all waiting mail. Returns whether some has to be retried later.
     async fn file_all(&mut self) -> Result<bool, Error> {
         let mut stuck = BTreeSet::new();
         loop {
@@ -133,7 +134,7 @@ impl Mailroom<'_> {
         }
     }
 
-    /// Tries to file one mail. Returns whether that made progress.
+    /// Tries to deliver one mail. Returns whether that made progress.
     async fn file(&mut self, seq: i64, mut mail: Mail) -> Result<bool, Error> {
         let hub = self.hub;
         let refusal = match self.send(&mail).await {
@@ -146,7 +147,7 @@ impl Mailroom<'_> {
                 });
             }
             Ok((_, Some(code))) => code,
-            // The mail may have been filed, so the same key has to be used again.
+            // The mail may have been delivered, so the retry must use the same key.
             Err(error) if matches!(error.code, Code::DaemonUnavailable | Code::Internal) => {
                 return Err(error);
             }
@@ -166,7 +167,8 @@ impl Mailroom<'_> {
             }
             // The person's mailbox is full.
             Code::RateLimited => false,
-            // As on a device without a team. The message is still in the network log.
+            // This happens on a device without a team, for example. The message is still in the
+            // network log.
             code => {
                 hub.log.write(Level::Info, "tau.not_filed", &[("code", code.as_str().into())]);
                 return hub.node.write(|tx| Ok(work::remove(tx, seq).map(|_| true)?));
@@ -211,7 +213,7 @@ impl Mailroom<'_> {
         Ok((sent.envelope_id, sent.code))
     }
 
-    /// Takes a guest's new mail, oldest first.
+    /// Processes a guest's new mail, oldest first.
     async fn read_inbox(&mut self, guest: Guest) -> Result<(), Error> {
         let node = &self.hub.node;
         let key = self.key(&guest).await?;
@@ -225,7 +227,8 @@ impl Mailroom<'_> {
                 && mail::filed(&node.view(), address, answered)?.is_none()
                 && work::has_mail(&node.view(), address)?
             {
-                // It may answer a mail whose filing a crash kept from being recorded.
+                // The item may reply to a mail that was delivered but, because of a crash, not yet
+                // recorded.
                 self.unread.insert(guest);
                 return Ok(());
             }
@@ -252,7 +255,8 @@ impl Mailroom<'_> {
         Ok(())
     }
 
-    /// Lists the items that were not taken yet, oldest first. Mail is taken in order, so the search ends at a taken item.
+    /// Lists the unprocessed items, oldest first. Mail is processed in order, so the search stops
+    /// at the first processed item.
     async fn new_items(&self, key: &SessionKey) -> Result<Vec<InboxItem>, Error> {
         let mut list = ListItems {
             key: key.clone(),

@@ -22,7 +22,7 @@ const IDENTITY: &str = "identity.json";
 const TOKEN: &str = "token";
 const DATABASE: &str = "tau.db";
 
-/// The variables that win over the files.
+/// The environment variables that override the files.
 #[derive(Clone, Default)]
 pub struct Variables {
     /// `TAU_SPINE_URL`.
@@ -31,7 +31,7 @@ pub struct Variables {
     pub token: Option<String>,
     /// `TAU_NET_IDENTITY`.
     pub identity: Option<String>,
-    /// `TAU_NET_ALLOW_INSECURE`: peers on this machine are reached over HTTP.
+    /// `TAU_NET_ALLOW_INSECURE`: peers on localhost are reached over HTTP.
     pub insecure: bool,
 }
 
@@ -41,7 +41,7 @@ pub struct Node {
     store: Store,
     pub(crate) variables: Variables,
     pub(crate) trust: Trust,
-    /// Whether text with a credential is kept from going out.
+    /// Whether to refuse to send text that contains a credential.
     pub refuses_secrets: bool,
 }
 
@@ -87,7 +87,7 @@ impl Node {
             .map_or_else(|| Ok(Settings::default()), |bytes| Settings::parse(&bytes))
     }
 
-    /// Changes the settings, and returns them. The database's lock makes concurrent changes take turns.
+    /// Changes the settings and returns them. The database lock serializes concurrent changes.
     pub fn change_settings(
         &self,
         change: impl FnOnce(&mut Settings) -> Result<(), Error>,
@@ -116,7 +116,7 @@ impl Node {
         }
     }
 
-    /// Refuses to go on if the spine publishes other keys than this home has, or would import.
+    /// Checks that the spine publishes no keys other than those that this home has or would import.
     ///
     /// Errors: `invalid_state`, because replacing the card loses the waiting mail and every contact.
     pub async fn check_card(&self, spine: &Spine, import: Option<&Path>) -> Result<(), Error> {
@@ -130,7 +130,7 @@ impl Node {
         ))
     }
 
-    /// Stores imported or new keys, unless there are some. Returns whether it did.
+    /// Stores imported or new keys, unless keys already exist. Returns whether it stored any.
     pub fn ensure_identity(&self, import: Option<&Path>) -> Result<bool, Error> {
         let imported = import.map(read_identity).transpose()?;
         self.write(|_| {
@@ -142,7 +142,8 @@ impl Node {
         })
     }
 
-    /// Returns the own spine. `url` and `token_file` win over the variables, and those over the saved values.
+    /// Returns this tau's spine. `url` and `token_file` override the variables, which override the
+    /// saved values.
     pub fn spine(
         &self,
         url: Option<&str>,
@@ -184,7 +185,7 @@ impl Node {
         }
     }
 
-    /// Returns the own address, as the spine last gave it.
+    /// Returns this tau's address, as the spine last reported it.
     pub fn find_address(&self) -> Result<Option<Address>, Error> {
         Ok(store::address(&self.view())?)
     }

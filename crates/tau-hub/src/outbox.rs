@@ -34,16 +34,16 @@ const POSTS: usize = 32;
 /// An upper limit of the bytes that the header, the keys and the signature add to an envelope.
 const OVERHEAD_BYTES: usize = 1_600;
 
-/// Who queues an envelope.
+/// The origin of a queued envelope.
 #[derive(Clone, Debug)]
 pub(crate) enum Author {
-    /// A command, which makes the first try itself.
+    /// A CLI command, which makes the first attempt itself.
     Command,
     /// The hub, for a session or for itself.
     Hub(Option<SessionName>),
 }
 
-/// The result of one try.
+/// The result of one attempt.
 enum Tried {
     Relayed,
     Later,
@@ -118,7 +118,7 @@ pub async fn first_try(node: &Node, entry: Entry) -> Result<Entry, Error> {
     let entry =
         log::find(&node.view(), Direction::Out, &entry.address, &entry.id)?.unwrap_or(entry);
     match entry.stage {
-        // The hub was quicker, and has told the person why.
+        // The hub posted it first, and has already told the person the reason.
         Some(Stage::Rejected) => {
             Err(Error::new(Code::Refused, format!("{} refused the envelope", entry.address)))
         }
@@ -160,7 +160,8 @@ pub(crate) async fn serve(hub: &Hub) {
     }
 }
 
-/// Posts a contact's envelopes until one has to wait. The refusal of `own` is returned, and any other is told by mail.
+/// Posts a contact's envelopes until one has to wait. A refusal of `own` is returned, and any other
+/// is reported by mail.
 async fn flush(node: &Node, address: &Address, own: Option<&Id>) -> Result<(), Error> {
     let (identity, from) = node.own()?;
     while let Some((seq, outgoing)) = outbox::oldest(&node.view(), address, 1)?.pop() {
@@ -176,7 +177,7 @@ async fn flush(node: &Node, address: &Address, own: Option<&Id>) -> Result<(), E
     Ok(())
 }
 
-/// Records a try. Returns whether the next envelope may follow.
+/// Records an attempt. Returns whether the next envelope may follow.
 fn settle(
     tx: &mut Tx<'_>,
     seq: i64,

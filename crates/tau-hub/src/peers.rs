@@ -1,4 +1,4 @@
-//! Requests to other taus' hosts. Others choose those, so only public addresses are contacted.
+//! Requests to other taus' hosts. Peers choose those hosts, so only public addresses are contacted.
 
 use std::time::Duration;
 

@@ -21,7 +21,7 @@ use crate::status::{self, State, Status};
 use crate::store::work::{self, Work};
 use crate::{Error, Node, link, mailroom, outbox, receive, store, turns};
 
-/// How often the hub looks whether a command has changed the database.
+/// How often the hub checks whether a command has changed the database.
 const LOOK: Duration = Duration::from_millis(250);
 
 /// What the hub needs from its program.
@@ -88,7 +88,7 @@ async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
     };
     let (identity, spine, settings) = match read() {
         Ok(read) => read,
-        // Starting again would not help, so the hub stays and says what is wrong.
+        // A restart would not help, so the hub keeps running and reports the error.
         Err(error) => {
             log.write(Level::Error, "tau.failed", &[("error", error.message.as_str().into())]);
             let _ = Status {
@@ -113,7 +113,7 @@ async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
 }
 
 impl Hub {
-    /// Tells every loop to look for work.
+    /// Wakes every loop to check for work.
     pub(crate) fn stir(&self) {
         self.stirs.send_replace(());
     }
@@ -123,7 +123,7 @@ impl Hub {
         self.stirs.subscribe()
     }
 
-    /// Logs an error that a later try may not meet.
+    /// Logs an error that may be transient.
     pub(crate) fn logged<T>(&self, result: Result<T, Error>) -> Option<T> {
         let fields = |error: &Error| {
             [("code", error.code.as_str().into()), ("error", error.message.as_str().into())]
@@ -138,7 +138,8 @@ impl Hub {
         }
     }
 
-    /// Does queued work until the future is dropped: one piece at a time for each contact, and `at_once` in all.
+    /// Processes queued work until the future is dropped: one item at a time per contact, and at
+    /// most `at_once` in total.
     pub(crate) async fn work_through<W: Work>(
         &self,
         at_once: usize,

@@ -19,11 +19,11 @@ use crate::store::work::{self, About, Mail, Turn, Unchecked};
 use crate::store::{self, Counted, contacts, mail};
 use crate::{Contact, Direction, Entry, Error, Node, peers, turns};
 
-/// The most requests that wait for the person, and the most that wait for their card.
+/// The limit on contact requests that wait for the person, and on those that wait for their card.
 const REQUESTS: u32 = 200;
 const CARDS_AT_ONCE: usize = 8;
 
-/// Whether an envelope was taken, or a word for why it was dropped. Either way it is acknowledged.
+/// Success, or a code for why the envelope was dropped. The envelope is acknowledged either way.
 pub(crate) type Outcome = Result<(), &'static str>;
 
 /// Handles one envelope. Errors: a local fault; the envelope must then be fetched again.
@@ -79,7 +79,8 @@ async fn verify(node: &Node, envelope: &Envelope, state: Option<State>) -> Resul
     node.write(|tx| record(node, tx, envelope, card, wall()))
 }
 
-/// Decides by the contact as it is now, because the person may have changed it while the card was fetched.
+/// Records an envelope. It rereads the contact, because the person may have changed it while the
+/// card was being fetched.
 fn record(
     node: &Node,
     tx: &mut Tx<'_>,
@@ -208,7 +209,7 @@ pub(crate) fn limit(
     })
 }
 
-/// Tells the person, once, that an envelope failed under the stored keys.
+/// Notifies the person, once, that an envelope did not match the stored keys.
 fn key_changed(tx: &mut Tx<'_>, contact: Contact, now: Ms) -> Result<(), Error> {
     if contact.key_changed {
         return Ok(());
@@ -221,7 +222,8 @@ fn key_changed(tx: &mut Tx<'_>, contact: Contact, now: Ms) -> Result<(), Error> 
     Ok(work::tell(tx, None, About::Notice(text.into()))?)
 }
 
-/// Our words come first, and the stranger's are labelled.
+/// Formats the announcement of a contact request. Our text comes first, and the stranger's is
+/// labelled.
 fn announcement(contact: &Contact) -> String {
     let Contact { address, name, note, .. } = contact;
     format!(

@@ -27,7 +27,7 @@ pub struct Settings {
     pub enabled: bool,
     /// The display name on the card.
     pub name: String,
-    /// The URL of the own spine.
+    /// The URL of this tau's spine.
     pub spine: Option<String>,
     /// Whether commands answer at all.
     pub auto_reply: bool,
@@ -43,9 +43,9 @@ pub struct Settings {
     pub public_note: String,
     /// How the hub waits for mail.
     pub link: Link,
-    /// The wait of a long poll.
+    /// The timeout of a long poll.
     pub poll_timeout_seconds: u8,
-    /// Keys of a later version, which are kept.
+    /// Unknown keys from a later version, which are preserved.
     #[serde(flatten)]
     other: Map<String, Value>,
 }
@@ -153,7 +153,7 @@ fn broken_rule(key: &str, value: &Value) -> Option<&'static str> {
         "link" => (Link::deserialize(value).is_ok(), "auto, websocket or poll"),
         "poll_timeout_seconds" => (matches!(number, Some(1..=25)), "a number from 1 to 25"),
         "max_hops" | "max_auto_replies_per_hour" => (number.is_some(), "a number of at least 0"),
-        // The folder also holds the keys and the token.
+        // Allow only a `.md` file, because the folder also contains the keys and the token.
         "public_note" => {
             (text.ends_with(".md") && !text.contains(['/', '\\']), "the name of a .md file in tau/")
         }

@@ -1,4 +1,4 @@
-//! Calls the own spine. Its URL is the person's choice, so it may be a private address.
+//! The client for this tau's spine. The person chooses its URL, so it may be a private address.
 
 use std::time::{Duration, SystemTime};
 
@@ -23,14 +23,14 @@ pub(crate) const BATCH: usize = 50;
 
 pub(crate) type Doorbell = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
-/// The own spine, with the token for it.
+/// This tau's spine and its access token.
 pub struct Spine {
     pub(crate) url: String,
     pub(crate) token: String,
     trust: Trust,
 }
 
-/// What the spine says about itself.
+/// The spine's health report.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Health {
     /// The tau's address.
@@ -51,13 +51,13 @@ pub(crate) struct Update {
 }
 
 impl Spine {
-    /// Checks a URL as it was typed. Without a scheme it is HTTPS, except on this machine.
+    /// Validates a URL as typed. Without a scheme it defaults to HTTPS, except for localhost.
     pub(crate) fn new(typed: &str, token: &str, trust: Trust) -> Result<Self, Error> {
         let typed = input::value(typed);
         let is_plain = |prefix: &str| {
             typed.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
         };
-        // The URL is not quoted, because a wrong one may hold a password.
+        // Do not include the URL in the error, because an invalid one may contain a password.
         let invalid = |why: &str| {
             Error::invalid(
                 format!("the spine's URL {why}"),
@@ -97,7 +97,7 @@ impl Spine {
         card.map(|card| Some(card.sign_key)).map_err(|_| self.unavailable("its card is invalid"))
     }
 
-    /// Publishes the card, and stores the own address that the spine reports.
+    /// Publishes the card, and stores this tau's address as the spine reports it.
     pub async fn publish(
         &self,
         node: &Node,
@@ -114,7 +114,8 @@ impl Spine {
 
     /// Fetches the oldest envelopes, and waits up to `seconds` for one.
     ///
-    /// It always asks from the start: the spine deletes what is acknowledged, and a new spine counts from 1 again.
+    /// Always fetches from the start, because the spine deletes acknowledged envelopes and a new
+    /// spine counts from 1 again.
     pub(crate) async fn updates(&self, seconds: u8) -> Result<Vec<Update>, Error> {
         let path = format!("/hub/updates?after=0&timeout={seconds}&limit={BATCH}");
         let (body, _) =

@@ -1,4 +1,4 @@
-//! The hub's report about itself, in `tau/status.json`. It counts only while a hub holds the lock.
+//! The hub's status report in `tau/status.json`. It is valid only while a hub holds the lock.
 
 use std::fs::TryLockError;
 use std::io::Write as _;
@@ -17,11 +17,11 @@ const FILE: &str = "status.json";
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
-    /// Its process, unless it is stopped.
+    /// The hub's process ID, unless it is stopped.
     pub pid: Option<u32>,
     /// Whether it fetches mail.
     pub state: State,
-    /// How it waits for mail now: never `auto`.
+    /// The link currently in use. Never `auto`.
     pub link: Option<Link>,
     /// Why its last fetch failed.
     pub last_error: Option<String>,
@@ -33,34 +33,34 @@ pub struct Status {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It does, on either link.
+    /// The hub is fetching mail, over either link.
     Polling,
-    /// It runs, but cannot fetch until it is set up again.
+    /// The hub is running, but cannot fetch until it is set up again.
     Failed,
-    /// It does not run.
+    /// The hub is not running.
     #[default]
     Stopped,
 }
 
-/// The doorbell since the hub started.
+/// Doorbell statistics since the hub started.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Doorbell {
     /// The setting `link`.
     pub setting: Link,
-    /// How often it was opened.
+    /// The number of connections opened.
     pub connects: u64,
-    /// How often after the first time.
+    /// The number of connections after the first.
     pub reconnects: u64,
-    /// How often it rang, with the greeting of each connection.
+    /// The number of rings, including each connection's greeting.
     pub rings: u64,
-    /// How often the hub gave up on it and polled.
+    /// The number of fallbacks to polling.
     pub fallbacks: u64,
-    /// When it last rang.
+    /// The time of the last ring.
     pub last_ring_at: Option<Ms>,
-    /// Why it last ended.
+    /// Why the last connection ended.
     pub last_error: Option<String>,
-    /// When it is tried again after a fallback.
+    /// When the doorbell will be retried after a fallback.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_at: Option<Ms>,
 }

@@ -56,7 +56,7 @@ pub(crate) enum Counted {
     Threads,
 }
 
-/// Returns the own address.
+/// Returns this tau's address.
 pub(crate) fn address(view: &View<'_>) -> Result<Option<Address>, StoreError> {
     let text: Option<String> =
         view.row("SELECT value FROM meta WHERE key = 'address'", (), |row| row.get(0))?;

@@ -37,13 +37,13 @@ pub(crate) async fn serve(hub: &Hub) {
     hub.work_through(AT_ONCE, async |seq, turn: Turn| take(hub, seq, &turn).await).await;
 }
 
-/// Runs one turn. It stays queued until its answer is, so a crash runs it again.
+/// Runs one turn. The turn stays queued until its answer is queued, so it runs again after a crash.
 async fn take(hub: &Hub, seq: i64, turn: &Turn) -> Result<(), Error> {
     let node = &hub.node;
     let message = &turn.message;
     let address = &message.address;
     let settings = node.settings()?;
-    // Earlier turns may have used up the hour since this one was queued.
+    // Earlier turns may have used up the hourly limit since this one was queued.
     let is_in_limits = || {
         Ok::<_, Error>(
             receive::limit(&node.view(), &settings, address, message.hops, wall())?.is_none(),

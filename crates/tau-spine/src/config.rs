@@ -16,9 +16,9 @@ pub struct Flags {
     pub listen: SocketAddr,
     /// The database file.
     pub db: PathBuf,
-    /// The proxies whose header names the client.
+    /// The trusted proxies, whose header gives the client's address.
     pub trusted_proxies: Vec<Network>,
-    /// That header.
+    /// The name of the header that gives the client's address.
     pub client_ip_header: String,
 }
 
@@ -26,11 +26,11 @@ pub struct Flags {
 pub(crate) struct Config {
     /// The SHA-256 of the hub's token. Comparing hashes leaks nothing about the token through timing.
     pub(crate) token: Option<[u8; 32]>,
-    /// Without it, each request's `Host` is the address.
+    /// The spine's address. If unset, each request's `Host` is used.
     pub(crate) address: Option<Address>,
     pub(crate) insecure: bool,
     pub(crate) is_cloud: bool,
-    /// Envelopes a minute; 0 is no limit.
+    /// The limit on envelopes per minute. 0 means no limit.
     pub(crate) ip_limit: usize,
     pub(crate) sender_limit: usize,
     pub(crate) brain: Option<Request>,
@@ -40,7 +40,7 @@ pub(crate) struct Config {
 }
 
 impl Config {
-    /// Reads the variables. Errors: a sentence that names the wrong one.
+    /// Reads the environment variables. Errors: a message that names the invalid variable.
     pub(crate) fn read(
         flags: &Flags,
         variable: impl Fn(&str) -> Option<String>,
@@ -76,7 +76,7 @@ impl Config {
         let address = |text: &str| {
             Address::typed(text).ok().filter(|address| !address.as_str().contains('/'))
         };
-        // The URL may hold a password, so it is not quoted.
+        // Do not include the URL in the error, because it may contain a password.
         let brain = variable("BRAIN_URL")
             .map(|url| Request::to("GET", &format!("{}/health", url.trim_end_matches('/'))));
         let header = &flags.client_ip_header;

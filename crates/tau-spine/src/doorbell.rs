@@ -23,12 +23,12 @@ use crate::mailbox;
 use crate::serve::Spine;
 
 const OPEN: usize = 4;
-/// The rings that may wait for one socket. More would tell its hub nothing new.
+/// The maximum number of queued rings per socket. More would tell its hub nothing new.
 const WAITING: usize = 1_024;
 /// How long a hub may take to read a frame.
 const WRITE_TIME: Duration = Duration::from_secs(10);
 
-/// Everyone who waits for mail.
+/// The WebSockets and long polls that are waiting for mail.
 #[derive(Default)]
 pub(crate) struct Doorbells {
     /// Oldest first. Dropping a sender closes its socket.
@@ -37,7 +37,7 @@ pub(crate) struct Doorbells {
 }
 
 impl Doorbells {
-    /// Announces a queued envelope, and how many wait.
+    /// Announces a queued envelope and the queue depth.
     pub(crate) fn ring(&self, depth: i64) {
         self.polls.send_replace(());
         for socket in lock(&self.sockets).iter() {
@@ -72,7 +72,7 @@ pub(crate) async fn open(spine: &Arc<Spine>, request: &mut Request) -> Handled {
         .get(SEC_WEBSOCKET_KEY)
         .and_then(|key| derive_accept_key(key.as_bytes()).parse().ok());
     let accept = key.ok_or(Error::BadRequest("Sec-WebSocket-Key is missing"))?;
-    // Before the count, so that no envelope falls between them.
+    // Subscribe before counting, so that no envelope is missed in between.
     let rings = spine.doorbells.add();
     let depth = spine.db.run(|tx| mailbox::depth(tx)).await?;
     let upgrade = hyper::upgrade::on(request);

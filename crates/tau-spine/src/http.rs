@@ -1,4 +1,4 @@
-//! Reads requests within limits, and builds answers.
+//! Reads requests within limits, and builds responses.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(crate) type Request = hyper::Request<Incoming>;
 pub(crate) type Reply = Response<Full<Bytes>>;
 pub(crate) type Handled = Result<Reply, Error>;
 
-/// An answer of the form `{"error": code}`.
+/// An error response of the form `{"error": code}`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Error {
     Code(u16, &'static str),
@@ -66,7 +66,7 @@ pub(crate) fn reply(status: u16, body: &Value) -> Reply {
     raw(status, body.to_string())
 }
 
-/// Answers with a text that is JSON.
+/// Responds with already serialized JSON.
 pub(crate) fn raw(status: u16, json: String) -> Reply {
     let mut reply = with(Response::new(json.into()), CONTENT_TYPE, "application/json");
     *reply.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);

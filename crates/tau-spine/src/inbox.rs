@@ -28,13 +28,14 @@ const LANES: usize = 256;
 /// How long a card may take, with the wait for a free fetch.
 const FETCH_TIME: Duration = Duration::from_secs(5);
 const CARD_MS: u64 = 3_600_000;
-/// The most cached cards, and the most keys of a minute's counter. A counter that is full starts again.
+/// The maximum number of cached cards, and of keys in a per-minute counter. A full counter is
+/// reset.
 const REMEMBERED: usize = 10_000;
 /// How far `ts` may be from the clock, in seconds.
 const SKEW: u64 = 300;
 const RATE_LIMITED: Error = Error::Code(429, "rate_limited");
 
-/// The memory of the checks.
+/// The state for the inbox checks: rate limits and cached cards.
 pub(crate) struct Gate {
     clock: SystemClock,
     by_ip: Counter,
@@ -82,7 +83,8 @@ impl Counter {
     }
 }
 
-/// Locks a table. Each is whole between any two statements, so a panic cannot have broken it.
+/// Locks a table, ignoring poisoning. Every table is consistent between statements, so a panic
+/// cannot have corrupted it.
 pub(crate) fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
     table.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -120,13 +122,15 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     if !envelope.verifies(&key.ok_or(Error::Code(502, "sender_card_unavailable"))?) {
         return Err(Error::Code(403, "bad_signature"));
     }
-    // Later than the protocol has it, so that forgeries do not use up the real sender's limit.
+    // This check is later than the protocol specifies, so that forgeries do not use up the real
+    // sender's limit.
     spine.gate.by_sender.count(&header.from, now.mono)?;
     let spine = Arc::clone(spine);
     let from = header.from.clone();
     let id = header.id.clone();
     let wire = envelope.wire().to_string();
-    // A task of its own rings the doorbell even if the sender hangs up during the commit.
+    // Use a separate task, so that the doorbell rings even if the sender disconnects during the
+    // commit.
     let queued = tokio::spawn(async move {
         let arrival = spine
             .db

@@ -2,9 +2,10 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! [`main`] runs it with its [`Flags`] and variables. `serve` accepts connections and routes requests: `inbox` is the public side,
-//! `hub` and `doorbell` serve the owner's hub, and `cloud` and `sessions` are the store of cloud mode. `store` commits
-//! before any answer; `mailbox` has the SQL of envelopes; `http` reads bodies and words answers.
+//! [`main`] runs the spine with its [`Flags`] and variables. `serve` accepts connections and routes
+//! requests. `inbox` is the public side, `hub` and `doorbell` serve the owner's hub, and `cloud`
+//! and `sessions` are the store of cloud mode. `store` commits before any response. `mailbox` has
+//! the SQL for envelopes. `http` reads bodies and builds responses.
 #![forbid(unsafe_code)]
 
 mod cloud;

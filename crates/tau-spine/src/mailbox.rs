@@ -4,7 +4,7 @@ use messaging_store::{StoreError, Tx, View, params};
 use messaging_tau::Key;
 use serde::{Deserialize, Serialize};
 
-/// The most envelopes that wait.
+/// The maximum number of queued envelopes.
 const MAILBOX: i64 = 1_000;
 /// The most envelopes of one sender in an hour.
 const HOURLY: i64 = 60;
@@ -19,10 +19,10 @@ pub(crate) struct Published {
     pub(crate) box_key: Key,
 }
 
-/// What became of a verified envelope.
+/// The outcome for a verified envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Arrival {
-    /// It is stored, and this many wait.
+    /// The envelope was stored. The value is the new queue depth.
     Queued(i64),
     Duplicate,
     SenderLimit,

@@ -1,4 +1,4 @@
-//! Starts and stops the spine. Signals, log lines and exit statuses are the relay's.
+//! Starts and stops the spine. Signals, log lines and exit statuses work as in the relay.
 
 use std::fs::TryLockError;
 use std::io::{IsTerminal as _, Write as _};

@@ -33,7 +33,7 @@ const HEAD_BYTES: usize = 16 * 1_024;
 /// The most of an unwanted body that is discarded.
 const DISCARDED_BYTES: usize = 8 << 20;
 
-/// What all requests share.
+/// The state shared by all requests.
 pub(crate) struct Spine {
     pub(crate) config: Config,
     pub(crate) db: Db,
@@ -96,7 +96,8 @@ async fn answer(
     mut request: Request,
 ) -> Result<Reply, Infallible> {
     let reply = route(spine, peer, &mut request).await.unwrap_or_else(Reply::from);
-    // A connection that closes on unread data is reset, and the client may then miss the answer.
+    // Drain the body: closing with unread data resets the connection, and the client could miss the
+    // response.
     if !request.body().is_end_stream() {
         let mut rest = Limited::new(request.into_body(), DISCARDED_BYTES);
         tokio::spawn(timeout(http::BODY_TIME, async move {

@@ -1,4 +1,5 @@
-//! Owns the database on one thread. Waiting jobs share one commit, and none is answered before it.
+//! Runs the database on one thread. Queued jobs share one commit, and none gets its result before
+//! that commit.
 
 use std::path::Path;
 
@@ -35,7 +36,7 @@ CREATE INDEX events_session ON events(sid);
     pages: Pages::SMALL,
 };
 
-/// The most jobs in one commit, and the most that wait.
+/// The maximum number of jobs per commit, and the queue's capacity.
 const BATCH: usize = 256;
 
 /// Hands a job's result to its caller.
@@ -47,7 +48,7 @@ enum Order {
     Checkpoint(oneshot::Sender<()>),
 }
 
-/// The way to the database's thread.
+/// A handle to the database thread.
 pub(crate) struct Db(mpsc::Sender<Order>);
 
 /// The job's batch was not committed. The cause is in the log.
@@ -109,7 +110,7 @@ fn commit(store: &Store, batch: Vec<Order>) -> Result<(), StoreError> {
         Ok(answers)
     })?;
     answers.into_iter().for_each(|answer| answer());
-    // Dropping the senders releases those who wait.
+    // Dropping the senders wakes the callers that wait for the checkpoint.
     if checkpoints.is_empty() { Ok(()) } else { store.checkpoint() }
 }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::{Address, Key, Malformed};
 
-/// Where a card lies below an address.
+/// The path of a card below an address.
 pub const CARD_PATH: &str = "/.well-known/tau.json";
 /// The largest card.
 pub const CARD_BYTES: usize = 8 * 1_024;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Kind;
 
-/// How another tau stands to this one.
+/// The contact state of another tau.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
@@ -23,7 +23,7 @@ pub enum State {
 pub struct Step {
     /// The contact's state afterwards.
     pub state: State,
-    /// Whether a `contact_accept` goes back.
+    /// Whether to reply with a `contact_accept`.
     pub accepts: bool,
 }
 

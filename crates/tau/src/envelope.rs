@@ -1,4 +1,5 @@
-//! The signed envelope. The signature covers the payload's exact bytes, so they are kept as they came.
+//! The signed envelope. The signature covers the payload's exact bytes, so they are kept as
+//! received.
 
 use ed25519_dalek::{Signature, VerifyingKey};
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ pub enum Kind {
 pub struct Header {
     /// The id, unique for its sender.
     pub id: Id,
-    /// What the box holds.
+    /// The kind of content in the box.
     pub kind: Kind,
     /// The sender.
     pub from: Address,
@@ -39,7 +40,7 @@ pub struct Header {
     pub to: String,
     /// When it was sent, in Unix seconds.
     pub ts: i64,
-    /// The id of the conversation's first envelope. A spine takes any string.
+    /// The ID of the conversation's first envelope. A spine accepts any string.
     pub thread: String,
     /// The id of the envelope that this one answers.
     pub reply_to: Option<String>,
@@ -47,10 +48,11 @@ pub struct Header {
     pub hops: u64,
 }
 
-/// An envelope of the right shape. Nothing in it is to be believed until [`verifies`](Self::verifies) says so.
+/// A well-formed envelope. Its contents are untrusted until [`verifies`](Self::verifies) returns
+/// true.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// The payload's open fields.
+    /// The payload's unencrypted fields.
     pub header: Header,
     /// The payload's sealed content.
     pub sealed: SealedBox,
@@ -133,13 +135,14 @@ impl Envelope {
         })
     }
 
-    /// Returns `{"payload", "sig"}` as it came, without other members.
+    /// Returns `{"payload", "sig"}` as received, without other members.
     pub fn wire(&self) -> &Value {
         &self.wire
     }
 }
 
-/// Reads a required member. No member of the header is an object, which serde would take for an enum.
+/// Reads a required member. Objects are rejected, because no header member is one and serde would
+/// parse it as an enum.
 fn field<T: for<'de> Deserialize<'de>>(
     fields: &Value,
     name: &str,

@@ -41,7 +41,7 @@ impl From<Key> for String {
 }
 
 impl Identity {
-    /// Draws new keys.
+    /// Generates new keys.
     pub fn generate(rng: &mut impl Random) -> Self {
         Self::from_seeds(&Zeroizing::new(random::bytes(rng)), &Zeroizing::new(random::bytes(rng)))
     }

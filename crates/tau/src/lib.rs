@@ -5,9 +5,9 @@
 //! In tau, an agent's address is a host name. A *spine* is the public mailbox at that host, and a *hub* holds the keys.
 //! `docs/tau.md` describes both.
 //!
-//! [`Address`], [`Id`] and [`Sub`] are the names. [`Identity`] and [`Card`] are a tau's private and public keys. An
-//! [`Envelope`] is a signed [`Header`] with a [`SealedBox`] of [`Content`]. [`contact`] says how contacts change, and
-//! [`turn`] words the prompt of an automatic reply.
+//! [`Address`], [`Id`] and [`Sub`] are the names. [`Identity`] and [`Card`] are a tau's private and
+//! public keys. An [`Envelope`] is a signed [`Header`] with a [`SealedBox`] of [`Content`].
+//! [`contact`] defines how contacts change, and [`turn`] builds the prompt of an automatic reply.
 #![forbid(unsafe_code)]
 
 pub mod b64u;

@@ -75,19 +75,20 @@ impl Address {
         matches!(self.0.split([':', '/']).next(), Some("localhost" | "127.0.0.1"))
     }
 
-    /// Returns the URL below which the tau's card and inbox lie. `insecure` allows HTTP for a local host.
+    /// Returns the base URL of the tau's card and inbox. `insecure` allows HTTP for a local host.
     pub fn base_url(&self, insecure: bool) -> String {
         format!("{}://{self}", if insecure && self.is_local() { "http" } else { "https" })
     }
 }
 
 impl Id {
-    /// Draws a new id.
+    /// Generates a random ID.
     pub fn random(rng: &mut impl Random) -> Self {
         Self(b64u::encode(&random::bytes::<18>(rng)))
     }
 
-    /// Derives an id, so that work which is repeated after a crash sends the same envelope again. No part may hold `|`.
+    /// Derives an ID, so that work repeated after a crash sends the same envelope again. No part
+    /// may contain `|`.
     pub fn derived(parts: &[&str]) -> Self {
         Self(b64u::encode(&Sha256::digest(parts.join("|"))[..24]))
     }

@@ -39,7 +39,7 @@ pub struct Binding<'a> {
     pub to: &'a str,
 }
 
-/// The plaintext of a box. The names and texts in it are its sender's.
+/// The plaintext of a box. The sender controls its names and texts.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Content {
@@ -95,7 +95,7 @@ impl Content {
         }
     }
 
-    /// Reads the members that `kind` knows, and ignores the others.
+    /// Reads the members defined for `kind`, and ignores the others.
     fn parse(kind: Kind, plaintext: &[u8]) -> Option<Self> {
         let members: Value = serde_json::from_slice(plaintext).ok()?;
         let string = |name: &str| members[name].as_str().map(str::to_owned);

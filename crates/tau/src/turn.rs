@@ -1,4 +1,4 @@
-//! Words the prompt of a network turn, which is an automatic reply, and reads its answer.
+//! Builds the prompt of a network turn (an automatic reply), and parses its answer.
 
 use messaging_core::peer_text::is_hidden;
 

@@ -18,7 +18,7 @@ use crate::lists::Subject;
 use crate::overview::{MAILBOX, Overview};
 pub(crate) use agents::{Surroundings, spawn_title};
 
-/// Something that the backend does for the person.
+/// An action that the backend performs for the person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
     /// Fetches the sentence that describes an answer.
@@ -32,14 +32,14 @@ pub(crate) enum Act {
     ReadRoom(Room, u64),
     /// Marks mail in the person's own mailbox as read.
     ReadMail(Vec<Ulid>),
-    /// Allows a permission prompt, and reports that with this text.
+    /// Allows a permission prompt. The text is the success message.
     Allow(Ulid, String),
-    /// Denies a permission prompt with a reason, and reports that with the last text.
+    /// Denies a permission prompt. The texts are the reason and the success message.
     Deny(Ulid, String, String),
     Spawn(Preset, PathBuf, String),
-    /// Merges the worktree that holds this folder.
+    /// Merges the worktree that contains this folder.
     Merge(String),
-    /// Removes the worktree that holds this folder, with its work.
+    /// Removes the worktree that contains this folder, discarding its work.
     Discard(String),
     Jump(TmuxPane),
     Stop(SessionName),
@@ -76,7 +76,7 @@ pub(crate) enum Source {
     Task(Ulid),
 }
 
-/// What typed text is for.
+/// The purpose of the text in the input box.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Purpose {
     Write(Recipient),
@@ -95,7 +95,7 @@ impl Purpose {
     }
 }
 
-/// What a key starts.
+/// The effect of a key.
 #[derive(Clone, Debug)]
 pub(crate) enum Intent {
     Run(Act),
@@ -103,11 +103,11 @@ pub(crate) enum Intent {
     Confirm(String, Act),
     /// Opens the input box with this title.
     Type(String, Purpose),
-    /// Fills the detail pane with this.
+    /// Shows this content in the detail pane.
     Show(Wanted),
 }
 
-/// A key that applies now.
+/// A key binding that is currently available.
 #[derive(Clone, Debug)]
 pub(crate) struct Binding {
     pub(crate) key: char,

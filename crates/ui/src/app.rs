@@ -1,4 +1,5 @@
-//! The state of the screen, and how updates from the daemon change it. Time is passed in, and acts are handed out.
+//! The screen's state, and how daemon updates change it. The caller supplies the time and runs the
+//! resulting actions.
 
 mod keys;
 
@@ -36,12 +37,12 @@ pub(crate) struct App {
     pub(crate) is_open: bool,
     pub(crate) pane: Pane,
     pub(crate) mode: Mode,
-    /// The outcome of the last act. The next key clears it.
+    /// The outcome of the last action. The next key clears it.
     pub(crate) flash: Option<(String, Style)>,
     /// Where the detail pane was last drawn, for the mouse wheel.
     pub(crate) detail_area: Rect,
     pub(crate) around: Surroundings,
-    /// The content that a key has put in the place of the selection's facts.
+    /// The content that a key selected, shown instead of the selection's details.
     chosen: Option<Wanted>,
     clock: Clock,
     today: Ms,
@@ -54,20 +55,20 @@ pub(crate) struct App {
     wrapped: Option<usize>,
     /// When the selection last moved without a key.
     moved_at: Option<Mono>,
-    /// Unsent text, by what it is for.
+    /// Unsent text, by purpose.
     pub(crate) drafts: Vec<(Purpose, Editor)>,
     /// The last read mark that was sent, so that it is sent once.
     marked: Option<Act>,
     acts: Vec<Act>,
 }
 
-/// What keys currently do.
+/// The input mode, which determines what keys do.
 pub(crate) enum Mode {
     Browse,
     Help,
     /// The sentence for this answer is being fetched. Keys are dropped, so none can confirm it unseen.
     Previewing(Ulid, Answer),
-    /// `y` runs the act, once the question has been drawn.
+    /// A confirmation prompt. `y` runs the action, but only once the question has been drawn.
     Confirm {
         question: String,
         act: Act,
@@ -174,7 +175,7 @@ impl App {
         }
     }
 
-    /// Hands out the acts that the backend has to run.
+    /// Takes the queued actions for the backend to run.
     pub(crate) fn take_acts(&mut self) -> Vec<Act> {
         std::mem::take(&mut self.acts)
     }
@@ -245,7 +246,7 @@ impl App {
         self.content.as_ref()?.as_ref().ok()
     }
 
-    /// Builds the lists of every view again.
+    /// Rebuilds the lists of every view.
     fn rebuild(&mut self) {
         let Some(overview) = &self.overview else { return };
         let builder = Builder { overview, clock: &self.clock, now: self.today };
@@ -267,7 +268,7 @@ impl App {
         self.rebuild();
     }
 
-    /// Points the detail pane at the selected row. Returns whether that is another subject.
+    /// Points the detail pane at the selected row. Returns whether the subject changed.
     fn show_selection(&mut self) -> bool {
         let subject = self.lists().subject().cloned();
         if subject == self.shown {
@@ -278,7 +279,8 @@ impl App {
         true
     }
 
-    /// Starts the detail pane afresh: open on some content, or closed on the selection's own.
+    /// Resets the detail pane. With `wanted` it opens on that content. Otherwise it is closed and
+    /// shows the selection.
     fn choose(&mut self, wanted: Option<Wanted>) {
         self.is_open = wanted.is_some();
         self.chosen = wanted;

@@ -1,4 +1,4 @@
-//! Makes every call to the daemon, beside the loop that draws, and reports the results as updates.
+//! Makes all daemon calls, concurrently with the draw loop, and reports the results as updates.
 
 use std::borrow::Cow;
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ use crate::saver::Saver;
 use crate::words::{self, counted};
 use crate::workers::{self, apart};
 
-/// What the backend tells the screen.
+/// An update from the backend to the screen.
 #[derive(Debug)]
 pub(crate) enum Update {
     Overview(Box<Overview>),
@@ -48,28 +48,29 @@ pub(crate) enum Update {
     Found(String, Vec<Hit>),
     /// The sentence to show before an answer to a request.
     Preview(Ulid, Answer, String),
-    /// An act succeeded. An empty text needs no mention.
+    /// An action succeeded. An empty text shows no message.
     Done(String),
     Failed(Act, String),
 }
 
-/// The daemon's side of the interface.
+/// The part of the interface that talks to the daemon.
 pub(crate) struct Backend {
     pub(crate) feed: Feed,
     pub(crate) actor: Actor,
 }
 
-/// Carries out the person's acts.
+/// Performs the person's actions.
 pub(crate) struct Actor {
     home: PathBuf,
-    /// Registers the mailbox that the person writes from.
+    /// The registration of the mailbox that the person writes from.
     mailbox: Register,
     saver: Saver,
-    /// The last send that failed, with its idempotency key: it may have gone out, so a retry must use the same key.
+    /// The last failed send and its idempotency key. The message may have been sent, so a retry
+    /// must use the same key.
     unsent: Option<(Act, String)>,
 }
 
-/// Why an act failed, as a sentence for the person.
+/// Why an action failed, as a sentence for the person.
 pub(crate) struct Failure {
     why: Cow<'static, str>,
     is_daemon_away: bool,
@@ -96,7 +97,7 @@ impl From<std::io::Error> for Failure {
     }
 }
 
-/// Converts a value that broke a limit of the IPC types.
+/// Converts a violated limit of an IPC type into a failure.
 fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
     value.map_err(|_| Failure::new(why))
 }
@@ -106,7 +107,7 @@ const REFRESH: Duration = Duration::from_millis(500);
 const INVALID: &str = "the daemon would not accept this request";
 
 impl Backend {
-    /// Serves the screen until it stops sending acts. Acts that are already queued still run.
+    /// Serves the screen until it stops sending actions. Actions that are already queued still run.
     pub(crate) async fn serve(
         mut self,
         mut acts: mpsc::UnboundedReceiver<Act>,
@@ -114,9 +115,10 @@ impl Backend {
         updates: mpsc::UnboundedSender<Update>,
     ) {
         let mut bodies = Bodies::new();
-        // When a worker's output or patch is read again. The daemon does not see them change.
+        // When to reload a worker's output or patch. They are polled because the daemon does not
+        // see them change.
         let mut refresh_at = None;
-        // The screen may be gone while the last acts run.
+        // The screen may be gone while the last actions run.
         let tell = |update| drop(updates.send(update));
         loop {
             tokio::select! {
@@ -284,7 +286,7 @@ impl Actor {
         Ok(Update::Done(done))
     }
 
-    /// Changes the contact. The hub sends an acceptance.
+    /// Updates the tau contact. For an acceptance, the hub sends the reply.
     fn answer_tau(
         &self,
         address: &Address,
@@ -385,7 +387,7 @@ impl Actor {
     }
 }
 
-/// Sends one message, and describes what became of it. A rejection is a failure.
+/// Sends one message and describes the outcome. A rejection is a failure.
 async fn deliver(client: &Client, send: &msg::Send) -> Result<String, Failure> {
     let sent = client.call::<call::MsgSend>(send).await?;
     let result = sent.results.first().ok_or(ClientError::Unreadable)?;

@@ -27,7 +27,7 @@ use crate::{words, workers};
 pub(crate) enum Thread {
     /// A direct conversation or a channel.
     Room(Room),
-    /// What a session of this device exchanged with one other agent.
+    /// The messages between a session of this device and one other agent.
     Mail { session: SessionName, person: PersonId, agent: SessionName },
 }
 
@@ -43,7 +43,7 @@ pub(crate) enum Wanted {
     Task(Ulid),
     /// The log of the worker with this task.
     Output(Ulid),
-    /// The patch of the worktree that holds this folder.
+    /// The patch of the worktree that contains this folder.
     Diff(String),
 }
 
@@ -247,7 +247,7 @@ pub(crate) async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hi
             break;
         }
     }
-    // Mail between two sessions of this device is found on both sides. The person's side stays.
+    // Mail between two sessions of this device is found on both sides. Keep the person's side.
     found.sort_by_key(|mail| (mail.id, mail.session.as_str() != MAILBOX));
     found.dedup_by_key(|mail| mail.id);
     hits.extend(found.into_iter().filter_map(|mail| {

@@ -1,7 +1,7 @@
 //! Writes the detail text of the selected row.
 //!
-//! A peer's text is escaped, and stands either behind a label or behind a bar. Only our own words start a line, so no
-//! text can imitate a heading or another message.
+//! A peer's text is escaped, and always follows a label or a bar. Only our own text starts a line,
+//! so a peer cannot imitate a heading or another message.
 
 mod agents;
 
@@ -26,7 +26,7 @@ use crate::theme::{self, ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 use crate::time::Clock;
 use crate::words;
 
-/// The width of the labels of facts, with their gap.
+/// The width of the label column, including its gap.
 const LABEL: usize = 10;
 const BAR: &str = "│ ";
 
@@ -294,7 +294,7 @@ impl<'a> Writer<'a> {
         self.document.lines.len() - 1
     }
 
-    /// Lists who asked whom, if that says more than the sender does.
+    /// Writes the delegation chain, if it adds anything to the sender's name.
     fn chain(&mut self, chain: Option<&DelegationSummary>) {
         let Some(chain) = chain.filter(|chain| chain.depth > 1 || chain.scope.is_some()) else {
             return;

@@ -12,7 +12,7 @@ fn path(home: &Path) -> PathBuf {
     home.join("drafts.json")
 }
 
-/// Reads the drafts. A file that cannot be read holds none.
+/// Reads the drafts. An unreadable file counts as empty.
 pub(crate) fn load(home: &Path) -> Vec<(Purpose, Editor)> {
     let bytes = std::fs::read(path(home)).unwrap_or_default();
     let drafts: Vec<(Purpose, String)> = serde_json::from_slice(&bytes).unwrap_or_default();

@@ -90,7 +90,8 @@ fn split(view: View, Lists { sections, selected, .. }: &Lists, body: Rect) -> (V
             Layout::vertical([Length(all.min(most)), Fill(1)]).areas(body)
         }
     };
-    // Rows are dealt out in turn, so a long list cannot crowd out a short one. The last list gets the rest.
+    // Distribute rows round-robin, so that a long list cannot crowd out a short one. The last list
+    // gets the rest.
     let mut heights = vec![0; needed.len()];
     // The selected list gets its frame and a row first.
     let first = heights.get_mut(selected.map_or(0, |(section, _)| section));
@@ -223,7 +224,8 @@ fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
     }
 }
 
-/// Returns the lines above the hints: a missing daemon or relay, and the outcome of the last act.
+/// Returns the lines above the hints: an unreachable daemon or relay, and the outcome of the last
+/// action.
 fn notes(app: &App, room: usize) -> Vec<Line<'static>> {
     let status = app.overview.as_ref().map(|overview| &overview.status);
     let is_offline = status.is_some_and(|status| status.is_offline() && status.relay.url.is_some());
@@ -240,7 +242,8 @@ fn notes(app: &App, room: usize) -> Vec<Line<'static>> {
     away.into_iter().chain(flash).flat_map(wrap).collect()
 }
 
-/// Lists the keys that apply now. Help and quit are always there; other keys give way to them.
+/// Lists the currently available keys. Help and quit are always shown, and other keys are dropped
+/// if space runs out.
 fn hints(app: &App, room: usize) -> Line<'static> {
     let mut keys: Vec<(String, &str)> = Vec::new();
     let always: &[(&str, &str)] = match &app.mode {

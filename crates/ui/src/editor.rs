@@ -53,7 +53,7 @@ impl Editor {
             (KeyCode::Char('d'), KeyModifiers::CONTROL) if self.is_empty() => {
                 return Some(Typed::End);
             }
-            // As in a shell. The library has undo on this key.
+            // Delete to the start of the line, as in a shell. The library binds this key to undo.
             (KeyCode::Char('u'), KeyModifiers::CONTROL) => _ = self.area.delete_line_by_head(),
             (KeyCode::Left, KeyModifiers::ALT) => self.area.move_cursor(CursorMove::WordBack),
             (KeyCode::Right, KeyModifiers::ALT) => self.area.move_cursor(CursorMove::WordForward),

@@ -15,9 +15,10 @@ use crate::names::Names;
 use crate::overview::Overview;
 use crate::workers;
 
-/// The pause between attempts to reach a daemon that is away.
+/// The delay between attempts to reconnect to the daemon.
 const RETRY: Duration = Duration::from_millis(250);
-/// After a read, the feed rests this many times as long as the read took, which limits its load on a busy daemon.
+/// After a read, the feed pauses for this multiple of the read's duration, which limits its load on
+/// a busy daemon.
 const REST_FACTOR: u32 = 4;
 const REST_MIN: Duration = Duration::from_millis(25);
 const REST_MAX: Duration = Duration::from_secs(1);
@@ -73,7 +74,7 @@ impl Feed {
 
     /// Reads the overview, after connecting if necessary.
     ///
-    /// Errors: the daemon is away or cannot be used. The next read is then due shortly.
+    /// Errors: the daemon is down or cannot be used. The next read is then due shortly.
     pub async fn read(&mut self) -> Result<Overview, ClientError> {
         let began = Instant::now();
         let read = self.try_read().await;
@@ -93,7 +94,7 @@ impl Feed {
         self.is_stale = true;
     }
 
-    /// Returns the connection and the names learned on it, unless the daemon is away.
+    /// Returns the connection and the names learned on it, or an error if the daemon is down.
     pub(crate) fn link(&mut self) -> Result<(&Client, &mut Names), ClientError> {
         let (client, _) =
             self.link.as_ref().ok_or(ClientError::Unavailable("the daemon is not running"))?;
@@ -106,7 +107,7 @@ impl Feed {
             self.names = Names::default();
         }
         let (client, names) = self.link()?;
-        // Before the read, so that no change is missed.
+        // Subscribe before reading, so that no change is missed.
         client.call::<call::ChangesWatch>(&Nothing {}).await?;
         let mut overview = Overview::read(client, names).await?;
         overview.read_tau(&self.home);

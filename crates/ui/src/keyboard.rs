@@ -18,14 +18,14 @@ use ratatui::crossterm::terminal::{self, EnterAlternateScreen, LeaveAlternateScr
 use tokio::sync::mpsc;
 use tokio::time::Interval;
 
-/// How much of the terminal is taken over.
+/// How much of the terminal the program controls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// Nothing: the terminal echoes and edits each line itself.
+    /// Cooked mode: the terminal echoes and edits each line itself.
     Lines,
-    /// Single keys and marked pastes. Output then needs `\r\n`.
+    /// Raw mode with bracketed paste. Output then needs `\r\n`.
     Keys,
-    /// Also the alternate screen and the mouse.
+    /// Raw mode plus the alternate screen and the mouse.
     Screen,
 }
 
@@ -40,7 +40,7 @@ pub enum Input {
     End,
 }
 
-/// The keyboard while it is read. Dropping it restores the terminal.
+/// An open keyboard reader. Dropping it restores the terminal.
 #[derive(Debug)]
 pub struct Keyboard {
     events: mpsc::Receiver<Event>,
@@ -53,7 +53,8 @@ pub struct Keyboard {
 /// The time between two checks that the terminal is still open.
 const CHECK: Duration = Duration::from_millis(500);
 
-/// What `restore` has to undo. They are global because the panic hook reads them.
+/// The terminal changes that `restore` has to undo. They are global because the panic hook reads
+/// them.
 static IS_RAW: AtomicBool = AtomicBool::new(false);
 static IS_SCREEN: AtomicBool = AtomicBool::new(false);
 
@@ -157,7 +158,7 @@ fn restore_on_panic() {
     });
 }
 
-/// Errors are ignored, because the terminal may be gone.
+/// Restores the terminal. Errors are ignored, because the terminal may be gone.
 fn restore() {
     if IS_SCREEN.swap(false, Ordering::SeqCst) {
         let _ = execute!(stdout(), DisableMouseCapture, LeaveAlternateScreen, Show);

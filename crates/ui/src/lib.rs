@@ -8,8 +8,9 @@
 //! # The program
 //! [`run()`] is the loop. `app` holds the state and handles keys; `actions` lists what the selection offers.
 //! # Data
-//! [`feed`] follows the daemon and yields an [`Overview`](overview::Overview); `content` loads one conversation or task;
-//! `backend` runs both, and carries out the person's acts; `workers` does those that need git or a process.
+//! [`feed`] follows the daemon and yields an [`Overview`](overview::Overview). `content` loads one
+//! conversation or task. `backend` runs both, and performs the person's actions. `workers`
+//! implements the actions that need git or a process.
 //! # Drawing
 //! `lists` builds the rows of each view, `detail` the text beside them, `pane` scrolls that text, `draw` lays out a frame.
 //! # Shared with the command line

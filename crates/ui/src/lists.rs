@@ -28,7 +28,8 @@ pub(crate) enum View {
     Tasks,
 }
 
-/// What a row stands for. The selection is a subject, not a position, so arriving rows never move it.
+/// The item that a row represents. The selection tracks a subject, not a position, so new rows
+/// never move it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Subject {
     Alarm(String),
@@ -336,7 +337,7 @@ fn descend<'a>(
     }
 }
 
-/// Describes an own agent in one word, from its hooks where they have told.
+/// Describes one of this device's agents in one word, using its hook activity if there is any.
 pub(crate) fn state(agent: &AgentView, activity: Option<&Activity>) -> Span<'static> {
     match activity.map(|activity| activity.state) {
         Some(state @ ActivityState::Approval) => cell(state.as_str(), WARN),
@@ -347,7 +348,8 @@ pub(crate) fn state(agent: &AgentView, activity: Option<&Activity>) -> Span<'sta
     }
 }
 
-/// Describes an own agent in one word. A status that it set itself wins over idle and busy.
+/// Describes one of this device's agents in one word. A status that the agent set itself overrides
+/// idle and busy.
 pub(crate) fn status(agent: &AgentView) -> Span<'static> {
     match (agent.state, work_state(agent)) {
         (_, Some(WorkState::Blocked)) => cell("blocked", WARN),
@@ -384,7 +386,7 @@ fn count(unread: u64) -> Span<'static> {
 #[derive(Debug, Default)]
 pub(crate) struct Lists {
     pub(crate) sections: Vec<Section>,
-    /// The section and the row.
+    /// The selected section and row.
     pub(crate) selected: Option<(usize, usize)>,
     /// The first visible row of each section.
     pub(crate) offsets: [usize; 3],

@@ -1,8 +1,9 @@
-//! What the persons of a directory are called. In a team a person's id is their name.
+//! Display names for the persons of a directory. In a team, a person's ID is their name.
 //! Spec: §11, §15.8 "handle"
 //!
-//! Whoever shares an organisation with the reader is called by their handle, and everybody else by their whole address: a handle
-//! comes from an address that others choose, so a stranger's can be the same as a colleague's. What is shown can be typed.
+//! A person in the reader's organisation is shown by their handle, and everyone else by their full
+//! email address. Handles derive from addresses that others choose, so a stranger's could match a
+//! colleague's. Every displayed name is also valid input.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -22,15 +23,15 @@ use serde_json::Value;
 
 use crate::text::line;
 
-/// The persons whom a result names, as far as the daemon knows them.
+/// The names of the persons in a result, as far as the daemon knows them.
 #[derive(Clone, Debug, Default)]
 pub struct Names {
     known: BTreeMap<PersonId, Option<Called>>,
-    /// Set once the daemon did not answer: it is asked no more.
+    /// Set after the daemon fails to answer, to stop further lookups.
     silent: bool,
 }
 
-/// What one person is called.
+/// One person's names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Called {
     handle: Option<String>,
@@ -38,26 +39,26 @@ struct Called {
     name: Option<String>,
 }
 
-/// The most persons that are asked about for one command.
+/// The maximum number of persons looked up per command.
 const MOST: usize = 200;
-/// The most of a name that is shown, UTF-16 units.
+/// The maximum displayed length of a name, in UTF-16 units.
 const NAME: usize = 80;
 
 impl Names {
-    /// Learns who every person is that a result names. In a team nothing is asked.
+    /// Looks up every person that a result mentions. In a team, no lookup is needed.
     pub async fn of(link: &impl Borrow<Client>, result: &impl Serialize) -> Self {
         let mut names = Self::default();
         names.learn(link, result).await;
         names
     }
 
-    /// Persons as the daemon described them just now.
+    /// Builds the names from persons that the daemon has already returned.
     pub fn found(persons: &[Person]) -> Self {
         let called = persons.iter().map(|one| (one.person.clone(), Some(Called::of(one))));
         Self { known: called.collect(), silent: false }
     }
 
-    /// The same for a further result. Whom the daemon does not know keeps their id.
+    /// Looks up the persons in another result. A person unknown to the daemon is shown by ID.
     pub async fn learn(&mut self, link: &impl Borrow<Client>, result: &impl Serialize) {
         let client = link.borrow();
         let mut found = Vec::new();
@@ -87,7 +88,8 @@ impl Names {
         }
     }
 
-    /// A person as they are typed: `bob`, `bob@example.org`, or the id of somebody of whom no more is known.
+    /// Returns a person's name in typeable form: `bob`, `bob@example.org`, or the ID if nothing
+    /// else is known.
     pub fn short(&self, person: &PersonId) -> String {
         let Some(Some(called)) = self.known.get(person) else { return person.to_string() };
         let others = self.known.iter().filter(|(other, _)| *other != person);
@@ -97,12 +99,12 @@ impl Names {
         handle.or(called.email.as_ref()).cloned().unwrap_or_else(|| person.to_string())
     }
 
-    /// Their own name, where the directory has one.
+    /// Returns the person's display name, if the directory has one.
     pub fn name(&self, person: &PersonId) -> Option<&str> {
         self.known.get(person)?.as_ref()?.name.as_deref()
     }
 
-    /// How they are typed, behind their name where there is one: `Bob Builder (bob)`.
+    /// Returns the display name, if any, followed by the typeable name: `Bob Builder (bob)`.
     pub fn full(&self, person: &PersonId) -> String {
         let short = self.short(person);
         match self.name(person) {
@@ -111,18 +113,18 @@ impl Names {
         }
     }
 
-    /// Several persons: `bob, carol`.
+    /// Formats several persons: `bob, carol`.
     pub fn list<'a>(&self, persons: impl IntoIterator<Item = &'a PersonId>) -> String {
         let names: Vec<String> = persons.into_iter().map(|person| self.short(person)).collect();
         names.join(", ")
     }
 
-    /// An agent by its full address: `bob/api@laptop`.
+    /// Formats an agent's full address: `bob/api@laptop`.
     pub fn address(&self, address: &SessionAddress) -> String {
         self.typed(address.as_str())
     }
 
-    /// The other end: an agent, or the person who wrote by themself.
+    /// Formats a peer: an agent, or a person who wrote directly.
     pub fn peer(&self, peer: &PeerRef) -> String {
         match &peer.address {
             Some(address) => self.address(address),
@@ -130,7 +132,7 @@ impl Names {
         }
     }
 
-    /// How a conversation is written: `bob`, `#ops`.
+    /// Formats a room: `bob`, `#ops`.
     pub fn room(&self, room: &Room) -> String {
         match room {
             Room::Dm(person) => self.short(person),
@@ -138,7 +140,7 @@ impl Names {
         }
     }
 
-    /// The same, and `bob/api` for what two agents exchanged.
+    /// Formats a conversation: a room, or `bob/api` for mail between two agents.
     pub fn conversation(&self, conversation: &Conversation) -> String {
         match conversation {
             Conversation::Room(room) => self.room(room),
@@ -146,7 +148,8 @@ impl Names {
         }
     }
 
-    /// An address or a conversation that the daemon wrote as text. Anything else stays as it is.
+    /// Replaces the person ID in an address or conversation string with its name. Other text is
+    /// unchanged.
     pub fn typed(&self, text: &str) -> String {
         if let Some(person) = text.strip_prefix("dm:") {
             return format!("dm:{}", self.typed(person));
@@ -178,7 +181,8 @@ pub fn requester(from: &NoticeFrom) -> String {
     line(&format!("{}, \"{}\"", from.verified(), from.name.one_line(NAME / 2)))
 }
 
-/// The persons of a directory that a document names: by their id alone, or at the beginning of an address or a conversation.
+/// Collects the directory persons in a document, whether as a bare ID or at the start of an address
+/// or a conversation.
 fn hosted(value: &Value, out: &mut Vec<PersonId>) {
     match value {
         Value::String(text) => {
@@ -195,7 +199,7 @@ fn hosted(value: &Value, out: &mut Vec<PersonId>) {
 
 #[cfg(test)]
 impl Names {
-    /// Persons as `people.get` describes them.
+    /// Builds the names from `people.get` results.
     pub fn told(persons: &[Value]) -> Self {
         let read = |person: &Value| -> Person { serde_json::from_value(person.clone()).unwrap() };
         Self::found(&persons.iter().map(read).collect::<Vec<_>>())

@@ -38,7 +38,7 @@ pub struct Overview {
     pub(crate) alarms: Vec<String>,
     pub(crate) alerts: Vec<Notice>,
     pub(crate) requests: Vec<RequestView>,
-    /// The whole text of each message and task among them.
+    /// The full text of each message and task in `requests`.
     pub(crate) request_texts: BTreeMap<Ulid, PeerText>,
     /// The agents' permission prompts.
     pub(crate) approvals: Approvals,
@@ -51,7 +51,7 @@ pub struct Overview {
     pub(crate) sessions: Vec<AgentView>,
     /// The sessions of every device.
     pub(crate) directory: Vec<DirectoryEntry>,
-    /// Newest first, then the people with whom there is no conversation yet.
+    /// The conversations, newest first, followed by the people with no conversation yet.
     pub(crate) threads: Vec<Listed>,
     /// The newest tasks, and older ones that wait for input.
     pub(crate) tasks: Vec<TaskListItem>,
@@ -218,7 +218,7 @@ impl Overview {
         self.attention.workers.iter().find(|worker| worker.name == *name && worker.result.is_none())
     }
 
-    /// Finds a worker that runs, or had a worktree.
+    /// Finds a worker by its task, among those that are running or had a worktree.
     pub(crate) fn worker_of_task(&self, task: Ulid) -> Option<&Worker> {
         self.attention.workers.iter().find(|worker| worker.task == task)
     }
@@ -342,7 +342,7 @@ async fn mail(
 ) -> Result<Vec<Listed>, ClientError> {
     let mut active: Vec<_> = sessions.iter().filter(|it| it.conversations > 0).collect();
     active.truncate(SESSIONS);
-    // A mailbox goes first, so that its side of a conversation is the one that stays.
+    // Sort mailboxes first, so that their side of a conversation is the one that is kept.
     active.sort_by_key(|session| (!is_mailbox(session), &session.agent));
     let mut listed: Vec<Listed> = Vec::new();
     for view in active {

@@ -1,4 +1,5 @@
-//! Recognises a paste on a console that reports it as keys, by its speed. Its line breaks would otherwise send, and its letters act.
+//! Detects a paste by its speed, on consoles that report it as keys. Otherwise its line breaks
+//! would send and its letters would trigger shortcuts.
 
 use std::io;
 use std::time::Duration;
@@ -7,9 +8,9 @@ use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, Ke
 
 /// The longest pause between two keys of a paste. Nobody types as fast, and a held key repeats more slowly.
 const GAP: Duration = Duration::from_millis(10);
-/// The longest pause once a paste is under way, because a long one arrives in pieces.
+/// The longest pause within a paste that has been detected. A long paste arrives in pieces.
 const LONG_GAP: Duration = Duration::from_millis(100);
-/// The fewest characters of a paste. Two keys can be hit at once.
+/// The minimum length of a paste, because two keys can be hit at once.
 const SHORTEST: usize = 3;
 
 /// Waits for the next events.
@@ -17,7 +18,8 @@ pub(crate) fn read() -> io::Result<Vec<Event>> {
     gather(event::read()?, |gap| event::poll(gap)?.then(event::read).transpose())
 }
 
-/// Takes what closely follows `first`, and joins the keys of a paste. `next` waits for an event for at most the given time.
+/// Collects the events that closely follow `first`, and joins the keys of a paste. `next` waits for
+/// an event for at most the given time.
 fn gather(
     first: Event,
     mut next: impl FnMut(Duration) -> io::Result<Option<Event>>,
@@ -48,7 +50,7 @@ fn gather(
     Ok(events)
 }
 
-/// Returns the character of a paste that a key stands for.
+/// Returns the pasted character that a key represents.
 fn character(key: KeyEvent) -> Option<char> {
     // AltGr is reported as Ctrl and Alt together.
     let is_control =

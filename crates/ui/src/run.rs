@@ -23,7 +23,8 @@ use crate::saver::Saver;
 use crate::time::Clock;
 use crate::{drafts, draw, workers};
 
-/// Writes a message's parts to a folder, reports its progress as text, and returns the names or the reason why not. It may block.
+/// Saves a message's parts to a folder, reports its progress as text, and returns the file names or
+/// an error message. It may block.
 pub type Save =
     fn(&Place, &Path, &A2aObject, &mut dyn FnMut(String)) -> Result<Vec<String>, String>;
 
@@ -34,7 +35,7 @@ pub struct Options {
     pub home: PathBuf,
     /// Where the daemon's sockets are.
     pub place: Place,
-    /// Registers the mailbox from which the person writes to agents.
+    /// The registration of the mailbox from which the person writes to agents.
     pub mailbox: Register,
     /// Whether to use colour.
     pub color: bool,
@@ -51,7 +52,7 @@ pub enum End {
     Interrupted,
 }
 
-/// How long queued acts may take after the screen has closed.
+/// How long queued actions may take after the screen has closed.
 const LAST_ACTS: Duration = Duration::from_secs(2);
 
 /// Runs the interface until the person quits. The caller checks that the person runs it, and not an agent.

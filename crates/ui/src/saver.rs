@@ -19,7 +19,7 @@ pub(crate) struct Saver {
 }
 
 impl Saver {
-    /// Runs an act, and shows the text that it returns.
+    /// Runs an action on a new thread, and shows the text that it returns.
     pub(crate) fn run(
         &self,
         act: Act,

@@ -86,7 +86,7 @@ impl Rig {
         }
     }
 
-    /// Types keys, and returns the acts that they caused.
+    /// Types keys, and returns the actions that they caused.
     fn press(&mut self, script: &str) -> Vec<Act> {
         for event in keys(script) {
             let wanted = self.app.wanted();

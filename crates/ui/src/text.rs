@@ -1,15 +1,16 @@
-//! Text of others as safe lines: folded into one, or each behind a margin that it cannot leave.
+//! Formats untrusted text for a terminal: folded into one line, or wrapped behind a margin that it
+//! cannot escape.
 //! Spec: §11
 
 use messaging_core::peer_text::terminal_safe;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-/// A safe single line: line feeds are folded to a visible sign.
+/// Returns `text` as one safe line, with each line feed shown as a visible symbol.
 pub fn line(text: &str) -> String {
     terminal_safe(text).replace('\n', "⏎")
 }
 
-/// The columns that a text takes.
+/// Returns the width of a text in columns.
 pub fn width(text: &str) -> usize {
     text.width()
 }
@@ -19,7 +20,7 @@ fn columns(c: char) -> usize {
     if c == '\u{fe0f}' { 1 } else { c.width().unwrap_or(0) }
 }
 
-/// `text` in at most `width` columns; a cut text ends with `…`.
+/// Truncates `text` to at most `width` columns. A truncated text ends with `…`.
 pub fn cut(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
@@ -36,8 +37,8 @@ pub fn cut(text: &str, width: usize) -> String {
     out.trim_end().to_owned() + "…"
 }
 
-/// `text` as safe rows of at most `width` columns that each begin with ours: `first`, then `next`. They are broken here,
-/// because a terminal that breaks them goes on at its left edge, where only our own words may stand.
+/// Wraps `text` into safe rows of at most `width` columns, prefixed with `first` and then `next`.
+/// The terminal's own wrapping would continue at the left edge, where only our own text may appear.
 pub fn behind(width: usize, first: &str, next: &str, text: &str) -> Vec<String> {
     let safe = terminal_safe(text);
     let mut rows = Vec::new();
@@ -58,11 +59,12 @@ pub fn behind(width: usize, first: &str, next: &str, text: &str) -> Vec<String> 
     rows
 }
 
-/// A row is not made narrower than this.
+/// The minimum width of a row's text.
 const LEAST: usize = 8;
 
-/// The start of `text` that fits into `room` columns, and what is left. Words stay whole where they can; of the spaces
-/// at a break only one is left out. Scripts of wide letters have no spaces: a row may end before each letter.
+/// Splits `text` into the start that fits in `room` columns and the rest. Words stay whole where
+/// possible, and only one space is dropped at a break. Scripts with wide characters have no spaces,
+/// so a row may break before any such character.
 fn broken(text: &str, room: usize) -> (&str, Option<&str>) {
     let mut used = 0;
     let mut end = None;

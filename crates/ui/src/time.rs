@@ -9,12 +9,12 @@ const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
-/// Times as a clock on the wall shows them: in the person's own time zone.
+/// Formats times in the person's time zone.
 #[derive(Clone, Debug)]
 pub struct Clock(TimeZone);
 
 impl Clock {
-    /// The clock of this machine: `TZ`, else what the system is set to.
+    /// Returns the clock for the local time zone: `TZ`, or else the system setting.
     pub fn local() -> Self {
         Self(TimeZone::system())
     }
@@ -24,7 +24,7 @@ impl Clock {
         Self(TimeZone::UTC)
     }
 
-    /// The hour and minute, `14:02`. A time that no calendar holds has none.
+    /// Formats the hour and minute: `14:02`. An out-of-range time gives `--:--`.
     pub fn minute(&self, at: Ms) -> String {
         self.format(at, "%H:%M").unwrap_or_else(|| "--:--".to_owned())
     }

@@ -1,4 +1,5 @@
-//! Turns consecutive overviews into events, for `messaging watch`. No event holds the text of a message.
+//! Turns consecutive overviews into events, for `messaging watch`. No event contains the text of a
+//! message.
 
 use messaging_ipc::results::people::AgentView;
 use messaging_ipc::shapes::{Activity, ActivityState, Approval, RequestView, TaskRole};
@@ -10,7 +11,7 @@ use crate::lists;
 use crate::overview::Overview;
 use crate::words::{self, counted};
 
-/// The state of one thing, for a program and for a person.
+/// One state change, as JSON and as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The JSON event. It has `type`, and `id` where there are several of a type.
@@ -27,7 +28,7 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Reports what differs from the last overview. `None` means that the daemon is away.
+    /// Reports the differences from the last overview. `None` means that the daemon is unreachable.
     ///
     /// The first overview is reported whole, except for ended tasks and conversations without unread messages.
     pub fn next(&mut self, overview: Option<&Overview>) -> Vec<Change> {
@@ -68,7 +69,7 @@ fn gone(old: &Change, now: &[Change]) -> Option<Change> {
     (can_end && !stays()).then(|| change(json!({"type": kind, "id": id, "gone": true}), &text))
 }
 
-/// Lists the state of everything, each with whether it is left out at the start.
+/// Lists the state of every item, each with whether the initial report omits it.
 fn states(overview: &Overview) -> Vec<(Change, bool)> {
     let mut states = Vec::new();
     let mut add = |json, text: &str, is_quiet| states.push((change(json, text), is_quiet));

@@ -21,7 +21,8 @@ pub fn preview(sentence: &str, answer: Answer) -> String {
     format!("{sentence}{}", if answer == Answer::Once { GUARDED } else { "" })
 }
 
-/// Splits a permission prompt's whole input into named texts. Both are the model's.
+/// Splits a permission prompt's input into named texts. The model wrote both the names and the
+/// texts.
 pub fn tool_input(approval: &Approval) -> Vec<(&str, String)> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     match &approval.input {
@@ -79,7 +80,7 @@ pub fn alarms(status: &DaemonStatus, health: &DaemonHealth) -> Vec<String> {
     raised.map(|(_, text)| text.to_owned()).chain(splits).collect()
 }
 
-/// Names a task's state as the command line takes it.
+/// Returns the command-line name of a task state.
 pub const fn task_state(state: TaskState) -> &'static str {
     match state {
         TaskState::Submitted => "submitted",
@@ -108,7 +109,7 @@ pub(crate) const fn reach(expect: Option<Expect>) -> &'static str {
 
 /// Describes each part that is not text: its position from 1, then its size or URL, file name and media type.
 ///
-/// The descriptions hold the sender's text.
+/// The descriptions contain untrusted text from the sender.
 pub fn attachments(message: &A2aObject) -> Vec<(usize, Vec<String>)> {
     let described = message.parts().zip(1..).filter_map(|((content, part), number)| {
         let what = match content {

@@ -1,4 +1,4 @@
-//! Does the work on agents that needs git, a file or a process. All of it blocks.
+//! Agent operations that need git, a file or a process. All of them block.
 
 use std::collections::HashMap;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -19,7 +19,7 @@ use crate::words::counted;
 /// The most bytes of a log or a patch that are shown. Wrapping more would delay keys.
 const SHOWN_BYTES: usize = 100_000;
 
-/// Runs blocking work beside the loop that draws.
+/// Runs blocking work on another thread, so that drawing continues.
 pub(crate) async fn apart<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

@@ -15,7 +15,7 @@ use tokio::net::unix::pipe;
 
 use super::{Reader, Writer};
 
-/// Standard input; and whether a read of it can be called off without losing what it read.
+/// Returns standard input, and whether a read of it can be cancelled without losing data.
 pub(crate) fn input() -> (Reader, bool) {
     let stdin = std::io::stdin();
     let file = stdin.as_fd().try_clone_to_owned().map(File::from);
@@ -36,7 +36,7 @@ pub(crate) fn input() -> (Reader, bool) {
     (Box::new(tokio::io::stdin()), false)
 }
 
-/// Standard output.
+/// Returns standard output.
 pub(crate) fn output() -> Writer {
     let stdout = std::io::stdout();
     let file = stdout.as_fd().try_clone_to_owned().map(File::from);
@@ -69,7 +69,8 @@ fn socket(file: File) -> Option<UnixStream> {
     UnixStream::from_std(socket).ok()
 }
 
-/// Becomes a command that finds `file` under the descriptor that `variable` names. Returns only when that fails.
+/// Replaces this process with a command that inherits `file`, with its descriptor number in
+/// `variable`. Returns only if that fails.
 pub(crate) fn exec_with(command: &mut Command, variable: &str, file: &File) {
     if fcntl_setfd(file, FdFlags::empty()).is_ok() {
         let _ = command.env(variable, file.as_raw_fd().to_string()).exec();

@@ -1,4 +1,4 @@
-//! A tunnel through an HTTP proxy: CONNECT, its answer, and then the bare socket.
+//! A tunnel through an HTTP proxy: sends CONNECT, checks the response, and returns the raw socket.
 //!
 //! Spec: §7 "Connecting"; decision 0024
 
@@ -12,10 +12,10 @@ use tokio::net::TcpStream;
 
 use super::{Proxy, ProxyFault};
 
-/// Connects to the proxy and asks it for `host` (a name, or an address without brackets) at `port`. The proxy finds the
-/// host's address. The caller bounds the time.
+/// Connects to the proxy and requests a tunnel to `host` (a name, or an address without brackets)
+/// at `port`. The proxy resolves the name. The caller must apply a timeout.
 ///
-/// Errors: what the proxy said, in our own words.
+/// Errors: a `ProxyFault`, which never quotes the proxy's response.
 pub(super) async fn through(proxy: &Proxy, host: &str, port: u16) -> Result<TcpStream, ProxyFault> {
     let stream = crate::connect(&proxy.host, proxy.port).await.map_err(|_| ProxyFault::Silent)?;
     let place =
@@ -43,15 +43,15 @@ pub(super) async fn through(proxy: &Proxy, host: &str, port: u16) -> Result<TcpS
             _ => Err(ProxyFault::Refused),
         }
     };
-    // The connection only moves while it is asked to.
+    // The connection makes progress only while it is polled.
     let (tunnel, _) = tokio::join!(asking, connection.with_upgrades());
     let parts = tunnel?.downcast::<TokioIo<TcpStream>>().map_err(|_| ProxyFault::Refused)?;
     if !parts.read_buf.is_empty() {
-        // The relay speaks second: these bytes are the proxy's own.
+        // The relay never sends first, so these bytes came from the proxy.
         return Err(ProxyFault::Refused);
     }
     Ok(parts.io.into_inner())
 }
 
-/// The largest head of an answer, bytes.
+/// The size limit for a response's headers, in bytes.
 const HEAD_BYTES: usize = 16_384;

@@ -40,7 +40,7 @@ struct Status {
 }
 
 impl Thread {
-    /// Whether no turn runs in it.
+    /// Whether no turn is running in the thread.
     pub(super) fn is_idle(&self) -> bool {
         self.status.r#type != "active"
     }

@@ -18,12 +18,14 @@ use crate::seat::Found;
 use crate::shown::look;
 use crate::wake;
 
-/// The variable that tells a waiter its seat: it outlives the hook, and so has no ancestors.
+/// The variable that passes a waiter its seat. The waiter outlives the hook, so it has no ancestors
+/// to find the seat by.
 const SEAT: &str = "MESSAGING_WAITER_SEAT";
 /// How long the turn that has just ended may take to wind down.
 const WIND_DOWN: Duration = Duration::from_secs(3);
 
-/// Leaves a waiter behind at the end of a turn. If none could start a turn, dismisses the last one instead.
+/// Spawns a background waiter at the end of a turn. If a waiter could not start a turn, dismisses
+/// the previous one instead.
 pub(crate) fn start(command: &[String], place: &Place, seat: &Found) {
     if look(&seat.shown).turn.is_interrupted() && server(seat).is_none() {
         return wake::dismiss(place, seat, false);
@@ -40,7 +42,7 @@ pub(crate) fn start(command: &[String], place: &Place, seat: &Found) {
     let _ = waiter.spawn();
 }
 
-/// Runs as the process that [`start`] left behind.
+/// The entry point of the process that [`start`] spawns.
 pub(crate) fn run(place: &Place) -> Option<()> {
     wait(place, &PathBuf::from(std::env::var_os(SEAT)?))
 }
@@ -55,7 +57,8 @@ pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     let seat = find()?;
     let had_window = open_windows(&seat) > 0;
     wake::wait(place, false, find)?;
-    // Codex would run the turn with nobody watching, for a minute after its window was closed.
+    // Skip the turn if the window was closed. For a minute afterwards, Codex would run it
+    // unattended.
     find().filter(|_| !had_window || open_windows(&seat) > 0)?;
     start_turn(&seat)
 }

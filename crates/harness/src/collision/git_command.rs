@@ -1,4 +1,4 @@
-//! Finds the git commands in a shell line that can take or discard uncommitted work.
+//! Finds the git commands in a shell line that can commit or discard uncommitted work.
 //! Spec: §11 "Collisions"
 
 use std::path::{Path, PathBuf};
@@ -9,24 +9,24 @@ use super::shell_line::{Part, Word, split};
 
 /// The longest line that is read, in bytes.
 const MOST_BYTES: usize = 1 << 20;
-/// The words that can stand before a command.
+/// The words that can precede a command.
 const PREFIXES: [&str; 14] = [
     "!", "{", "command", "do", "elif", "else", "env", "exec", "if", "then", "time", "timeout",
     "until", "while",
 ];
 
-/// One such command.
+/// A git command that can commit or discard uncommitted work.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct GitUse {
     pub(super) command: GitCommand,
     pub(super) cwd: PathBuf,
-    /// Its pathspecs. Without any, it acts on the whole worktree.
+    /// The pathspecs. Without any, the command acts on the whole worktree.
     pub(super) paths: Vec<String>,
-    /// Whether it takes only what is staged, as a plain commit does.
+    /// Whether the command affects only staged changes, as a plain commit does.
     pub(super) is_staged_only: bool,
 }
 
-/// Lists the commands of a line that starts in `cwd`. One that cannot be understood is left out.
+/// Lists the git commands in a line that runs in `cwd`. Commands that cannot be parsed are skipped.
 pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
     let parts = (line.len() <= MOST_BYTES && line.contains("git")).then(|| split(line)).flatten();
     let mut found = Vec::new();
@@ -150,7 +150,7 @@ struct Arguments<'a> {
     options: Vec<String>,
     /// The other words before `--`.
     operands: Vec<Option<&'a str>>,
-    /// The words after it.
+    /// The words after `--`.
     paths: Vec<Option<&'a str>>,
 }
 

@@ -1,4 +1,4 @@
-//! Asks git whether the work of a recorded edit is still there.
+//! Asks git whether a recorded edit is still uncommitted.
 //! Spec: §11 "Collisions"
 //!
 //! Hooks run outside the harness's sandbox, in a repository whose settings an agent may be rewriting. So only commands
@@ -17,7 +17,7 @@ use crate::workspace::{Checkout, is_object_id};
 
 /// How long all commands of one inspection may take.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// The paths of one command, which fit on a Windows command line.
+/// The maximum number of paths per command, so that they fit on a Windows command line.
 const PATHS_AT_ONCE: usize = 200;
 
 /// A file in a commit.
@@ -29,19 +29,19 @@ struct Blob {
 
 type Tree = BTreeMap<String, Blob>;
 
-/// One inspection, with one deadline. Its methods return `None` when git fails or is late.
+/// One inspection, with one deadline. Its methods return `None` when git fails or times out.
 #[derive(Debug)]
 pub struct Inspector {
     deadline: Instant,
     heads: BTreeMap<PathBuf, Option<String>>,
 }
 
-/// What became of the edits that a call may meet.
+/// The status of the edits that a call may collide with.
 #[derive(Debug, Default)]
 pub(crate) struct Verdict {
-    /// The ids of those that it meets.
+    /// The IDs of the edits that the call collides with.
     pub(crate) met: Vec<u64>,
-    /// The ids of those that were committed or undone.
+    /// The IDs of the edits that were committed or undone.
     pub(crate) ended: Vec<u64>,
 }
 
@@ -52,13 +52,13 @@ impl Inspector {
         Self::within(PATIENCE)
     }
 
-    /// Starts one that gives up after `patience`.
+    /// Starts an inspection that gives up after `patience`.
     #[must_use]
     pub fn within(patience: Duration) -> Self {
         Self { deadline: Instant::now() + patience, heads: BTreeMap::new() }
     }
 
-    /// Keeps the edits that are uncommitted, and those about which git cannot tell.
+    /// Keeps the edits that are uncommitted, and those whose status git cannot determine.
     pub fn retain_uncommitted(&mut self, edits: &mut Vec<Edit>) {
         let mut ended = BTreeSet::new();
         for (worktree, there) in by_worktree(edits.iter()) {
@@ -70,7 +70,7 @@ impl Inspector {
         edits.retain(|edit| !ended.contains(&edit.id));
     }
 
-    /// Finds out which of the edits a call really meets.
+    /// Determines which of the edits a call really collides with.
     pub(crate) fn judge(&mut self, intent: &Intent, edits: &[Edit]) -> Option<Verdict> {
         let own = Path::new(intent.change.worktree.as_str());
         let mut verdict = Verdict::default();
@@ -164,7 +164,8 @@ impl Inspector {
         Some(edits)
     }
 
-    /// Sorts one worktree's edits. One has ended if its file is ignored, equals `HEAD`'s, or a commit has changed it since.
+    /// Splits one worktree's edits into live and ended. An edit has ended if its file is ignored,
+    /// matches `HEAD`, or has been changed by a commit since.
     fn sort(&mut self, worktree: &Path, edits: &[&Edit]) -> Option<Verdict> {
         let head = self.head(worktree);
         let tree = self.tree(worktree, head.as_deref(), edits)?;
@@ -270,7 +271,7 @@ impl Inspector {
         Some(output.split_terminator(end).map(str::to_owned).collect())
     }
 
-    /// Runs git. Status 1 is no failure: it means that nothing was found.
+    /// Runs git. Exit status 1 counts as success, because it means that nothing was found.
     fn run(&self, folder: &Path, args: &[&str], input: &str) -> Option<String> {
         let is_late = || Instant::now() >= self.deadline;
         let git = Git::at(folder).until(Some(&is_late)).offline();

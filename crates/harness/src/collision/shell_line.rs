@@ -17,7 +17,7 @@ pub(super) enum Part {
     Command(Vec<Word>),
     /// The start of a subshell.
     Open,
-    /// Its end.
+    /// The end of a subshell.
     Close,
 }
 

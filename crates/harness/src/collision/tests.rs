@@ -86,7 +86,7 @@ struct Repository {
 }
 
 impl Repository {
-    /// Creates one whose first commit has `a` and `src/b`.
+    /// Creates a repository whose first commit has `a` and `src/b`.
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let root = real(folder.path()).unwrap().join("shop");
@@ -115,7 +115,7 @@ impl Repository {
         self.edits.push(Edit { id, agent: SessionName::parse("other").unwrap(), file, at: Ms(0) });
     }
 
-    /// Lists the paths of the edits that a call meets.
+    /// Lists the paths of the edits that a call collides with.
     fn meets(&self, tool: &str, input: Value) -> Vec<&str> {
         let [intent] = intents(HOOKS, &call(tool, input), &self.root).try_into().unwrap();
         let mut edits = self.edits.clone();

@@ -1,4 +1,4 @@
-//! Writes what a model is told about a collision.
+//! Formats collision messages for the model.
 //! Spec: §11 "Collisions"
 
 use std::path::Path;

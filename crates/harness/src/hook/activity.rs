@@ -1,4 +1,5 @@
-//! Tells the daemon which tool an agent runs, checks it for collisions, and waits for the person's answer to a permission prompt.
+//! Reports an agent's tool calls to the daemon, checks them for collisions, and waits for the
+//! person's answer to a permission prompt.
 //! Spec: §11 "Activity and approvals"
 
 use std::time::{Duration, Instant};
@@ -35,7 +36,7 @@ const BEFORE_TOOL: Duration = Duration::from_millis(200);
 const RESTART: Duration = Duration::from_secs(5);
 /// The most lines about collisions in one note.
 const MOST_LINES: usize = 5;
-/// The time between two looks at the harness's own dialog.
+/// The interval for polling the harness's own dialog.
 const TICK: Duration = Duration::from_millis(100);
 
 impl Hook<'_> {
@@ -100,7 +101,8 @@ impl Hook<'_> {
         }
         (!confirmed.is_empty() || !ended.is_empty()).then_some(())?;
 
-        // The daemon records the pass before the refusal is printed, so that no agent is refused twice.
+        // The daemon records the warning before the refusal is printed, so that no agent is refused
+        // twice.
         daemon.set_deadline(Instant::now() + BEFORE_TOOL);
         let confirm =
             ConfirmCollisions { key, confirmed: List::first(confirmed), ended: List::first(ended) };
@@ -166,7 +168,8 @@ impl Hook<'_> {
         })
     }
 
-    /// Lists a permission prompt, and prints the person's answer. Prints nothing after any failure.
+    /// Registers a permission prompt with the daemon, and prints the person's answer. Prints
+    /// nothing after any failure.
     pub(super) fn ask_person(
         &self,
         seat: &Found,
@@ -193,7 +196,8 @@ impl Hook<'_> {
         };
         if let Some(shows_dialog) = hooks.shows_dialog.filter(|_| !is_headless) {
             let seat = seat.clone();
-            // After a yes in its window the harness leaves the hook running, and the prompt would stay listed.
+            // After an approval in its own window, the harness leaves the hook running. Exit then,
+            // or the prompt would stay listed.
             std::thread::spawn(move || {
                 for awaited in [true, false] {
                     while shows_dialog(&seat) != Some(awaited) {
@@ -226,7 +230,7 @@ impl Hook<'_> {
                 Err(error) if error.code() == Code::DaemonUnavailable => {}
                 answer => return answer.ok(),
             }
-            // Without a dialog in view, the wait holds up the agent.
+            // If the harness shows no dialog meanwhile, waiting blocks the agent, so limit it.
             let back_by = if ask.dialog == Dialog::Meanwhile {
                 until
             } else {

@@ -1,4 +1,4 @@
-//! Finds the seat for which a hook speaks.
+//! Finds the seat that a hook acts for.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_client::Place;
@@ -8,7 +8,7 @@ use crate::seat::{self, Found, conversations};
 use crate::shown::look;
 use crate::table::Wake;
 
-/// Finds the seat of an event: that of a server beside this process, or of the worker above it.
+/// Finds an event's seat: that of a sibling server process, or of the worker above this process.
 pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Found> {
     let mut servers = seat::around(place);
     servers.retain(|seat| !seat.is_keepers());
@@ -16,7 +16,8 @@ pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Fou
     chosen.filter(|seat| !seat.record.is_worker).or_else(|| seat::worker::of_hook(place))
 }
 
-/// The seat that an event belongs to, of those whose servers the same harness runs. In doubt, none.
+/// Chooses an event's seat from those whose servers this harness runs. Returns `None` if it is
+/// ambiguous.
 pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> Option<Found> {
     if let Some(at) = seats.iter().position(|seat| seat.is_of(&event.conversation)) {
         return Some(seats.swap_remove(at));
@@ -32,7 +33,7 @@ pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> 
     };
     match (free.len(), taken.len(), begins) {
         (1, 0, _) | (1, _, Some(true)) => free.pop(),
-        // The process went on to another conversation.
+        // The process switched to another conversation.
         (0, 1, Some(false)) => taken.pop(),
         (0, 1, _) if harness.row().hooks.follows_prompts && event.moment.is_persons() => {
             taken.pop()

@@ -17,7 +17,7 @@ use crate::note::Note;
 use crate::note::long::{self, Bodies, Body};
 use crate::seat::Found;
 
-/// The daemon, and the session that a hook speaks for.
+/// A daemon connection and the session that a hook acts as.
 pub(super) struct Session<'a> {
     pub(super) daemon: Blocking,
     pub(super) seat: &'a Found,
@@ -35,12 +35,12 @@ impl<'a> Session<'a> {
         self.seat.record.key.clone()
     }
 
-    /// Fetches the messages of the entries that are shown whole.
+    /// Fetches the messages of the entries that are shown in full.
     pub(super) fn bodies<'e>(&mut self, entries: impl Iterator<Item = &'e NewsEntry>) -> Bodies {
         let mut bodies = Bodies::new();
         let mut bytes = 0;
         for entry in entries {
-            // Without its text an item is shown by its preview.
+            // If the text cannot be fetched, the item's preview is shown.
             let Some(body) = self.body(entry) else { continue };
             bytes += body.text.len();
             bodies.insert(entry.id(), body);
@@ -63,7 +63,8 @@ impl<'a> Session<'a> {
         Some(Body { text: message.text(), typed_in: message.typed_in() })
     }
 
-    /// Offers what a printed note shows, and `also`. Returns the mark that covers the offer.
+    /// Records the entries of a printed note, and those in `also`, as offered. Returns the mark
+    /// that covers the offer.
     pub(super) fn offer(&mut self, note: Note, also: Vec<Ulid>, mark: u64) -> Option<u64> {
         let Note { whole, pointers, mut ids, .. } = note;
         ids.extend(also);

@@ -34,15 +34,16 @@ use crate::table::Wake;
 use crate::turn::Turn;
 use crate::wake::RETRY;
 
-/// How often each reason holds a stop, until the person writes again.
+/// The maximum number of held stops for each reason, until the person writes again.
 const STEERS: u32 = 5;
 const ANSWERS: u32 = 3;
 const WORKERS: u32 = 20;
 /// The most steers, or messages and results of workers, that one held stop shows.
 const ITEMS: usize = 20;
-/// The longest single call of a wait. In between, the hook checks that its turn is still the last.
+/// The longest single call of a wait. Between calls, the hook checks that its turn is still the
+/// current one.
 const SLICE: Duration = Duration::from_secs(5);
-/// How long a wait outlasts the daemon.
+/// How long a wait continues while the daemon is down.
 const RESTART: Duration = Duration::from_secs(60);
 /// How long the agent's server may need to register again with a daemon that has restarted.
 const REJOIN: Duration = Duration::from_millis(2_500);
@@ -51,18 +52,18 @@ pub(super) const SLACK: Duration = Duration::from_secs(5);
 
 /// What a hook does after it has looked at the news.
 pub(super) enum Ending {
-    /// It exits.
+    /// Exit.
     Done,
-    /// It lets the turn end, and has the waiter start the next for a reminder.
+    /// Let the turn end, and have the waiter start a new one for a reminder.
     Wakes,
-    /// It waits for workers, while the conversation stays at this point.
+    /// Wait for workers, as long as the conversation stays at this turn state.
     Waits(Turn),
 }
 
 /// A stop's wait for workers.
 pub(super) struct Wait {
     pub(super) until: Instant,
-    /// Where the conversation was when the wait began; `None` before that.
+    /// The turn state when the wait began, or `None` before it begins.
     pub(super) since: Option<Turn>,
 }
 
@@ -82,7 +83,7 @@ enum Verdict {
     Steers(Vec<NewsEntry>),
     Answers(Vec<NewsEntry>),
     Workers(Vec<NewsEntry>),
-    /// These workers wait for approval, the last of them since this time.
+    /// These workers are waiting for approval. The time is when the latest began to wait.
     Stuck(Vec<SessionName>, Ms),
     Remind(Vec<InboxItem>),
     Wait,
@@ -153,7 +154,7 @@ impl Hook<'_> {
         Some(ended.remind).filter(|items| !items.is_empty())
     }
 
-    /// Prints a hold without text if a stop would be held or would wait.
+    /// Prints an empty hold if a stop at this point would be held or would wait.
     pub(super) fn foretell(
         &self,
         session: &mut Session<'_>,
@@ -191,7 +192,7 @@ impl Hook<'_> {
         }
         let hold =
             |note: &Note| (self.harness.row().hooks.hold)(&note.text, &note.lines.join("\n"));
-        // Print first: a hook that dies in between shows the same again.
+        // Print first, so that a hook that dies in between shows the same entries again.
         let mark = match note.filter(|note| print(&hold(note))) {
             Some(note) => {
                 self.turn(shown).held(self.harness, &self.event);
@@ -251,7 +252,7 @@ impl Hook<'_> {
             match self.speak(daemon.ok(), seat, wait, print, rng) {
                 Some(Ending::Done | Ending::Wakes) => return,
                 None if wait.left().is_zero() => return,
-                // The agent's own `workers wait` took the news, or the daemon went away.
+                // The agent's own `workers wait` consumed the news, or the daemon disconnected.
                 Some(Ending::Waits(_)) | None => std::thread::sleep(RETRY),
             }
         }
@@ -259,8 +260,8 @@ impl Hook<'_> {
         self.speak(None, seat, wait, print, rng);
     }
 
-    /// Blocks until there is news, no worker is left or the time is over, through restarts of the
-    /// daemon. Returns false when the stop no longer matters.
+    /// Blocks until there is news, no worker is left or the wait times out, surviving daemon
+    /// restarts. Returns false when the stop no longer matters.
     fn block<'s>(&self, session: &mut Option<Session<'s>>, seat: &'s Found, wait: &Wait) -> bool {
         let mut answered = Instant::now();
         let mut rejoined = Instant::now();
@@ -341,7 +342,7 @@ impl Session<'_> {
     }
 }
 
-/// Returns the values that are wanted, if `may` holds and there are any.
+/// Returns the values that match `is_wanted`, or `None` if `may` is false or none match.
 fn select<T: Clone>(may: bool, all: &[T], mut is_wanted: impl FnMut(&T) -> bool) -> Option<Vec<T>> {
     let wanted: Vec<T> = all.iter().filter(|it| may && is_wanted(it)).cloned().collect();
     (!wanted.is_empty()).then_some(wanted)

@@ -6,7 +6,7 @@ use messaging_core::peer_text::AFTER_STEER;
 use super::*;
 use crate::shown::Held;
 
-/// What the scripted daemon holds.
+/// The scripted daemon's state.
 #[derive(Default)]
 struct State {
     entries: Vec<Value>,
@@ -240,7 +240,7 @@ fn a_wait_outlasts_the_daemon_and_keeps_the_agent_busy() {
     state.lock().unwrap().script = vec![
         (Step::Result(outcome("news")), Some(hand_back(1, "done"))),
         (Step::HangUp, None),
-        // Somebody else took this news first.
+        // Another client consumed this news first.
         (Step::Result(outcome("news")), None),
         (Step::Result(outcome("timeout")), None),
     ];

@@ -1,5 +1,5 @@
-//! Writes the entries that are shown whole: words of the agent's person and of their other agents,
-//! requests of trusted senders, and results.
+//! Formats the entries that are shown in full: messages from the agent's person and their other
+//! agents, requests from trusted senders, and results.
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeMap;
@@ -27,13 +27,13 @@ pub(crate) type Bodies = BTreeMap<Ulid, Body>;
 
 /// The whole message of an inbox item.
 pub(crate) struct Body {
-    /// Untrusted.
+    /// The message text, which is untrusted.
     pub(crate) text: String,
     /// Where the agent's person typed it, if they did.
     pub(crate) typed_in: Option<TypedIn>,
 }
 
-/// Whether an entry is shown from its whole message, because its preview says too little.
+/// Whether an entry needs its full message, because the preview is not enough.
 pub(crate) fn needs_body(entry: &NewsEntry) -> bool {
     let NewsEntry::Item { item, from_terminal } = entry else { return false };
     let is_shown_whole = match class_of(item) {
@@ -91,8 +91,8 @@ impl<'a> Long<'a> {
         }
     }
 
-    /// Returns the entry's line, and whether it leaves nothing to read. A line longer than `room`
-    /// is cut with `may_cut`, and is otherwise `None`.
+    /// Returns the entry's line, and whether it is complete. A line longer than `room` is truncated
+    /// if `may_cut` is set, and otherwise gives `None`.
     pub(super) fn write(
         &self,
         room: usize,

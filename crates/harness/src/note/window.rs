@@ -1,4 +1,5 @@
-//! Writes the line that an agent's window shows its person for each entry. The model never gets it.
+//! Formats the line that the agent's window shows the person for each entry. The model never sees
+//! it.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::consent::ConsentClass;

@@ -2,8 +2,8 @@
 //! Spec: §8.2 "Sessions", §11 "Clients"
 //!
 //! Codex and OpenCode run one server for all conversations in a folder. The first conversation
-//! takes the server's own seat. Each further one gets a new seat beside it, made by whichever
-//! meets the conversation first: a hook or the server.
+//! takes the server's own seat. Each additional one gets a new seat, created by the hook or the
+//! server, whichever sees the conversation first.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -17,17 +17,17 @@ use crate::codex;
 use crate::input::Harness;
 use crate::shown::{Held, Shown, look};
 
-/// How long a hook that still runs for the seat's last conversation is waited for.
+/// How long to wait for a hook that is still running for the seat's previous conversation.
 const PATIENCE: Duration = Duration::from_millis(200);
 
 impl Seat {
-    /// The seat of one of this server's conversations, made if there is none.
+    /// Returns the seat of one of this server's conversations, creating it if needed.
     #[must_use]
     pub fn of_conversation(&self, conversation: &str) -> Option<Record> {
         claim(&Found::at(&self.path)?, conversation).map(|found| found.record)
     }
 
-    /// The seats of this server's further conversations.
+    /// Returns the seats of this server's additional conversations.
     #[must_use]
     pub fn further(&self) -> Vec<Record> {
         let seats = Found::at(&self.path).and_then(|first| of_server(&first)).unwrap_or_default();
@@ -42,7 +42,7 @@ impl Found {
     }
 }
 
-/// All seats of the server whose own seat is `first`, that one first.
+/// Returns all seats of the server whose own seat is `first`, starting with that one.
 fn of_server(first: &Found) -> Option<Vec<Found>> {
     let path = first.shown.with_extension("seat");
     let folder = path.parent()?;
@@ -55,7 +55,7 @@ fn of_server(first: &Found) -> Option<Vec<Found>> {
     Some(seats)
 }
 
-/// The seat of a conversation at the server whose own seat is `first`, made if there is none.
+/// Returns a conversation's seat at the server whose own seat is `first`, creating it if needed.
 pub(crate) fn claim(first: &Found, conversation: &str) -> Option<Found> {
     let _lock = lock(first.shown.parent()?)?;
     let mut seats = of_server(first)?;
@@ -103,7 +103,8 @@ fn bind(shown: &Path, conversation: Option<&str>) -> Option<()> {
     held.save().ok()
 }
 
-/// Frees the seat of a conversation that was closed. The server's own seat waits for the next one.
+/// Frees the seat of a closed conversation. The server's own seat is kept for the next
+/// conversation.
 pub(crate) fn release(seat: &Found) {
     match seat.record.beside {
         Some(_) => remove(&seat.shown),

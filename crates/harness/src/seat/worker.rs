@@ -101,8 +101,8 @@ pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Re
     (!workers.iter().any(has_joined)).then_some(worker)
 }
 
-/// Finds the worker for which this process, a hook, speaks. Every hook of one worker gets the same
-/// seat, so they share one memory whether or not a server has started.
+/// Finds the worker that this hook process acts for. All hooks of one worker get the same seat, so
+/// they share their state whether or not a server has started.
 pub(crate) fn of_hook(place: &Place) -> Option<Found> {
     match Family::mine() {
         Some(family) => of_hook_in(&folder::of(place)?, place, &family),

@@ -29,7 +29,8 @@ pub(super) const ROW: Row = Row {
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5).waiting(),
-            // A waiter from here outlasts Esc. One from `Stop` would count towards the limit of eight holds.
+            // A waiter started here survives Esc. One started from `Stop` would count towards the
+            // limit of eight holds.
             HookEvent::new("UserPromptSubmit", Kind::Prompt, 5).waiting(),
             HookEvent::new("PreToolUse", Kind::BeforeTool, 5).matching(EVERY_TOOL),
             HookEvent::new("PostToolUse", Kind::Tool, 5),
@@ -51,7 +52,7 @@ pub(super) const ROW: Row = Row {
                 "hookEventName": "PreToolUse", "permissionDecision": "ask", "permissionDecisionReason": question,
             }})
         }),
-        // It ignores the ninth hold in a row without a tool call.
+        // Claude Code ignores the ninth hold in a row without a tool call.
         may_ignore_hold: true,
         shows_dialog: Some(|seat| Some(Status::of(seat)?.status == "waiting")),
         keeps_interrupted_text: true,
@@ -137,7 +138,7 @@ impl Status {
     }
 }
 
-/// Whether it became idle after our last hook.
+/// Whether Claude Code became idle after our last hook.
 fn was_interrupted(seat: &Found, _: &Turn) -> bool {
     let look = || {
         let found = Status::of(seat)?;

@@ -39,7 +39,7 @@ pub(super) const ROW: Row = Row {
         dialog: Dialog::Afterwards,
         allows_escape: true,
         hold: |text, _| json!({"decision": "block", "reason": text}),
-        // It cuts the middle out of a longer text.
+        // Codex cuts the middle out of a longer text.
         hold_bytes: note::MOST_BYTES,
         shares_server: true,
         keeps_interrupted_text: true,

@@ -50,7 +50,7 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
     ]
 }
 
-/// Tells a stop from an interruption, and marks the events that take no text.
+/// Distinguishes a stop from an interruption, and marks the events that accept no text.
 fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     #[derive(Deserialize)]
     struct Stop {

@@ -29,7 +29,7 @@ pub(super) const ROW: Row = Row {
     targets,
     variables: &["GEMINI_CLI"],
     hooks: Hooks {
-        // Its time limits are in milliseconds.
+        // Gemini CLI's time limits are in milliseconds.
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5_000),
             HookEvent::new("BeforeAgent", Kind::Prompt, 5_000),
@@ -134,8 +134,8 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     Some(event)
 }
 
-/// Hashes the summary that starts a compressed conversation. `PreCompress` cannot tell of a
-/// compression, because it also runs when none follows.
+/// Hashes the summary that starts a compressed conversation. `PreCompress` is not a reliable
+/// signal, because it also runs when no compression follows.
 fn summary(input: &[u8]) -> Option<String> {
     let (_, rest) = str::from_utf8(input).ok()?.split_once("<state_snapshot>")?;
     let (summary, _) = rest.split_once("</state_snapshot>")?;

@@ -45,7 +45,8 @@ pub(super) const ROW: Row = Row {
         events: Flags { add: &["--format=json"], unless: &["--format"] },
         read: events::read,
         edits: Flags { add: &[], unless: &[] },
-        // A call that would ask ends the run without an answer. One that is denied does not.
+        // A call that needs approval would end the run without an answer, but a denied call does
+        // not.
         edits_variable: Some(("OPENCODE_PERMISSION", r#"{"external_directory":"deny"}"#)),
         commands: "It may edit files and run commands, without a sandbox, unless your OpenCode settings say otherwise.",
         resume: "--session",
@@ -61,7 +62,7 @@ fn folder(places: &Places) -> PathBuf {
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
     let file = |name: &str| scope.target(folder(places).join(name), name, Form::Opencode);
-    // It reads either; the one that exists is the person's.
+    // OpenCode reads either file, so use the one that the person already has.
     let commented = file("opencode.jsonc");
     let plain = file("opencode.json");
     let plugin = folder(places).join("plugins/messaging.js");

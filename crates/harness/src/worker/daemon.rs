@@ -11,14 +11,14 @@ use messaging_ipc::call::Call;
 use messaging_ipc::hello::Mismatch;
 use serde::{Deserialize, Serialize};
 
-/// The time between two tries to reach the daemon.
+/// The delay between attempts to reach the daemon.
 pub(super) const RETRY: Duration = Duration::from_secs(1);
 /// How long one call may take.
 pub(super) const CALL: Duration = Duration::from_secs(30);
-/// How long a command waits to start while the daemon is away.
+/// How long a command waits to start while the daemon is down.
 pub(super) const START_PATIENCE: Duration = Duration::from_secs(10);
 
-/// A [`Place`], as one process tells it to another.
+/// A [`Place`] in a form that can be passed to another process.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Daemon {
     pub(super) home: Option<PathBuf>,
@@ -51,7 +51,8 @@ impl Daemon {
         connection.call::<C>(params)
     }
 
-    /// Repeats a call every second while the daemon is away or failing, until its home is gone.
+    /// Retries a call every second while the daemon is down or failing, until `patience` runs out
+    /// or the home is gone.
     pub(super) fn call_until_answered<C: Call>(
         &self,
         params: &C::Params,

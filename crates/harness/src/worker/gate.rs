@@ -24,7 +24,7 @@ pub(super) const VARIABLE: &str = "MESSAGING_WORKER_GATE";
 /// A shell's exit status for a command that cannot be run.
 pub(super) const NOT_RUN: u8 = 126;
 
-/// What the gate needs beside its arguments.
+/// The gate's input, other than its arguments.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Order {
     pub(super) daemon: Daemon,
@@ -35,14 +35,15 @@ pub(super) struct Order {
 
 /// Runs the gate, and returns only if the command could not be started.
 ///
-/// Standard input is a pipe to the keeper. Its last line is the outcome. When the command runs it closes, or on Windows gets an empty line.
+/// Standard input is a pipe to the keeper, and the last line written to it is the outcome. When the
+/// command starts, the pipe closes, or on Windows gets an empty line.
 pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
     let Ok(keeper) = program::input_file() else {
         return NOT_RUN.into();
     };
     let tell =
         |outcome: Result<&Worker, &Refused>| writeln!(&keeper, "{}", serde_json::json!(outcome));
-    // Telling fails if the keeper is gone, and the command then does not run.
+    // If the keeper is gone, the write fails and the command does not run.
     let refused = match register()
         .and_then(|(worker, input)| Ok(tell(Ok(&worker)).map(|()| input)?))
     {
@@ -66,7 +67,7 @@ fn register() -> Result<(Worker, Stdio), Refused> {
     let text = std::env::var(VARIABLE).map_err(io::Error::other)?;
     let Order { daemon, start, input } = serde_json::from_str(&text).map_err(io::Error::from)?;
     let file = input.as_ref().map(std::fs::File::open).transpose()?;
-    // The keeper deletes it too, if it lives.
+    // The keeper also deletes the file, if it is still running.
     let _ = input.map(std::fs::remove_file);
     let started = daemon.call_until_answered::<WorkerStart>(&start, START_PATIENCE)?;
     Ok((started.worker, file.map_or_else(Stdio::null, Stdio::from)))

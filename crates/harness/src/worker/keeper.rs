@@ -30,11 +30,11 @@ use super::transcript::{self, EventReader, Transcript, lock};
 use super::worktree::{Claimed, Worktree};
 use super::{Job, Plan, Refused, Started, gate};
 
-/// How long the processes that a command leaves behind have, and how long its pipes are read on.
+/// How long a command's leftover processes get to exit, and how long its pipes are still read.
 const LINGER: Duration = Duration::from_secs(1);
 /// The time between two reports of new output.
 const REPORT_EVERY: Duration = Duration::from_millis(500);
-/// How long the result is kept while the daemon is away.
+/// How long the result is kept while the daemon is down.
 const DAY: Duration = Duration::from_secs(86_400);
 
 enum Event {
@@ -54,7 +54,7 @@ struct Keeper {
     transcript: Mutex<Transcript>,
 }
 
-/// Reads a plan, answers with one line, and stays until the result is stored.
+/// Reads a plan, responds with one line, and runs until the result is stored.
 pub(super) fn run() -> ExitCode {
     let (plan, worker) = match create() {
         Ok((plan, Spawned { worker, repeated: false })) => (plan, worker),
@@ -94,7 +94,7 @@ fn create() -> Result<(Plan, Spawned), Refused> {
 }
 
 fn answer(outcome: Result<Started, Refused>) {
-    // The worker goes on if its caller is gone.
+    // The worker continues even if its caller is gone.
     let _ = writeln!(io::stdout(), "{}", serde_json::json!(outcome));
 }
 
@@ -130,7 +130,7 @@ impl Keeper {
         );
         let (reason, status) = self.supervise(group, child, reader, events);
         commit(worktree);
-        // Before the name becomes free for another worker's seat.
+        // Drop the seat before the name becomes free for another worker.
         drop(seat);
         let exit = self.hand_back(reason, status);
         // The daemon now stops the workers below this one, which need time for their own commits.
@@ -151,7 +151,8 @@ impl Keeper {
         self.is_late() || self.is_abandoned.load(Ordering::SeqCst)
     }
 
-    /// Creates the worktree, or claims that of the worker that is resumed. Also returns notes for the person.
+    /// Creates the worktree, or claims the existing one of a resumed worker. Also returns notes for
+    /// the person.
     fn prepare(&self, plan: &Plan) -> io::Result<(Option<Claimed>, Vec<String>)> {
         let harness = match &plan.job {
             Job::Harness { preset, .. } => Some(preset.harness()),
@@ -181,7 +182,8 @@ impl Keeper {
         self.hand_back(reason, None)
     }
 
-    /// Waits for the order to stop, across restarts of the daemon. A deleted home is such an order.
+    /// Waits for a stop request, surviving daemon restarts. A deleted home counts as a stop
+    /// request.
     fn watch(&self) {
         let watch = Watch { keeper_key: self.key.clone() };
         while self

@@ -25,7 +25,7 @@ pub(super) struct Launched {
     pub(super) child: Child,
     pub(super) seat: WorkerSeat,
     pub(super) reader: Option<EventReader>,
-    /// Tells the person what the worker may do.
+    /// A note for the person about what the worker may do.
     pub(super) note: Option<&'static str>,
     /// The gate's answer.
     pub(super) outcome: Result<Worker, Refused>,
@@ -68,13 +68,13 @@ pub(super) fn launch(
     let order = Order { daemon, start, input: input.as_ref().map(|path| path.to_path_buf()) };
     command.env(gate::VARIABLE, serde_json::to_string(&order)?);
     let (group, child) = Group::spawn(&mut command)?;
-    // The pipe then ends when the gate becomes the command.
+    // Close our copy of the pipe, so that it ends when the gate becomes the command.
     drop(command);
     let lines = io::BufReader::new(started)
         .lines()
         .map_while(Result::ok)
         .take_while(|line| !line.is_empty());
-    // A gate that was killed says nothing, and the result will tell of the signal.
+    // A killed gate writes nothing. The worker's result will report the signal.
     let outcome = lines.last().and_then(|line| serde_json::from_str(&line).ok());
     let outcome = outcome.unwrap_or_else(|| Ok(worker.clone()));
     Ok(Launched { group, child, seat, reader: invocation.reader, note: invocation.note, outcome })

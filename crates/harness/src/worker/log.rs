@@ -14,7 +14,7 @@ use crate::folder;
 
 /// The size limit of a log.
 const LOG_BYTES: usize = 8 << 20;
-/// The longest text that waits for its line or its private key to end.
+/// The most text that is buffered while waiting for the end of a line or a private key.
 const PENDING_BYTES: usize = 65_536;
 /// How long a log is kept after its last line.
 const KEPT: Duration = Duration::from_secs(30 * 86_400);
@@ -85,7 +85,7 @@ impl Log {
         }
     }
 
-    /// Writes what still waits.
+    /// Writes the remaining buffered text.
     pub(super) fn flush(&mut self) {
         for stream in [Stream::Output, Stream::Errors] {
             self.end_line(stream);

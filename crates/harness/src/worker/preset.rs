@@ -56,7 +56,7 @@ impl Preset {
         self.harness().row().command
     }
 
-    /// Builds its command line. `extra` are the caller's arguments.
+    /// Builds the preset's command line. `extra` are the caller's arguments.
     pub(super) fn invocation(
         self,
         extra: Vec<OsString>,
@@ -69,7 +69,8 @@ impl Preset {
         let mut argv = vec![OsString::from(self.program())];
         argv.extend(command.head.iter().map(OsString::from));
         argv.extend(extra);
-        // Our options end a list of the caller's, such as Codex's `-i FILE...`.
+        // Our options come afterwards, to terminate a variadic option of the caller's, such as
+        // Codex's `-i FILE...`.
         argv.extend(command.events.add.iter().filter(|_| prints_events).map(OsString::from));
         argv.extend(command.edits.add.iter().filter(|_| allows_edits).map(OsString::from));
         argv.extend(resume.into_iter().flat_map(|id| [command.resume.into(), id.into()]));
@@ -110,19 +111,20 @@ impl Preset {
     }
 }
 
-/// A worker's command line, and what follows from it.
+/// A worker's command line and the settings that depend on it.
 #[derive(Debug, Default)]
 pub(super) struct Invocation {
     pub(super) argv: Vec<OsString>,
     pub(super) variable: Option<(&'static str, &'static str)>,
-    /// Reads its output. `None` for plain text, or a format that the caller chose.
+    /// The parser for the worker's output. `None` for plain text, or a format that the caller
+    /// chose.
     pub(super) reader: Option<EventReader>,
-    /// Tells the person what it may do.
+    /// A note for the person about what the worker may do.
     pub(super) note: Option<&'static str>,
 }
 
 impl Flags {
-    /// Whether the caller's arguments leave room for these.
+    /// Whether these flags should be added, because none of the caller's arguments overrides them.
     fn apply_to(&self, extra: &[OsString]) -> bool {
         let sets = |argument: &str, name: &str| {
             // A short option may be joined to its value.

@@ -19,7 +19,7 @@ pub(crate) fn end(group: Group, grace: Duration) {
     }
 }
 
-/// Waits for a condition. Returns false if the time is over first.
+/// Waits for a condition. Returns false on timeout.
 pub(super) fn until(within: Duration, mut holds: impl FnMut() -> bool) -> bool {
     let deadline = Instant::now() + within;
     while !holds() {

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 
 use messaging_core::output;
 
-/// The raw bytes that are kept. Escape sequences and progress lines make them shrink when cleaned.
+/// The number of raw bytes kept. It exceeds the result limit because cleaning removes escape
+/// sequences and progress lines.
 const RAW_BYTES: usize = 4 * output::RESULT_BYTES;
 
 /// The last bytes of a stream.

@@ -14,7 +14,7 @@ use super::tail::Tail;
 
 /// The longest event that is read. A longer one holds a large file, and is skipped.
 const EVENT_BYTES: u64 = 8 << 20;
-/// The most tool calls that wait for their result.
+/// The maximum number of pending tool calls that are tracked.
 const OPEN_CALLS: usize = 1_000;
 
 /// Reads one line of a harness's JSON output. An error skips the line.
@@ -28,7 +28,7 @@ pub(crate) enum CallEnd {
     Refused,
 }
 
-/// All that a worker has printed, in bounded memory.
+/// A worker's output, in bounded memory.
 #[derive(Debug, Default)]
 pub(crate) struct Transcript {
     /// A command's standard output, or a model's text.
@@ -74,7 +74,7 @@ impl Transcript {
         }
     }
 
-    /// Records a call's end. Only the first one counts.
+    /// Records a call's end. Repeated ends of the same call are ignored.
     pub(crate) fn end_call(&mut self, id: &str, end: CallEnd) {
         let Some(call) = self.calls.remove(id) else { return };
         let (list, word) = match end {
@@ -122,7 +122,8 @@ pub(super) fn read_text(mut pipe: impl Read, stream: Stream, transcript: &Mutex<
     }
 }
 
-/// Reads a stream of JSON events to its end. A line that is no object counts as plain output.
+/// Reads a stream of JSON events to its end. A line that is not a JSON object counts as plain
+/// output.
 pub(super) fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mutex<Transcript>) {
     let mut pipe = BufReader::new(pipe);
     let mut line = Vec::new();
@@ -130,7 +131,7 @@ pub(super) fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mut
         if read as u64 == EVENT_BYTES && !line.ends_with(b"\n") {
             let _ = pipe.skip_until(b'\n');
         } else if line.starts_with(b"{") {
-            // Formats move, and an unknown event is no reason to lose the rest.
+            // Formats change, so skip an unknown event and keep reading.
             let _ = reader(&line, &mut lock(transcript));
         } else {
             lock(transcript).push(Stream::Output, &line);

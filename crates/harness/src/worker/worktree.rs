@@ -1,4 +1,4 @@
-//! A worker's git worktree: where it is, and the facts from before the worker ran.
+//! A worker's git worktree: its location, and the repository's state before the worker ran.
 //! Spec: §11 "Workers"
 //!
 //! The worker controlled the folder, so nothing in it is trusted. The repository is found through the
@@ -42,13 +42,13 @@ pub struct Worktree {
 /// The state of the repository when a worktree was created.
 #[derive(Debug, Serialize, Deserialize)]
 struct Origin {
-    /// The commit that it started from.
+    /// The commit that the worktree started from.
     base: String,
     /// The branches that existed. The keeper neither moves nor deletes them.
     branches: BTreeSet<String>,
     /// The person's own filters.
     programs: Programs,
-    /// The files that were copied into it, each with a stamp that a write changes.
+    /// The files copied into the worktree, each with a stamp that changes on a write.
     copied: BTreeMap<String, [i64; 4]>,
 }
 
@@ -60,17 +60,18 @@ impl Origin {
     }
 }
 
-/// A worktree that no other process of ours works on, until this is dropped.
+/// A worktree that is locked against our other processes until this is dropped.
 #[derive(Debug)]
 pub(super) struct Claimed {
     pub(super) worktree: Worktree,
-    /// Read before the worker runs, which could rewrite its file.
+    /// Read before the worker runs, because the worker could rewrite the file.
     origin: Origin,
     _lock: Locked,
 }
 
 impl Worktree {
-    /// Finds the worktree that holds a worker's folder. `None` if there is none, or it was removed.
+    /// Finds the worktree that contains a worker's folder. Returns `None` if there is none, or it
+    /// was removed.
     #[must_use]
     pub fn containing(folder: &Path) -> Option<Self> {
         let mut nested =
@@ -110,7 +111,7 @@ impl Worktree {
         format!("{BRANCH_PREFIX}{}", self.id)
     }
 
-    /// Its `HEAD`, as the person's checkout names it.
+    /// Returns the worktree's `HEAD` reference, as seen from the person's checkout.
     fn head(&self) -> String {
         format!("worktrees/{}/HEAD", self.id)
     }
@@ -136,7 +137,8 @@ impl Worktree {
         Some((NAME, format!("{inherited} {setting}").trim().to_owned()))
     }
 
-    /// Reads its origin, or reconstructs that of an earlier version's worktree.
+    /// Reads the worktree's origin, or reconstructs it for a worktree created by an earlier
+    /// version.
     fn origin(&self) -> io::Result<Origin> {
         if let Ok(text) = fs::read(self.origin_file()) {
             return Ok(serde_json::from_slice(&text)?);
@@ -145,7 +147,7 @@ impl Worktree {
         Origin::read_now(&git, git.run(["merge-base", "HEAD", &self.head()])?)
     }
 
-    /// Errors: a worker runs in it.
+    /// Locks the worktree. Errors: a worker is running in it.
     fn lock(&self) -> io::Result<Locked> {
         Locked::open(&self.git_dir().join("messaging.lock")).map_err(|error| match error {
             TryLockError::WouldBlock => {
@@ -155,12 +157,14 @@ impl Worktree {
         })
     }
 
-    /// Errors: a worker runs in it, or its origin cannot be read.
+    /// Locks the worktree and reads its origin. Errors: a worker is running in it, or the origin
+    /// cannot be read.
     pub(super) fn claim(&self) -> io::Result<Claimed> {
         Ok(Claimed { _lock: self.lock()?, origin: self.origin()?, worktree: self.clone() })
     }
 
-    /// Returns git for its files, which runs nothing that was configured after its creation.
+    /// Returns a git runner for the worktree that runs no program configured after the worktree was
+    /// created.
     fn git<'a>(&self, origin: &Origin, cancel: Option<Cancel<'a>>) -> io::Result<Git<'a>> {
         if !files::real(&self.path).is_ok_and(|real| real == self.path) {
             return Err(io::Error::other("its folder was removed, or replaced by a link"));
@@ -169,7 +173,8 @@ impl Worktree {
         git.with_variable("GIT_WORK_TREE", &self.path).trusting(&origin.programs, &self.checkout)
     }
 
-    /// Waits until no other process of ours adds or removes a worktree. Git's own steps for that race.
+    /// Waits until none of our other processes is adding or removing a worktree, because git's own
+    /// steps for that are racy.
     fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<Locked> {
         loop {
             match Locked::take(files::folder_lock(&self.common)?) {
@@ -181,7 +186,8 @@ impl Worktree {
         }
     }
 
-    /// Deletes its folder, its entry in the repository and these branches, whatever they hold.
+    /// Deletes the worktree's folder, its entry in the repository and these branches, even with
+    /// unmerged work.
     fn delete(&self, branches: &[String]) -> io::Result<()> {
         let remove = |folder: &Path| match fs::remove_dir_all(folder) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -193,7 +199,7 @@ impl Worktree {
         let _lock = self.lock_repository(&|| false)?;
         remove(&self.git_dir())?;
         let git = Git::at(&self.checkout);
-        // Git refuses a branch that the person has checked out since.
+        // Git refuses to delete a branch that the person has since checked out.
         for branch in
             branches.iter().filter(|it| git.resolve(&format!("refs/heads/{it}")).is_some())
         {

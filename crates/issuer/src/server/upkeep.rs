@@ -1,4 +1,4 @@
-//! What an issuer does for its operator: readiness, metrics, watching the provider, and the backup.
+//! The issuer's operational tasks: readiness, metrics, provider monitoring and backups.
 //! Spec: §15.2
 
 use std::convert::Infallible;
@@ -17,12 +17,13 @@ use super::{Issuer, State, callback, with};
 use crate::oidc::Provider;
 use crate::{Answer, http};
 
-/// Between two looks at a provider that answers.
+/// The interval between checks of a reachable provider.
 const PROVIDER_UP: Duration = Duration::from_secs(60);
-/// Between two looks at one that does not, and between two looks for changes to back up.
+/// The interval between checks of an unreachable provider, and between checks for changes to back
+/// up.
 const SOON: Duration = Duration::from_secs(2);
 
-/// What happened since the start.
+/// Counters and status since startup.
 #[derive(Default)]
 pub(super) struct Counts {
     pub(super) signed_in: u64,

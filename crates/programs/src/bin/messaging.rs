@@ -1,4 +1,4 @@
-//! The program `messaging`, and under another name any of the four.
+//! The `messaging` executable. Under another name it runs as any of the four programs.
 
 use std::process::ExitCode;
 

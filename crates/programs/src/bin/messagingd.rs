@@ -1,4 +1,4 @@
-//! The program `messagingd`, and under another name any of the four.
+//! The `messagingd` executable. Under another name it runs as any of the four programs.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! A log file that stays small and private: it is renamed away when full, and the oldest goes.
+//! A private log file with size-based rotation. The oldest file is deleted.
 //! Spec: §8.1
 
 use std::ffi::OsString;
@@ -6,12 +6,12 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// A file is renamed away before it would pass this many bytes.
+/// The size limit of one file, in bytes.
 const MAX_BYTES: u64 = 10 * 1024 * 1024;
-/// So many old files are kept: `<path>.1` is the youngest.
+/// The number of old files to keep. `<path>.1` is the newest.
 const KEPT: u32 = 5;
 
-/// The open file and what it holds.
+/// The open log file and its size.
 pub(super) struct RotatingFile {
     path: PathBuf,
     /// `None` after a rotation that could not open the next file; the next write tries again.
@@ -41,7 +41,7 @@ impl RotatingFile {
 }
 
 impl Write for RotatingFile {
-    /// Takes a whole line: a line never spans two files.
+    /// Writes one whole line, so that a line never spans two files.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let length = u64::try_from(line.len()).unwrap_or(u64::MAX);
         if self.bytes > 0 && self.bytes.saturating_add(length) > self.max_bytes {
@@ -78,7 +78,7 @@ fn rename_if_there(from: &Path, to: &Path) -> io::Result<()> {
     }
 }
 
-/// Opens for appending; the file is made, or made again, readable to its owner alone.
+/// Opens a file for appending, and makes it readable only by its owner, even if it already exists.
 fn open_private(path: &Path) -> io::Result<File> {
     let file = crate::files::private().append(true).open(path)?;
     crate::access::permissions(0o600).map_or(Ok(()), |mode| file.set_permissions(mode))?;

@@ -1,15 +1,16 @@
-//! Judges a Windows access list by its entries.
+//! Classifies the privacy of a Windows access list from its entries.
 //! Spec: §8.1 "Windows"
 
 pub(super) const SYSTEM: &str = "S-1-5-18";
 pub(super) const ADMINISTRATORS: &str = "S-1-5-32-544";
-/// An entry for it replaces the owner's implicit right to change the list.
+/// An entry for this SID replaces the owner's implicit right to change the list.
 const OWNER_RIGHTS: &str = "S-1-3-4";
 
-/// Write or append data (add a file or a folder), write extended attributes, delete a child, write attributes, `DELETE`,
-/// `WRITE_DAC`, `WRITE_OWNER`, `GENERIC_ALL` and `GENERIC_WRITE`.
+/// The rights that count as writing: write or append data (add a file or a folder), write extended
+/// attributes, delete a child, write attributes, `DELETE`, `WRITE_DAC`, `WRITE_OWNER`,
+/// `GENERIC_ALL` and `GENERIC_WRITE`.
 const WRITES: u32 = 0x2 | 0x4 | 0x10 | 0x40 | 0x100 | 0x1_0000 | 0x4_0000 | 0x8_0000 | 0x5000_0000;
-/// Read data (list a folder), `GENERIC_ALL` and `GENERIC_READ`.
+/// The rights that count as reading: read data (list a folder), `GENERIC_ALL` and `GENERIC_READ`.
 const READS: u32 = 0x1 | 0x9000_0000;
 const INHERIT_ONLY: u8 = 0x8;
 /// The four kinds of deny entry. They are ignored, because they never add a right.
@@ -18,20 +19,20 @@ const DENIES: [u8; 4] = [1, 6, 10, 12];
 /// One entry: its type, its flags, and its rights and identifier if it could be read.
 pub(super) type Entry<'a> = (u8, u8, Option<(u32, &'a str)>);
 
-/// What those who are not trusted may do, from the worst to the best.
+/// The access that untrusted users have, from the most to the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Privacy {
-    /// Somebody else may write.
+    /// Another user may write.
     Open,
-    /// Nobody else may write, but the owner may change the list, and may be another user.
+    /// No other user may write, but the owner may change the list and could be another user.
     Loose,
-    /// Private as §8.1 says, but somebody else may read it, or inherits a right below it.
+    /// Private as §8.1 defines it, but another user may read it or inherits a right below it.
     Readable,
-    /// Nobody else may read or write.
+    /// No other user may read or write.
     Closed,
 }
 
-/// Judges a list. `None` is an object without one.
+/// Classifies an access list. `None` means that the object has no list.
 pub(super) fn judge(entries: Option<&[Entry<'_>]>, trusted: &[&str]) -> Privacy {
     let Some(entries) = entries else { return Privacy::Open };
     let mut worst = Privacy::Closed;

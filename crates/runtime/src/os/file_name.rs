@@ -1,12 +1,13 @@
-//! Makes a name that somebody else chose a plain file name on Windows.
+//! Sanitizes an untrusted name into a plain Windows file name.
 //! Spec: §6.10
 
-/// Replaces what Windows forbids or drops by `_`, and puts `_` before the name of a device.
+/// Replaces characters that Windows forbids or strips with `_`, and prefixes reserved device names
+/// with `_`.
 pub(super) fn plain(name: &str) -> String {
     let kept = name.trim_end_matches(['.', ' ']);
     let is_forbidden = |c: char| c < ' ' || r#"<>:"/\|?*"#.contains(c);
     let plain = kept.replace(is_forbidden, "_") + &"_".repeat(name.len() - kept.len());
-    // A device stays one with any extension.
+    // A device name is reserved with any extension.
     let stem = plain.split('.').next().unwrap_or_default().trim_end().to_ascii_uppercase();
     let number = stem.strip_prefix("COM").or(stem.strip_prefix("LPT")).unwrap_or_default();
     let is_device = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"].contains(&&*stem)

@@ -1,4 +1,5 @@
-//! Finds what the batch file of an npm command starts. A batch file cannot pass on an argument with a line break, as a prompt has.
+//! Finds the program that an npm batch shim starts. The shim is bypassed because a batch file
+//! cannot pass on an argument with a line break, such as a prompt.
 //! Spec: §11 "Workers"
 
 /// Returns the file that the shim runs, relative to its folder, and whether it runs it with `node`.

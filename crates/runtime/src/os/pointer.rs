@@ -6,7 +6,7 @@ use messaging_core::random::{self, Random};
 use serde::{Deserialize, Serialize};
 
 const PREFIX: &str = r"\\.\pipe\messaging-";
-/// The longest file that is read.
+/// The maximum size of a pointer file.
 pub(super) const BYTES: usize = 256;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,13 +17,14 @@ pub(super) struct Pointer {
 }
 
 impl Pointer {
-    /// Chooses a name that nobody can guess, because any user can create any pipe.
+    /// Chooses an unguessable pipe name, because any user can create any pipe.
     pub(super) fn fresh(tier: &str, pid: u32, rng: &mut impl Random) -> Self {
         let number = u128::from_be_bytes(random::bytes(rng));
         Self { pipe: format!("{PREFIX}{number:032x}-{tier}"), pid }
     }
 
-    /// Reads exactly what [`fresh`](Self::fresh) makes, so that a pointer cannot lead to another machine, file or tier.
+    /// Parses a pointer. Accepts only names that [`fresh`](Self::fresh) could produce, so that a
+    /// pointer cannot lead to another computer, file or tier.
     pub(super) fn parse(bytes: &[u8], tier: &str) -> Option<Self> {
         let value = json::parse(bytes, BYTES).ok().filter(serde_json::Value::is_object)?;
         let pointer: Self = serde_json::from_value(value).ok()?;

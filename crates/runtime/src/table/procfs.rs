@@ -11,7 +11,8 @@ use super::{Entry, System, Table, Usage};
 use crate::family::Process;
 
 impl Table for System {
-    /// Start times count from the boot, and each container has its own ids.
+    /// Combines the boot id and the pid namespace, because start times count from the boot and each
+    /// container has its own ids.
     fn world(&self) -> Option<String> {
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
         let container = fs::read_link("/proc/self/ns/pid").ok()?;
@@ -23,7 +24,8 @@ impl Table for System {
         entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
     }
 
-    /// A sandbox may mount a `/proc` in which this process has another id.
+    /// Reads `/proc/self`, because a sandbox may mount a `/proc` in which this process has another
+    /// id.
     fn own_entry(&self) -> Option<Entry> {
         stat("self")
     }
@@ -98,19 +100,20 @@ fn stat(who: &str) -> Option<Entry> {
     parse(&String::from_utf8_lossy(line.get(..read)?))
 }
 
-/// 52 numbers of at most 20 digits, and a name of at most 64 bytes.
+/// Enough for a `stat` line: 52 numbers of at most 20 digits, and a name of at most 64 bytes.
 const LINE_BYTES: usize = 2_048;
 
 fn parse(text: &str) -> Option<Entry> {
     let (pid, rest) = text.split_once(" (")?;
-    // A program's name may hold anything, parentheses too.
+    // A program's name may contain any character, including parentheses.
     let (name, rest) = rest.rsplit_once(')')?;
     let mut fields = rest.split_ascii_whitespace();
     let is_zombie = matches!(fields.next()?, "Z" | "X" | "x");
     let parent = fields.next()?.parse().ok()?;
     let group = fields.next()?.parse().ok()?;
     let session = fields.next()?.parse().ok()?;
-    // The 22nd field of the whole line; four of those after the name were taken.
+    // The start time is the 22nd field of the line. Four fields after the name are already
+    // consumed.
     let start = fields.nth(15)?.parse().ok()?;
     let process = Process { pid: pid.parse().ok()?, start };
     Some(Entry { process, parent, group, session, name: name.to_owned(), is_zombie })

@@ -33,7 +33,8 @@ impl Table for System {
     fn entry(&self, pid: u32) -> Option<Entry> {
         let process = Open::open(pid).ok()?;
         let start = process.start().ok()?;
-        // A process keeps the id of a parent that has ended, and a younger one may have it by now.
+        // A process keeps its parent's id after the parent has ended, and a newer process may have
+        // reused that id.
         let is_older =
             |id: &u32| Open::open(*id).and_then(|it| it.start()).is_ok_and(|at| at <= start);
         let name = process
@@ -41,7 +42,7 @@ impl Table for System {
             .ok()
             .and_then(|file| Some(file.file_stem()?.to_str()?.to_lowercase()));
         Some(Entry {
-            // Microseconds, because JSON's numbers end at 2^53.
+            // Microseconds, because JSON numbers are exact only up to 2^53.
             process: Process { pid, start: start.saturating_sub(UNIX_EPOCH) / 10 },
             parent: process.parent().filter(is_older).unwrap_or(0),
             session: 0,
@@ -66,7 +67,8 @@ impl Table for System {
         None
     }
 
-    /// Windows does not tell, so only its arguments show that a harness runs without a terminal.
+    /// Always true, because Windows does not report it. Only a harness's arguments show that it
+    /// runs without a terminal.
     fn reads_terminal(&self, _: u32) -> bool {
         true
     }

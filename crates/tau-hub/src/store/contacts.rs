@@ -19,15 +19,15 @@ pub struct Contact {
     pub address: Address,
     /// The display name that it chose.
     pub name: PeerText,
-    /// How it stands to this tau.
+    /// The contact's state.
     pub state: State,
-    /// The introduction of its request.
+    /// The introduction in its contact request.
     pub note: PeerText,
     /// Its stored signing key. A blocked stranger has none.
     pub sign_key: Option<Key>,
     /// Its stored box key.
     pub box_key: Option<Key>,
-    /// Whether an envelope has failed under the stored keys.
+    /// Whether an envelope has failed verification under the stored keys.
     pub key_changed: bool,
     /// The name of its guest in the daemon.
     pub session: String,

@@ -11,7 +11,7 @@ use super::{decode, decode_all, encode};
 
 const ENTRIES: i64 = 500;
 
-/// Which way an envelope went.
+/// The direction of an envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Direction {
@@ -36,7 +36,7 @@ pub(crate) struct Place {
 pub struct Entry {
     /// When it was handled or queued, in Unix seconds.
     pub ts: i64,
-    /// Which way it went.
+    /// Whether it was received or sent.
     pub direction: Direction,
     /// The other tau.
     pub address: Address,
@@ -56,7 +56,7 @@ pub struct Entry {
     /// The sub-tau of theirs that received or wrote it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_sub: Option<Sub>,
-    /// How far a sent envelope got.
+    /// The delivery stage of a sent envelope.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stage: Option<Stage>,
 }
@@ -155,7 +155,8 @@ pub(crate) fn find(
     data.as_deref().map(decode).transpose()
 }
 
-/// Sets a sent envelope's stage. `replied` is final, because a reply can overtake the answer to the post.
+/// Sets a sent envelope's stage. `replied` is final, because a reply can arrive before the response
+/// to the post.
 pub(crate) fn set_stage(
     tx: &mut Tx<'_>,
     address: &Address,
@@ -167,8 +168,8 @@ pub(crate) fn set_stage(
     tx.execute(sql, [address.as_str(), id.as_str(), stage.as_str()]).map(drop)
 }
 
-/// Lists the texts that the answerer of message number `seq` has exchanged with its sender. Later messages are left out,
-/// because each gets its own turn.
+/// Lists the texts exchanged between the sender of message `seq` and the tau or sub-tau that
+/// answers it. Later incoming messages are omitted, because each gets its own turn.
 pub(crate) fn history(
     view: &View<'_>,
     message: &Entry,

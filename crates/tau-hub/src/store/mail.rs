@@ -1,4 +1,5 @@
-//! Links the daemon's mail to tau's envelopes: what was *filed* for a session, and what was *taken* from a guest's inbox.
+//! Links the daemon's mail to tau envelopes. Mail is *filed* when delivered to a session, and
+//! *taken* when read from a guest's inbox.
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
@@ -9,20 +10,20 @@ use messaging_tau::{Address, Id};
 use super::log::Entry;
 use super::{decode, encode};
 
-/// How long a link is kept. Older mail cannot be answered, and is not taken any more.
+/// How long a link is kept. Older mail cannot be answered and is no longer processed.
 pub(crate) const KEPT_MS: u64 = 30 * 86_400_000;
 
-/// What a taken mail became.
+/// The outcome of a taken mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// The first envelope of a thread.
     First,
     Reply,
-    /// Nothing: it was refused, or was `[no reply]`.
+    /// Not sent, because it was refused or was `[no reply]`.
     Unsent,
 }
 
-/// Records that a message became the mail `mail`. Its text is not kept again.
+/// Records that a message was delivered as the mail `mail`, without a second copy of its text.
 pub(crate) fn file(
     tx: &mut Tx<'_>,
     mail: Ulid,
@@ -37,7 +38,7 @@ pub(crate) fn file(
     .map(drop)
 }
 
-/// Finds the contact's message behind a mail.
+/// Finds the contact's message that was delivered as `mail`.
 pub(crate) fn filed(
     view: &View<'_>,
     address: &Address,
@@ -113,7 +114,8 @@ pub(crate) fn mark_told(tx: &mut Tx<'_>, mail: Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE taken SET relayed = 0 WHERE mail = ?1", [mail.as_str()]).map(drop)
 }
 
-/// Deletes old links. A taken one outlives the time in which its mail would be taken again.
+/// Deletes old links. Links of taken mail are kept longer, so that the mail cannot be processed
+/// twice.
 pub(crate) fn sweep(tx: &mut Tx<'_>, now: Ms) -> Result<(), StoreError> {
     tx.execute("DELETE FROM filed WHERE at < ?1", [now.minus(KEPT_MS).as_i64()])?;
     tx.execute("DELETE FROM taken WHERE at < ?1", [now.minus(2 * KEPT_MS).as_i64()]).map(drop)

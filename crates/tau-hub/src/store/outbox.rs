@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 use super::log::Place;
 use super::{decode_all, encode};
 
-/// An envelope before it is sealed. Each try seals it again.
+/// An envelope before it is sealed. Each attempt seals it again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Outgoing {
     pub(crate) address: Address,
     pub(crate) box_key: Key,
     pub(crate) place: Place,
     pub(crate) content: Content,
-    /// The session that is told of a final failure; the person's mailbox if there is none.
+    /// The session to notify of a final failure. `None` means the person's mailbox.
     pub(crate) author: Option<SessionName>,
     pub(crate) queued_at: Ms,
     pub(crate) tries: u32,

@@ -1,4 +1,5 @@
-//! Work that a received envelope left: mail to file, turns to run, and requests to check. Each kind is done in order for each contact.
+//! The queue of work caused by received envelopes: mail to deliver, turns to run and requests to
+//! check. Each kind runs in order per contact.
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
@@ -15,16 +16,16 @@ use super::{decode_all, encode};
 pub(crate) trait Work: Serialize + DeserializeOwned {
     const KIND: &str;
 
-    /// Returns the contact in whose order it is done. The hub's own notices have none.
+    /// Returns the contact whose queue orders this work. The hub's own notices have none.
     fn contact(&self) -> Option<&Address>;
 }
 
-/// Mail that is to be filed in the daemon.
+/// Mail to deliver through the daemon.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Mail {
-    /// With `attempt`, the daemon's idempotency key.
+    /// Together with `attempt`, forms the daemon's idempotency key.
     pub(crate) key: Id,
-    /// Goes up after a refusal, because the daemon remembers the refusal under the key.
+    /// Incremented after a refusal, because the daemon remembers the refusal under the key.
     pub(crate) attempt: u32,
     pub(crate) about: About,
     /// The recipient; the person's mailbox if there is none.
@@ -34,7 +35,7 @@ pub(crate) struct Mail {
     pub(crate) reply_to: Option<Ulid>,
 }
 
-/// What a mail says.
+/// The content of a mail.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum About {
@@ -97,7 +98,7 @@ pub(crate) fn push<W: Work>(tx: &mut Tx<'_>, work: &W) -> Result<(), StoreError>
     .map(drop)
 }
 
-/// Queues a mail of the hub's own, for a session or else for the person.
+/// Queues a notice from the hub, for a session or else for the person.
 pub(crate) fn tell(
     tx: &mut Tx<'_>,
     session: Option<SessionName>,

@@ -11,13 +11,13 @@ use crate::content::Wanted;
 use crate::overview::Overview;
 use crate::words;
 
-/// Where the interface runs.
+/// The environment that the interface runs in.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Surroundings {
     pub(crate) folder: PathBuf,
     /// The installed harnesses. A new worker runs the first.
     pub(crate) harnesses: Vec<Preset>,
-    /// The socket of its tmux server.
+    /// The socket of the tmux server that the interface runs in.
     pub(crate) tmux: Option<String>,
 }
 

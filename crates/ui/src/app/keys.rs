@@ -117,7 +117,7 @@ impl App {
         }
     }
 
-    /// Asks for one more page when the top of a conversation is reached.
+    /// Requests one more page when the top of a conversation is reached.
     fn load_older(&mut self) {
         let has_more = matches!(
             self.loaded(),
@@ -206,7 +206,7 @@ impl App {
             (Some(Typed::Line(text)), Purpose::Write(to)) => {
                 self.acts.push(Act::Send(to, text));
                 self.pane.scroll(isize::MAX);
-                // The box stays open, or the next words would be taken for keys.
+                // Keep the box open, or further typing would be treated as shortcuts.
                 return;
             }
             (Some(Typed::Line(text)), Purpose::Search) => {

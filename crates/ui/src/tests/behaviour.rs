@@ -46,15 +46,15 @@ fn each_answer_needs_its_sentence_on_the_screen_first() {
 
 #[test]
 fn an_arriving_request_never_takes_a_key() {
-    // It arrives above the selected one, which stays selected.
+    // A new request arrives above the selected one, which stays selected.
     let mut rig = Rig::new(80, 24);
     rig.show(with_requests(&[2, 1]));
     assert_eq!(rig.press("o"), [Act::Preview(id(1), Answer::Once)]);
-    // It replaces the one that is being asked about.
+    // A new request replaces the one that is being confirmed.
     rig.update(Update::Preview(id(1), Answer::Once, "Deliver it.".to_owned()));
     rig.show(with_requests(&[2]));
     assert_eq!(rig.press("y"), []);
-    // It inherits the selection, from a request or from an empty list.
+    // A new request inherits the selection, from another request or from an empty list.
     let calm = Overview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
     for before in [with_requests(&[1]), calm] {
         let mut rig = Rig::new(80, 24);

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::tool_input::ToolInput;
 use crate::worker::transcript::{CallEnd, Transcript};
 
-/// The words by which an error tells of a refusal. Nothing else marks one.
+/// The phrases that identify an error as a refusal. There is no other marker.
 const REFUSALS: [&str; 2] = ["a rule which prevents you", "rejected permission"];
 
 #[derive(Deserialize)]

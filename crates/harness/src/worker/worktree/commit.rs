@@ -1,4 +1,4 @@
-//! Commits the files that a worker left, and reports what its branch holds.
+//! Commits the files that a worker left, and reports what its branch contains.
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ use crate::git::Git;
 /// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
 const COMMIT_TIME: Duration = Duration::from_secs(300);
 
-/// The files of a worktree as they are now, in an index of their own.
+/// A worktree's current files, in a separate index.
 pub(super) struct Snapshot {
     index: TempPath,
     pub(super) tree: String,
@@ -25,12 +25,13 @@ pub(super) struct Snapshot {
 }
 
 impl Worktree {
-    /// Whether it has its files. A keeper may have been killed before it checked them out.
+    /// Whether the worktree's files are checked out. A keeper may have been killed before the
+    /// checkout.
     pub(super) fn is_filled(&self) -> bool {
         self.git_dir().join("index").exists() && self.path.exists()
     }
 
-    /// Stores its files as a tree, and changes neither its index nor its branch.
+    /// Stores the worktree's files as a tree, without changing its index or branch.
     pub(super) fn snapshot(&self, git: &Git<'_>, origin: &Origin) -> io::Result<Snapshot> {
         let real = self.git_dir().join("index");
         let index = tempfile::NamedTempFile::new_in(self.git_dir())?;
@@ -79,7 +80,8 @@ impl Worktree {
         self.path.join(name).symlink_metadata().ok().map(|it| files::stamp(&it))
     }
 
-    /// Takes the person's files that we copied out of the index, unless the worker has changed them.
+    /// Unstages the files that we copied from the person's checkout, unless the worker has changed
+    /// them.
     fn unstage_copies(&self, git: &Git<'_>, origin: &Origin) -> io::Result<()> {
         let is_copy = |name: &&String| {
             origin.copied.get(*name).is_some_and(|copied| Some(*copied) == self.stamp(name))
@@ -109,7 +111,7 @@ impl Worktree {
         if !folder.join(".git").exists() {
             return Ok(fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()));
         }
-        // A link could lead in a circle.
+        // A symlink could form a cycle.
         if files::real(&folder)? != folder {
             return Ok(true);
         }
@@ -128,7 +130,8 @@ impl Worktree {
         Ok(is_changed)
     }
 
-    /// Rewrites its `.git` file, so that the person's own git does not follow the worker's.
+    /// Restores the worktree's `.git` file, so that the person's git does not follow one that the
+    /// worker wrote.
     fn restore_link(&self) -> io::Result<()> {
         let link = self.path.join(".git");
         if link.symlink_metadata().is_ok_and(|it| it.is_dir()) {
@@ -198,8 +201,8 @@ impl Claimed {
         Ok(())
     }
 
-    /// Commits its files to a branch of the worker's, and checks that branch out. Returns the
-    /// changed paths that no branch can hold.
+    /// Commits the worktree's files to a branch of the worker's, and checks that branch out.
+    /// Returns the changed paths that cannot be committed.
     pub(super) fn commit(&self, git: &Git<'_>, message: &str) -> io::Result<Vec<String>> {
         let Self { worktree, origin, .. } = self;
         worktree.restore_link()?;

@@ -1,4 +1,4 @@
-//! Creates a worktree whole or not at all.
+//! Creates a worktree, and removes it again if any step fails.
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use crate::settings::{Places, Scope};
 use crate::table::Harness;
 use crate::worker::Refused;
 
-/// The file whose patterns name the untracked files that a worktree gets too.
+/// The file whose patterns select the untracked files to copy into a worktree.
 const INCLUDE: &str = ".worktreeinclude";
 
 /// A worktree that is about to be created.
@@ -69,14 +69,14 @@ impl Draft {
 
     /// Creates the worktree, and returns it with notes on the files that it lacks.
     ///
-    /// Errors: git's message, or the cancellation. Nothing is left then.
+    /// Errors: git's message, or the cancellation. Nothing is left behind on error.
     pub(in crate::worker) fn create(
         &self,
         harness: Option<Harness>,
         cancel: Cancel<'_>,
     ) -> io::Result<(Claimed, Vec<String>)> {
         self.fill(harness, cancel).inspect_err(|_| {
-            // The first error is the one to tell, and `workers clean` can try again.
+            // Report the original error. `workers clean` can retry a failed deletion.
             let _ = self.worktree.delete(&[self.branch()]);
         })
     }
@@ -180,7 +180,7 @@ impl Draft {
     fn copy(&self, name: &str) -> io::Result<Option<[i64; 4]>> {
         let from = self.source.join(name);
         let to = self.worktree.path.join(name);
-        // A committed link would lead the copy out of the worktree.
+        // A committed symlink could redirect the copy outside the worktree.
         let mut within = to.ancestors().take_while(|it| *it != self.worktree.path);
         if !from.is_file() || within.any(Path::is_symlink) {
             return Ok(None);

@@ -22,15 +22,15 @@ pub struct Merged {
     pub into: String,
     /// The checkout of that branch.
     pub folder: PathBuf,
-    /// The number of the worker's commits that were new to it.
+    /// The number of the worker's commits that were new to the target branch.
     pub commits: u64,
-    /// The changed paths that no branch can hold, and that were not merged.
+    /// The changed paths that could not be committed, and so were not merged.
     pub outside: Vec<String>,
 }
 
 impl Worktree {
-    /// Returns the patch that [`merge`](Self::merge) would apply, also while the worker runs. Once its
-    /// commits are merged, the patch begins at its start.
+    /// Returns the patch that [`merge`](Self::merge) would apply, even while the worker runs. Once
+    /// its commits are merged, the patch is relative to the worktree's base commit.
     ///
     /// Errors: git's message.
     pub fn diff(&self, cwd: &Path) -> io::Result<String> {
@@ -55,9 +55,11 @@ impl Worktree {
         self.origin().is_ok_and(|origin| !self.is_merged(&self.head(), &origin.base, &own, cwd))
     }
 
-    /// Merges its work into the checkout that `cwd` is in, or else into the one that holds it.
+    /// Merges the worktree's work into the checkout that `cwd` is in, or else into the checkout
+    /// that contains the worktree.
     ///
-    /// Errors: a conflict, or uncommitted work in the way. The checkout is unchanged then.
+    /// Errors: a conflict, or uncommitted work that would be overwritten. The checkout is unchanged
+    /// on error.
     pub fn merge(&self, cwd: &Path) -> io::Result<Merged> {
         let claimed = self.claim()?;
         let outside = claimed.commit_left_over()?;
@@ -74,7 +76,7 @@ impl Worktree {
             git.run(["rev-list", "--count", &theirs, "--not", &ours, "--"])?.parse().unwrap_or(0);
         let commits = if theirs == claimed.origin.base { 0 } else { new };
         if commits > 0 {
-            // The merge is built apart from the checkout, which then only moves forward.
+            // Build the merge commit without touching the checkout, which then only fast-forwards.
             let merged = match git.is_ancestor(&ours, &theirs) {
                 true => theirs,
                 false => {
@@ -171,7 +173,8 @@ impl Claimed {
     }
 }
 
-/// Merges two commits without a checkout. The error continues a sentence about the second.
+/// Merges two commits without a checkout. The error text completes a sentence whose subject is
+/// `theirs`.
 fn merged_tree(git: &Git<'_>, ours: &str, theirs: &str) -> Result<String, String> {
     let merge = ["merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", ours, theirs];
     let output = git.output(merge, &[]).map_err(|error| format!("cannot be merged: {error}"))?;

@@ -21,12 +21,12 @@ fn status(found: &Metadata) -> Status {
     Status { uid: found.uid(), gid: found.gid(), mode, sticky, kind }
 }
 
-/// Describes what is at a path itself. A symbolic link is not followed.
+/// Returns the status of a path, without following a symbolic link.
 pub fn of_path(path: &Path) -> io::Result<Status> {
     path.symlink_metadata().map(|found| status(&found))
 }
 
-/// Describes an open file.
+/// Returns the status of an open file.
 pub fn of_file(file: &File) -> io::Result<Status> {
     file.metadata().map(|found| status(&found))
 }
@@ -37,7 +37,7 @@ pub(crate) fn is_safe_program(path: &Path) -> bool {
     found.is_ok_and(|found| (found.is_mine() || found.uid == 0) && !found.writable_by_others())
 }
 
-/// Returns the user that this process acts as.
+/// Returns the effective user id.
 #[must_use]
 pub fn user_id() -> u32 {
     geteuid().as_raw()
@@ -50,7 +50,7 @@ pub fn is_in_group(gid: u32) -> bool {
         || getgroups().is_ok_and(|groups| groups.iter().any(|group| group.as_raw() == gid))
 }
 
-/// Closes everything that this process creates to others. Call it before any thread exists.
+/// Sets the umask so that new files are private to this user. Call it before any thread is spawned.
 pub fn hold_umask() {
     umask(Mode::RWXG | Mode::RWXO);
 }
@@ -63,7 +63,8 @@ pub fn set_mode_and_group(path: &Path, mode: u32, group: Option<u32>) -> io::Res
     std::fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
-/// Whether the system has kept the protection that a folder was given. A mode needs no second look.
+/// Whether a folder kept the protection that it was given. Always true, because a mode needs no
+/// verification.
 #[must_use]
 pub fn is_protected(_: &Path) -> bool {
     true
@@ -75,7 +76,8 @@ pub fn permissions(mode: u32) -> Option<Permissions> {
     Some(Permissions::from_mode(mode))
 }
 
-/// Returns the command, in backticks, that closes a file or a folder to others. `mode` is the argument of `chmod`.
+/// Returns the command, in backticks, that makes a file or folder private. `mode` is the argument
+/// of `chmod`.
 #[must_use]
 pub fn closing_command(mode: &str, path: &Path) -> String {
     format!("`chmod {mode} '{}'`", path.display())

@@ -56,12 +56,12 @@ pub fn shared_kind(path: &Path) -> Option<&'static str> {
     }
 }
 
-/// Creates a file that must not exist, for this user alone.
+/// Creates a file that is private to this user. Fails if it exists.
 pub fn create_new(path: &Path) -> io::Result<File> {
     private().write(true).create_new(true).open(path)
 }
 
-/// Opens a file without following a symbolic link, or waiting for a pipe.
+/// Opens a file without following a symbolic link or blocking on a pipe.
 ///
 /// Errors: `InvalidInput` for a link or a socket.
 pub fn open_unfollowed(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
@@ -72,7 +72,7 @@ pub fn open_unfollowed(options: &mut OpenOptions, path: &Path) -> io::Result<Fil
     })
 }
 
-/// Creates one folder, for this user alone.
+/// Creates one folder that is private to this user.
 pub fn create_private_folder(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }
@@ -82,18 +82,18 @@ pub fn sync(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// Renames a file or a folder. A file of the new name is replaced in one step.
+/// Renames a file or folder, atomically replacing any file at the target.
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     std::fs::rename(from, to)
 }
 
-/// Returns a name that somebody else chose as this system can store it.
+/// Turns an untrusted name into a valid file name. On Unix it is unchanged.
 #[must_use]
 pub fn plain_name(name: &str) -> String {
     name.to_owned()
 }
 
-/// Returns a file's number on its disk, and how many names it has.
+/// Returns a file's inode number and link count.
 pub fn number_and_links(file: &File) -> io::Result<(u64, u64)> {
     file.metadata().map(|found| (found.ino(), found.nlink()))
 }
@@ -104,7 +104,7 @@ pub fn stamp(found: &Metadata) -> [i64; 4] {
     [found.mtime(), found.mtime_nsec(), found.ctime(), found.ctime_nsec()]
 }
 
-/// Opens what is locked to lock a folder: the folder itself.
+/// Opens the handle that is used to lock a folder, which on Unix is the folder itself.
 pub fn folder_lock(folder: &Path) -> io::Result<File> {
     File::open(folder)
 }
@@ -122,10 +122,10 @@ pub fn lock_against_sqlite(file: &File) -> io::Result<()> {
     Ok(rustix::fs::fcntl_lock(file, FlockOperation::NonBlockingLockExclusive)?)
 }
 
-/// Asks the system for `wanted` open files, and says how many are allowed now.
+/// Raises the open-file limit to `wanted` if possible, and returns the resulting limit.
 ///
-/// The soft limit is raised as far as the hard one lets it and never lowered. Where the system has no such limit, or does not
-/// tell, the answer is `wanted`.
+/// The soft limit is raised at most to the hard limit, and is never lowered. If the system reports
+/// no limit, the result is `wanted`.
 #[must_use]
 pub fn allow(wanted: u64) -> u64 {
     let held = getrlimit(Resource::Nofile);
@@ -138,16 +138,17 @@ pub fn allow(wanted: u64) -> u64 {
     setrlimit(Resource::Nofile, limit).map_or(current, |()| raised)
 }
 
-/// Makes a write past the process's file size limit fail like one on a full disk, which a store survives. Without it, the
-/// system ends the process there.
+/// Makes a write past the process's file size limit fail like a write to a full disk, which a store
+/// survives. Otherwise the system would kill the process.
 ///
-/// Call it inside a tokio runtime. Errors: the signal cannot be taken over.
+/// Must be called inside a tokio runtime. Errors: the signal handler cannot be installed.
 pub fn survive_size_limit() -> io::Result<()> {
-    // That somebody listens is enough, and it stays so when the listener is dropped.
+    // Installing a handler is enough, and it stays installed when the listener is dropped.
     signal(SignalKind::from_raw(Signal::XFSZ.as_raw())).map(drop)
 }
 
-/// Whether this user may write the file at `path`, or make it where there is none, with others beside it. Nothing is touched.
+/// Whether this user may write or create the file at `path`, and create files beside it. Nothing is
+/// modified.
 #[must_use]
 pub fn may_write(path: &Path) -> bool {
     access(crate::files::folder_of(path), Access::WRITE_OK | Access::EXEC_OK).is_ok()

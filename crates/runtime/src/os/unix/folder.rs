@@ -1,4 +1,4 @@
-//! A folder that is held open, through `openat` and its kin.
+//! An open folder handle, used through `openat` and related calls.
 //! Spec: §6.10
 
 use std::fs::File;
@@ -12,12 +12,13 @@ use rustix::io::Errno;
 const FOLDER: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
 const UNFOLLOWED: OFlags = OFlags::NOFOLLOW.union(OFlags::NONBLOCK).union(OFlags::CLOEXEC);
 
-/// An open folder. Every name is resolved from it, so a link that is swapped in later leads nowhere.
+/// An open folder. Names are resolved relative to it, so a link that later replaces the folder has
+/// no effect.
 #[derive(Debug)]
 pub struct Folder(OwnedFd);
 
 impl Folder {
-    /// Opens a folder, and creates it for this user alone if it is missing.
+    /// Opens a folder, creating it as private if it is missing.
     pub fn open(path: &Path) -> io::Result<Self> {
         let _ = fs::mkdir(path, Mode::RWXU);
         Ok(Self(fs::open(path, FOLDER, Mode::empty())?))
@@ -29,7 +30,7 @@ impl Folder {
         Ok(Self(fs::openat(&self.0, name, FOLDER | OFlags::NOFOLLOW, Mode::empty())?))
     }
 
-    /// Whether anything has this name.
+    /// Whether an entry with this name exists.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         fs::statat(&self.0, name, AtFlags::SYMLINK_NOFOLLOW).is_ok()
@@ -46,7 +47,7 @@ impl Folder {
         Ok(fs::unlinkat(&self.0, name, AtFlags::empty())?)
     }
 
-    /// Gives a file a name that must not exist. The old name may stay.
+    /// Renames a file, failing if the new name exists. The old name may remain as a hard link.
     pub fn rename_new(&self, from: &str, to: &str) -> io::Result<()> {
         Ok(match fs::renameat_with(&self.0, from, &self.0, to, RenameFlags::NOREPLACE) {
             Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
@@ -68,7 +69,7 @@ impl Folder {
     }
 }
 
-/// Opens a file below `root` one name at a time, and follows no link.
+/// Opens a file below `root` one path component at a time, without following links.
 pub fn open_without_links(root: &Path, inside: &Path) -> io::Result<File> {
     let flags = OFlags::RDONLY | OFlags::NOCTTY | UNFOLLOWED;
     let mut opened = fs::open(root, flags, Mode::empty())?;

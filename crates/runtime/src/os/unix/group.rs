@@ -16,7 +16,7 @@ use crate::table::{Entry, System, Table as _};
 /// A command and its descendants, also those that have left its process group or session.
 #[derive(Clone, Copy, Debug)]
 pub struct Group {
-    /// The id of the command's process group, while it is known to be that group's.
+    /// The command's process group id, as long as it is known not to have been reused.
     leader: Option<Pid>,
     /// The process that started the command. `None` without a usable process table.
     keeper: Option<Process>,
@@ -29,7 +29,7 @@ impl Group {
     ///
     /// Errors: the command could not be started.
     pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
-        // A sandbox may mount a table whose ids are not those that signals take.
+        // A sandbox may mount a process table whose ids differ from the ones that signals use.
         let keeper =
             System.own_entry().map(|it| it.process).filter(|it| it.pid == std::process::id());
         let child = command.envs(keeper.map(|it| (VARIABLE, mark(it)))).process_group(0).spawn()?;
@@ -55,12 +55,13 @@ impl Group {
         self.signal(Signal::TERM);
     }
 
-    /// Kills every member. One that forks at that moment needs another call.
+    /// Kills every member. A member that is forking at that moment needs another call.
     pub fn kill(self) {
         self.signal(Signal::KILL);
     }
 
-    /// Whether a member still runs. Zombies do not count, because a container may never collect them.
+    /// Whether a member is still running. Zombies do not count, because a container may never reap
+    /// them.
     #[must_use]
     pub fn has_members(self) -> bool {
         match self.keeper {
@@ -76,9 +77,10 @@ impl Group {
     }
 
     fn signal(self, signal: Signal) {
-        // First, because a child is not found by its parent once that has ended.
+        // List the members first, because a child cannot be found through its parent after the
+        // parent has ended.
         let others = self.members().into_iter().filter(|it| pid(it.group) != self.leader);
-        // A process that has just ended is no failure.
+        // Ignore errors from processes that have just ended.
         let _ = self.leader.map(|id| process::kill_process_group(id, signal));
         for id in others.filter_map(|it| pid(it.process.pid)) {
             let _ = process::kill_process(id, signal);
@@ -107,12 +109,12 @@ static ADOPTS: AtomicBool = AtomicBool::new(false);
 /// that have cleared their environment.
 pub fn adopt_orphans() {
     ADOPTS.store(true, Ordering::Relaxed);
-    // Without it, orphans are still found by their variable.
+    // If this fails, orphans are still found by their variable.
     #[cfg(target_os = "linux")]
     let _ = process::set_child_subreaper(Some(process::getpid()));
 }
 
-/// Waits for a child, and meanwhile collects every other child, such as an adopted orphan.
+/// Waits for a child, and meanwhile reaps every other child, such as an adopted orphan.
 #[must_use]
 pub fn wait(child: Child) -> Option<ExitStatus> {
     loop {
@@ -126,12 +128,13 @@ pub fn wait(child: Child) -> Option<ExitStatus> {
     }
 }
 
-/// Converts an id. Ids 0 and 1 are refused: as a group they would mean this one, or every process.
+/// Converts an id. Ids 0 and 1 are refused, because as group ids they would signal this group or
+/// every process.
 fn pid(id: u32) -> Option<Pid> {
     Pid::from_raw(i32::try_from(id).ok().filter(|id| *id > 1)?)
 }
 
-/// A short command and what it starts, which can be killed together.
+/// A short-lived command and its children, which can be killed together.
 pub(crate) struct Tree(Pid);
 
 impl Tree {
@@ -144,7 +147,7 @@ impl Tree {
     }
 
     pub(crate) fn kill(self) {
-        // An empty group is no failure.
+        // Ignore the error if the group is already empty.
         let _ = process::kill_process_group(self.0, Signal::KILL);
     }
 }

@@ -1,4 +1,4 @@
-//! Unix domain sockets that are never open to others.
+//! Unix domain sockets whose permissions are set before any client can connect.
 //! Spec: §8.2
 
 use std::io;
@@ -16,15 +16,15 @@ pub type Stream = tokio::net::UnixStream;
 pub type ReadHalf = tokio::net::unix::OwnedReadHalf;
 /// The half of a [`Stream`] that writes.
 pub type WriteHalf = tokio::net::unix::OwnedWriteHalf;
-/// One end of a connection, whose calls block.
+/// One end of a blocking connection.
 pub type Blocking = std::os::unix::net::UnixStream;
 
-/// The longest path of an address, in bytes.
+/// The maximum length of an address's path, in bytes.
 pub const PATH_BYTES: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
-/// What is found at an address.
+/// The file type at an address.
 pub const KIND: Kind = Kind::Socket;
 pub(crate) const EXTENSION: &str = "sock";
-/// Connections that the kernel holds while the accept loop is busy.
+/// The listen backlog.
 const BACKLOG: i32 = 256;
 
 /// A bound socket, which is removed when this is dropped.
@@ -35,10 +35,11 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Replaces a stale socket; the caller holds a lock that keeps other servers out. The mode and the group are set before
-    /// anybody can connect. Call it inside a tokio runtime.
+    /// Binds a socket, replacing a stale one. The caller must hold a lock that keeps other servers
+    /// out. The mode and group are set before any client can connect. Must be called inside a tokio
+    /// runtime.
     ///
-    /// Errors: something other than a socket is there, or the system refuses.
+    /// Errors: the path exists and is not a socket, or a system call fails.
     pub fn bind(path: &Path, mode: u32, group: Option<u32>) -> io::Result<Self> {
         match access::stat(path)? {
             None => {}
@@ -60,7 +61,7 @@ impl Listener {
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        // A name that stays is removed by the next start.
+        // If this fails, the next start removes the file.
         let _ = std::fs::remove_file(&self.path);
     }
 }
@@ -70,26 +71,28 @@ pub async fn connect(path: &Path) -> io::Result<Stream> {
     Stream::connect(path).await
 }
 
-/// Connects without waiting: the queue of a server that is suspended fills, and a connect that waits would never end.
+/// Connects without waiting, because a blocking connect to a suspended server with a full backlog
+/// would never return.
 pub fn dial(path: &Path, _patience: Duration) -> io::Result<Blocking> {
     let socket = Blocking::from(socket()?);
     net::connect(&socket, &SocketAddrUnix::new(path)?)?;
     socket.set_nonblocking(false).map(|()| socket)
 }
 
-/// Turns a connection into one for another thread, while its runtime goes on.
+/// Converts a connection into a blocking one, for use on another thread while the runtime keeps
+/// running.
 pub fn into_blocking(stream: Stream) -> io::Result<Blocking> {
     let socket = stream.into_std()?;
     socket.set_nonblocking(false).map(|()| socket)
 }
 
-/// Returns the process at the other end, by the kernel's word.
+/// Returns the peer's process id, as reported by the kernel.
 #[must_use]
 pub fn peer(stream: &Stream) -> Option<u32> {
     stream.peer_cred().ok()?.pid()?.try_into().ok()
 }
 
-/// Returns a stream socket that no child inherits, and that never waits.
+/// Returns a non-blocking stream socket that children do not inherit.
 #[cfg(not(target_vendor = "apple"))]
 fn socket() -> io::Result<OwnedFd> {
     let flags = net::SocketFlags::CLOEXEC | net::SocketFlags::NONBLOCK;

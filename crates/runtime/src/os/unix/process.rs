@@ -24,12 +24,12 @@ fn signal(pid: u32, signal: Signal) -> io::Result<()> {
     }
 }
 
-/// Asks a process to exit. One that is gone is no failure.
+/// Asks a process to exit. Succeeds if it has already exited.
 pub fn terminate(pid: u32) -> io::Result<()> {
     signal(pid, Signal::TERM)
 }
 
-/// Kills a process. One that is gone is no failure.
+/// Kills a process. Succeeds if it has already exited.
 pub fn kill(pid: u32) -> io::Result<()> {
     signal(pid, Signal::KILL)
 }
@@ -40,7 +40,7 @@ pub fn parent_id() -> Option<i32> {
     getppid().map(|pid| pid.as_raw_nonzero().get())
 }
 
-/// Returns the commands with which a person inspects a process, and kills it.
+/// Returns the shell commands that a user can run to inspect a process and to kill it.
 #[must_use]
 pub fn inspect_and_kill_commands(pid: u32) -> [String; 2] {
     [format!("ps -p {pid}"), format!("kill -9 {pid}")]
@@ -49,7 +49,7 @@ pub fn inspect_and_kill_commands(pid: u32) -> [String; 2] {
 /// The variables that may name this user, by priority.
 pub const USER_VARIABLES: &[&str] = &["USER", "LOGNAME"];
 
-/// Returns this machine's name.
+/// Returns this computer's host name.
 #[must_use]
 pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()

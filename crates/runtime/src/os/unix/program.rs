@@ -7,7 +7,8 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// Enough to find programs, the user's files, their language and their session; no token that another program left.
+/// The variables that a command inherits: enough to find programs and the user's files, locale and
+/// session, but no tokens of other programs.
 pub(crate) const VARIABLES: &[&str] = &[
     "PATH",
     "HOME",
@@ -40,7 +41,7 @@ pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
 /// Returns a command that runs this program again under the same name, even if an upgrade has
 /// replaced its file.
 ///
-/// Errors: the system does not tell which program this is.
+/// Errors: the path of this program cannot be determined.
 pub fn this_program() -> io::Result<Command> {
     let path = std::env::current_exe()?;
     let path = if path.exists() { &path } else { Path::new("/proc/self/exe") };
@@ -55,13 +56,13 @@ pub fn shell(line: &OsStr) -> Command {
     command
 }
 
-/// Returns a command for a program that a person has named.
+/// Returns a command for a program that the user named.
 #[must_use]
 pub fn command(program: &OsStr) -> Command {
     Command::new(program)
 }
 
-/// Returns the files that a program's path may stand for.
+/// Returns the files that a program's path may refer to.
 pub(crate) fn files_of(path: PathBuf) -> Vec<PathBuf> {
     vec![path]
 }
@@ -72,12 +73,13 @@ pub fn is_executable(path: &Path) -> bool {
     path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok()
 }
 
-/// Keeps this terminal's Ctrl-C from a command that is to outlive this process.
+/// Shields a command that should outlive this process from this terminal's Ctrl-C.
 pub fn in_background(command: &mut Command) -> &mut Command {
     command.process_group(0)
 }
 
-/// Prepares a command that will call [`detach`], which the leader of a group cannot.
+/// Prepares a command that will call [`detach`]. It gets no group of its own, because a group
+/// leader cannot detach.
 pub fn will_detach(command: &mut Command) -> &mut Command {
     withhold_open_files();
     command
@@ -85,7 +87,7 @@ pub fn will_detach(command: &mut Command) -> &mut Command {
 
 /// Moves this process into a new session, out of reach of its terminal and its parent's group.
 ///
-/// Errors: the process leads a group.
+/// Errors: the process is a group leader.
 pub fn detach() -> io::Result<()> {
     rustix::process::setsid()?;
     Ok(())
@@ -101,7 +103,7 @@ pub fn become_command(command: &mut Command, _started: impl FnOnce()) -> io::Err
     command.exec()
 }
 
-/// Returns standard input as a file of its own, which children do not inherit.
+/// Returns a duplicate of standard input, which children do not inherit.
 pub fn input_file() -> io::Result<std::fs::File> {
     std::os::fd::AsFd::as_fd(&io::stdin()).try_clone_to_owned().map(Into::into)
 }

@@ -7,7 +7,8 @@ use std::task::Poll;
 use rustix::process;
 use tokio::signal::unix::{Signal, SignalKind as Kind, signal};
 
-/// A set of signals. Once it has been listened to, its default action never comes back.
+/// A set of signal listeners. Once a signal has had a listener, its default action is never
+/// restored.
 #[derive(Debug)]
 pub(crate) struct Signals(Vec<Signal>);
 

@@ -8,33 +8,34 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwins
 
 /// The file from which the controlling terminal is read.
 pub const KEYBOARD: &str = "/dev/tty";
-/// Whether a paste can be told from keys.
+/// Whether pasted text can be distinguished from typed keys.
 pub const MARKS_PASTES: bool = true;
 
-/// Returns the columns and rows of a terminal; `None` for a pipe, and for a terminal that does not say.
+/// Returns the columns and rows of a terminal. `None` for a pipe, or if the terminal reports no
+/// size.
 pub fn size(stream: &impl AsFd) -> Option<(usize, usize)> {
     let size = tcgetwinsize(stream).ok()?;
     (size.ws_col > 0).then_some((size.ws_col.into(), size.ws_row.into()))
 }
 
-/// Makes the terminal on standard output read escape sequences. Returns whether it does.
+/// Enables escape sequences on standard output's terminal. Returns whether they are supported.
 #[must_use]
 pub fn enable_escapes() -> bool {
     true
 }
 
-/// Whether bytes wait on standard input. Never blocks.
+/// Whether input is waiting on standard input. Never blocks.
 #[must_use]
 pub fn has_input() -> bool {
     rustix::io::ioctl_fionread(stdin()).is_ok_and(|bytes| bytes > 0)
 }
 
-/// Turns the terminal's echo off until it is dropped.
+/// A guard that keeps the terminal's echo off until it is dropped.
 #[derive(Debug)]
 pub struct Quiet(Termios);
 
 impl Quiet {
-    /// Begins. `None` if standard input is no terminal.
+    /// Turns echo off. Returns `None` if standard input is not a terminal.
     #[must_use]
     pub fn begin() -> Option<Self> {
         let before = tcgetattr(stdin()).ok()?;

@@ -1,4 +1,4 @@
-//! Access lists, summed up as the owner and mode that mean the same.
+//! Access lists, summarized as an equivalent owner and mode.
 //! Spec: §8.1 "Windows"
 
 use std::fs::{File, Permissions};
@@ -14,12 +14,14 @@ use crate::os::access_list::{self, ADMINISTRATORS, Privacy, SYSTEM};
 
 /// Whether users and groups have numbers, and files have modes.
 pub const HAS_MODES: bool = false;
-/// `READ_CONTROL` and `FILE_READ_ATTRIBUTES`. A handle with only these is in nobody's way.
-const TO_LOOK: u32 = 0x2_0080;
+/// `READ_CONTROL` and `FILE_READ_ATTRIBUTES`. A handle with only these rights causes no sharing
+/// violations.
+const INSPECT_RIGHTS: u32 = 0x2_0080;
 /// The service that owns the programs of Windows.
 const TRUSTED_INSTALLER: &str = "S-1-5-80-956008885-3418522649-1831038044-1853292631-2271478464";
 
-/// Judges the list of an open file. This user, SYSTEM, Administrators and `more` are trusted.
+/// Classifies the access list of an open file. This user, SYSTEM, Administrators and `more` are
+/// trusted.
 pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
     let list = security::access_list(file)?;
     let user = security::user()?;
@@ -29,7 +31,7 @@ pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
             .map(|it| (it.kind, it.flags, it.grant.as_ref().map(|(rights, who)| (*rights, &**who))))
             .collect()
     });
-    // Wine keeps no lists. A release build has no such way out.
+    // Wine does not store access lists. This override exists only in debug builds.
     #[cfg(debug_assertions)]
     if std::env::var_os("WINE_IGNORE_ACCESS_LISTS").is_some() {
         return Ok(Privacy::Closed);
@@ -37,21 +39,21 @@ pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
     Ok(access_list::judge(entries.as_deref(), &[&[&user, SYSTEM, ADMINISTRATORS], more].concat()))
 }
 
-/// Opens a file or a folder to look at it. A link is not followed.
+/// Opens a file or folder to read its attributes, without following a link.
 pub(super) fn look(path: &Path) -> io::Result<File> {
-    File::options().access_mode(TO_LOOK).custom_flags(FOLDERS_TOO | UNFOLLOWED).open(path)
+    File::options().access_mode(INSPECT_RIGHTS).custom_flags(FOLDERS_TOO | UNFOLLOWED).open(path)
 }
 
 pub(super) fn private_list() -> io::Result<String> {
     Ok(access_list::private(&security::user()?))
 }
 
-/// Describes what is at a path itself. A link or a junction is not followed.
+/// Returns the status of a path, without following a link or junction.
 pub fn of_path(path: &Path) -> io::Result<Status> {
     of_file(&look(path)?)
 }
 
-/// Describes an open file.
+/// Returns the status of an open file.
 pub fn of_file(file: &File) -> io::Result<Status> {
     let mode = match privacy(file, &[])? {
         Privacy::Open => 0o777,
@@ -63,11 +65,11 @@ pub fn of_file(file: &File) -> io::Result<Status> {
 
 /// Whether only this user and the system can change a program's file.
 pub(crate) fn is_safe_program(path: &Path) -> bool {
-    let found = File::options().access_mode(TO_LOOK).open(path);
+    let found = File::options().access_mode(INSPECT_RIGHTS).open(path);
     found.and_then(|file| privacy(&file, &[TRUSTED_INSTALLER])).is_ok_and(|it| it > Privacy::Open)
 }
 
-/// Returns the number that stands for this user in a [`Status`]. It is not root's.
+/// Returns the placeholder id that represents this user in a [`Status`]. It differs from root's.
 #[must_use]
 pub const fn user_id() -> u32 {
     1
@@ -82,18 +84,19 @@ pub const fn is_in_group(_: u32) -> bool {
 /// Does nothing: files inherit the list of their folder.
 pub const fn hold_umask() {}
 
-/// Closes a file or a folder to others.
+/// Makes a file or folder private to this user.
 ///
 /// Errors: `Unsupported` for a mode or a group that would share it.
 pub fn set_mode_and_group(path: &Path, mode: u32, group: Option<u32>) -> io::Result<()> {
     if group.is_some() || mode & 0o077 != 0 {
         return Err(io::ErrorKind::Unsupported.into());
     }
-    // A new list is written to everything below, which takes time.
+    // Skip this if possible, because a new list is propagated to everything below, which is slow.
     if is_protected(path) { Ok(()) } else { security::protect(&verbatim(path)?, &private_list()?) }
 }
 
-/// Whether the system has kept the protection that a folder was given. FAT and some network drives do not.
+/// Whether a folder kept the protection that it was given. FAT and some network drives do not keep
+/// it.
 #[must_use]
 pub fn is_protected(path: &Path) -> bool {
     of_path(path).is_ok_and(Status::is_private)
@@ -105,7 +108,7 @@ pub const fn permissions(_: u32) -> Option<Permissions> {
     None
 }
 
-/// Returns the commands, in backticks, that close a file or a folder to others.
+/// Returns the commands, in backticks, that make a file or folder private.
 #[must_use]
 pub fn closing_command(_mode: &str, path: &Path) -> String {
     let user = security::user().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Blocking reads and writes of a pipe, with time limits. A plain handle has none, so these wait for a runtime on another thread.
+//! Blocking reads and writes of a pipe, with timeouts. A plain handle has no timeouts, so these use
+//! a runtime on another thread.
 //! Spec: §8.2 "Windows"
 
 use std::cell::Cell;
@@ -14,7 +15,7 @@ use tokio::runtime::{Builder, Handle};
 
 use super::local::{PAUSE, Stream, open};
 
-/// One end of a connection, whose calls block.
+/// One end of a blocking connection.
 #[derive(Debug)]
 pub struct Blocking {
     stream: Stream,
@@ -22,7 +23,7 @@ pub struct Blocking {
     write_limit: Cell<Option<Duration>>,
 }
 
-/// The runtime that drives the pipes that were dialled.
+/// The runtime that drives the pipes opened by `dial`.
 static DRIVER: LazyLock<Option<Handle>> = LazyLock::new(|| {
     let runtime = Builder::new_current_thread().enable_io().build().ok()?;
     let handle = runtime.handle().clone();
@@ -30,7 +31,7 @@ static DRIVER: LazyLock<Option<Handle>> = LazyLock::new(|| {
     thread::Builder::new().name("pipes".to_owned()).spawn(drive).ok().map(|_| handle)
 });
 
-/// Connects to a listener, and waits for a busy one no longer than `patience`.
+/// Connects to a listener, waiting at most `patience` if it is busy.
 pub fn dial(path: &Path, patience: Duration) -> io::Result<Blocking> {
     let _context = DRIVER.as_ref().ok_or(ErrorKind::OutOfMemory)?.enter();
     let began = Instant::now();
@@ -43,7 +44,8 @@ pub fn dial(path: &Path, patience: Duration) -> io::Result<Blocking> {
     }
 }
 
-/// Turns a connection into one for another thread, while its runtime goes on.
+/// Converts a connection into a blocking one, for use on another thread while the runtime keeps
+/// running.
 pub fn into_blocking(stream: Stream) -> io::Result<Blocking> {
     Ok(Blocking { stream, read_limit: Cell::default(), write_limit: Cell::default() })
 }
@@ -88,7 +90,8 @@ impl Wake for Unpark {
 
 /// Runs a future on this thread. Unlike `block_on`, it also works on a thread of a runtime.
 fn wait<T>(future: impl Future<Output = io::Result<T>>, limit: Option<Duration>) -> io::Result<T> {
-    // Otherwise a caller in a task would wait for a budget that only its own yielding renews.
+    // Opt out of tokio's cooperative budget. A caller inside a task would otherwise hang, because
+    // only yielding renews the budget.
     let mut future = std::pin::pin!(tokio::task::unconstrained(future));
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let began = Instant::now();

@@ -23,7 +23,7 @@ const ERROR_ACCESS_DENIED: i32 = 5;
 const ERROR_SHARING_VIOLATION: i32 = 32;
 const ERROR_LOCK_VIOLATION: i32 = 33;
 
-/// Returns a path in the form that calls take at any length. Its folder must exist.
+/// Returns the verbatim form of a path, which has no length limit. Its folder must exist.
 pub(super) fn verbatim(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     match path.file_name() {
@@ -47,7 +47,8 @@ pub fn shared_kind(path: &Path) -> Option<&'static str> {
     real.to_string_lossy().starts_with(r"\\?\UNC\").then_some("SMB")
 }
 
-/// Creates a file that must not exist, for this user alone where its disk has access lists.
+/// Creates a file that is private to this user if the disk supports access lists. Fails if it
+/// exists.
 pub fn create_new(path: &Path) -> io::Result<File> {
     let file = File::create_new(path)?;
     let _ = access::set_mode_and_group(path, 0o600, None);
@@ -72,12 +73,12 @@ pub fn open_unfollowed(options: &mut OpenOptions, path: &Path) -> io::Result<Fil
     if is_same { Ok(usual) } else { Err(ErrorKind::InvalidInput.into()) }
 }
 
-/// Creates one folder, for this user alone where its disk has access lists.
+/// Creates one folder that is private to this user if the disk supports access lists.
 pub fn create_private_folder(path: &Path) -> io::Result<()> {
     security::create_folder(&verbatim(path)?, &access::private_list()?)
 }
 
-/// Makes a file's content, or a folder's entries, durable. Only a handle that may write can do that.
+/// Makes a file's content, or a folder's entries, durable. This needs a handle with write access.
 pub fn sync(path: &Path) -> io::Result<()> {
     let file = File::options().write(true).custom_flags(FOLDERS_TOO).open(path);
     // Not every file system flushes a folder.
@@ -85,8 +86,8 @@ pub fn sync(path: &Path) -> io::Result<()> {
         .or_else(|error| if path.is_dir() { Ok(()) } else { Err(error) })
 }
 
-/// Renames a file or a folder. A file of the new name is replaced in one step. For up to two seconds it waits for a reader or a
-/// virus scanner that has either open.
+/// Renames a file or folder, atomically replacing any file at the target. Retries for up to two
+/// seconds while a reader or virus scanner has either path open.
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     for pause in (0..11).map(|round| Duration::from_millis(1 << round)) {
         match std::fs::rename(&from, &to) {
@@ -104,13 +105,13 @@ pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     std::fs::rename(from, to)
 }
 
-/// Returns a name that somebody else chose as this system can store it.
+/// Turns an untrusted name into a valid file name.
 #[must_use]
 pub fn plain_name(name: &str) -> String {
     crate::os::file_name::plain(name)
 }
 
-/// Returns a file's number on its disk, and how many names it has.
+/// Returns a file's index on its disk and its link count.
 pub fn number_and_links(file: &File) -> io::Result<(u64, u64)> {
     winapi_util::file::information(file).map(|found| (found.file_index(), found.number_of_links()))
 }
@@ -121,7 +122,8 @@ pub fn stamp(found: &Metadata) -> [i64; 4] {
     [found.last_write_time().cast_signed(), 0, 0, 0]
 }
 
-/// Opens what is locked to lock a folder: a file in it, because Windows locks only files.
+/// Opens the handle that is used to lock a folder. It is a file inside the folder, because Windows
+/// locks only files.
 pub fn folder_lock(folder: &Path) -> io::Result<File> {
     private().write(true).open(folder.join(".lock"))
 }
@@ -163,7 +165,7 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
     file::free_bytes(path).ok()
 }
 
-/// Whether the disk of `path` is known to be read-only. It is not asked.
+/// Whether the disk of `path` is known to be read-only. Always false, because it is not checked.
 #[must_use]
 pub const fn is_on_read_only_disk(_: &Path) -> bool {
     false

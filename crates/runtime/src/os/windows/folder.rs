@@ -9,25 +9,26 @@ use std::path::{Path, PathBuf};
 use super::files::{self, open_unfollowed};
 
 /// `FILE_SHARE_READ` and `FILE_SHARE_WRITE`, without `FILE_SHARE_DELETE`.
-const STAYS: u32 = 0x3;
+const SHARE_WITHOUT_DELETE: u32 = 0x3;
 
-/// An open folder. No link can be swapped in for it.
+/// An open folder, which cannot be replaced by a link.
 #[derive(Debug)]
 pub struct Folder {
-    /// A verbatim path, in which no name is a device.
+    /// A verbatim path, in which reserved device names have no special meaning.
     path: PathBuf,
     _held: File,
 }
 
 impl Folder {
-    /// Opens a folder, and creates it for this user alone if it is missing.
+    /// Opens a folder, creating it as private if it is missing.
     pub fn open(path: &Path) -> io::Result<Self> {
         let _ = files::create_private_folder(path);
         Self::hold(path.canonicalize()?)
     }
 
     fn hold(path: PathBuf) -> io::Result<Self> {
-        let held = open_unfollowed(File::options().read(true).share_mode(STAYS), &path)?;
+        let held =
+            open_unfollowed(File::options().read(true).share_mode(SHARE_WITHOUT_DELETE), &path)?;
         let is_folder = held.metadata()?.is_dir();
         if is_folder {
             Ok(Self { path, _held: held })
@@ -42,7 +43,7 @@ impl Folder {
         Self::hold(self.path.join(name))
     }
 
-    /// Whether anything has this name.
+    /// Whether an entry with this name exists.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.path.join(name).symlink_metadata().is_ok()
@@ -58,7 +59,7 @@ impl Folder {
         std::fs::remove_file(self.path.join(name))
     }
 
-    /// Gives a file a name that must not exist.
+    /// Renames a file, failing if the new name exists.
     pub fn rename_new(&self, from: &str, to: &str) -> io::Result<()> {
         messaging_win32::file::rename_new(&self.path.join(from), &self.path.join(to))
     }
@@ -75,7 +76,7 @@ impl Folder {
     }
 }
 
-/// Opens a file below `root` one name at a time, and follows no link.
+/// Opens a file below `root` one path component at a time, without following links.
 pub fn open_without_links(root: &Path, inside: &Path) -> io::Result<File> {
     let mut path = root.to_owned();
     let mut held = Vec::new();

@@ -13,7 +13,7 @@ use crate::table::Entry;
 
 const CREATE_SUSPENDED: u32 = 0x4;
 
-/// A process and those that it starts. They all end with the process that started the group.
+/// A process and its descendants. They all end with the process that started the group.
 #[derive(Clone, Copy, Debug)]
 pub struct Group(&'static Job);
 
@@ -33,7 +33,7 @@ impl Group {
         None
     }
 
-    /// Kills every member, because none can be asked to exit.
+    /// Kills every member, because Windows cannot ask a process to exit.
     pub fn terminate(self) {
         self.kill();
     }
@@ -41,7 +41,7 @@ impl Group {
     /// Kills every member.
     pub fn kill(self) {
         for member in self.members() {
-            // A process that has just ended is no failure.
+            // Ignore errors from processes that have just ended.
             let _ = messaging_win32::process::Process::terminate(member.process.pid, 1);
         }
     }
@@ -72,11 +72,12 @@ pub fn wait(mut child: Child) -> Option<ExitStatus> {
     child.wait().ok()
 }
 
-/// A short command and what it starts, which can be killed together.
+/// A short-lived command and its children, which can be killed together.
 pub(crate) struct Tree(Job);
 
 impl Tree {
-    /// Makes the command wait for [`adopt`](Self::adopt), so that it starts nothing outside its job.
+    /// Makes the command start suspended until [`adopt`](Self::adopt), so that it spawns nothing
+    /// outside its job.
     pub(crate) fn prepare(command: &mut Command) -> &mut Command {
         command.creation_flags(CREATE_SUSPENDED)
     }

@@ -31,9 +31,9 @@ pub type ReadHalf = Stream;
 /// The half of a [`Stream`] that writes.
 pub type WriteHalf = Stream;
 
-/// The longest path of an address, in bytes.
+/// The maximum length of an address's path, in bytes.
 pub const PATH_BYTES: usize = 32_767;
-/// What is found at an address.
+/// The file type at an address.
 pub const KIND: Kind = Kind::Regular;
 pub(crate) const EXTENSION: &str = "pipe";
 /// The pause before another try, while the server prepares the pipe for its next client.
@@ -43,7 +43,8 @@ const ERROR_PIPE_BUSY: i32 = 231;
 /// A pipe and its pointer, which is removed when this is dropped.
 #[derive(Debug)]
 pub struct Listener {
-    /// The instance that the next client gets. There always is one, so the name is never free for somebody else.
+    /// The pipe instance for the next client. One always exists, so that no other process can take
+    /// the name.
     next: Mutex<NamedPipeServer>,
     pipe: String,
     path: PathBuf,
@@ -52,7 +53,8 @@ pub struct Listener {
 impl Listener {
     /// Creates a pipe with a fresh name, and writes its pointer. Call it inside a tokio runtime. Only this user can open it.
     ///
-    /// Errors: `AddrInUse` while the pipe of an existing pointer answers; `Unsupported` for a group.
+    /// Errors: `AddrInUse` if an existing pointer's pipe still answers; `Unsupported` if a group is
+    /// given.
     pub fn bind(path: &Path, _mode: u32, group: Option<u32>) -> io::Result<Self> {
         if group.is_some() {
             return Err(ErrorKind::Unsupported.into());
@@ -77,13 +79,13 @@ impl Listener {
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        // A pointer that stays is replaced by the next start.
+        // If this fails, the next start replaces the pointer.
         let _ = std::fs::remove_file(&self.path);
     }
 }
 
-/// Creates an instance for this user. The default list of an elevated process names the administrators instead, and would
-/// refuse the user's ordinary programs.
+/// Creates a pipe instance that this user can open. An elevated process's default list names the
+/// administrators instead, and would refuse the user's ordinary programs.
 fn create(options: &ServerOptions, name: &str) -> io::Result<NamedPipeServer> {
     create_pipe(options, name, &format!("D:P(A;;GA;;;{})", user()?))
 }
@@ -92,9 +94,10 @@ fn tier(path: &Path) -> &str {
     path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default()
 }
 
-/// Reads a pointer that nobody else can have written.
+/// Reads a pointer, and checks that no other user could have written it.
 fn read_pointer(path: &Path) -> io::Result<Pointer> {
-    // A pointer that is being removed is "access denied" too, and only means that the server stops.
+    // A pointer that is being removed also gives "access denied", which only means that the server
+    // is stopping.
     let file = files::open_unfollowed(File::options().read(true), path)
         .map_err(|_| ErrorKind::NotFound)?;
     let least = privacy(&look(files::folder_of(path))?, &[])?.min(privacy(&file, &[])?);
@@ -111,7 +114,8 @@ pub(super) fn open(path: &Path) -> io::Result<Option<Stream>> {
         Err(error) if error.raw_os_error() == Some(ERROR_PIPE_BUSY) => return Ok(None),
         opened => opened?,
     };
-    // Anybody can take the name in a stale pointer, and say any id in a hello.
+    // Check the server's process id: any process could take a stale pointer's pipe name and claim
+    // any id in its hello.
     if pipe_server(pipe.as_handle())? != pointer.pid {
         return Err(ErrorKind::PermissionDenied.into());
     }
@@ -120,7 +124,8 @@ pub(super) fn open(path: &Path) -> io::Result<Option<Stream>> {
 
 /// Connects to a listener.
 ///
-/// Errors: `PermissionDenied` for a pointer that is not private, and for a pipe of another process than it names.
+/// Errors: `PermissionDenied` if the pointer is not private, or the pipe belongs to a different
+/// process than the pointer names.
 pub async fn connect(path: &Path) -> io::Result<Stream> {
     loop {
         match open(path)? {
@@ -130,7 +135,7 @@ pub async fn connect(path: &Path) -> io::Result<Stream> {
     }
 }
 
-/// Returns the process at the other end, by the kernel's word.
+/// Returns the peer's process id, as reported by the kernel.
 #[must_use]
 pub fn peer(stream: &Stream) -> Option<u32> {
     match &*stream.0 {
@@ -166,7 +171,7 @@ impl Stream {
         (self.clone(), self)
     }
 
-    /// Writes what the pipe takes without waiting. It accepts a whole buffer, so a long one goes in pieces.
+    /// Writes without waiting. The pipe accepts a buffer whole, so a long one is written in pieces.
     pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         pipe!(self.try_write(&bytes[..bytes.len().min(1 << 16)]))
     }

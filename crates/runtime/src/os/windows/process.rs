@@ -20,12 +20,12 @@ fn end(pid: u32, status: u32) -> io::Result<()> {
     Process::terminate(pid, status).or_else(|error| if exists(pid) { Err(error) } else { Ok(()) })
 }
 
-/// Ends a process at once, with status 0. One that is gone is no failure.
+/// Ends a process at once, with status 0. Succeeds if it has already exited.
 pub fn terminate(pid: u32) -> io::Result<()> {
     end(pid, 0)
 }
 
-/// Ends a process at once, with status 1. One that is gone is no failure.
+/// Ends a process at once, with status 1. Succeeds if it has already exited.
 pub fn kill(pid: u32) -> io::Result<()> {
     end(pid, 1)
 }
@@ -36,7 +36,7 @@ pub fn parent_id() -> Option<i32> {
     Some(System.own_entry()?.parent).filter(|pid| exists(*pid))?.try_into().ok()
 }
 
-/// Returns the commands with which a person inspects a process, and kills it.
+/// Returns the shell commands that a user can run to inspect a process and to kill it.
 #[must_use]
 pub fn inspect_and_kill_commands(pid: u32) -> [String; 2] {
     [format!("tasklist /fi \"pid eq {pid}\""), format!("taskkill /f /pid {pid}")]
@@ -45,7 +45,7 @@ pub fn inspect_and_kill_commands(pid: u32) -> [String; 2] {
 /// The variables that may name this user, by priority.
 pub const USER_VARIABLES: &[&str] = &["USERNAME"];
 
-/// Returns this machine's name.
+/// Returns this computer's host name.
 #[must_use]
 pub fn host_name() -> String {
     std::env::var("COMPUTERNAME").unwrap_or_default()

@@ -12,7 +12,8 @@ use messaging_win32::process::Job;
 
 use crate::os::npm_shim;
 
-/// Enough to find programs and the user's files, and for Windows' own libraries to load; no token that another program left.
+/// The variables that a command inherits: enough to find programs and the user's files and to load
+/// Windows' libraries, but no tokens of other programs.
 pub(crate) const VARIABLES: &[&str] = &[
     "PATH",
     "PATHEXT",
@@ -30,7 +31,7 @@ pub(crate) const VARIABLES: &[&str] = &[
     "TMP",
 ];
 pub(crate) const USUAL_PATH: &str = r"C:\Windows\System32";
-/// The first of two arguments that replace the program's name.
+/// The flag whose value replaces the program's name.
 const NAMED: &str = "--program-name";
 /// The extensions of the files that can be started, by priority.
 const EXTENSIONS: [&str; 4] = ["exe", "com", "cmd", "bat"];
@@ -64,7 +65,7 @@ pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
 
 /// Returns a command that runs this program's file again.
 ///
-/// Errors: the system does not tell which program this is.
+/// Errors: the path of this program cannot be determined.
 pub fn this_program() -> io::Result<Command> {
     std::env::current_exe().map(Command::new)
 }
@@ -79,7 +80,8 @@ pub fn shell(line: &OsStr) -> Command {
     command
 }
 
-/// Returns a command for a program that a person has named, as a shell would find it. npm's batch files are bypassed.
+/// Returns a command for a program that the user named, found as a shell would find it. npm's batch
+/// files are bypassed.
 #[must_use]
 pub fn command(program: &OsStr) -> Command {
     let Some(file) = crate::program::find(program, Path::new(".")) else {
@@ -99,7 +101,7 @@ pub fn command(program: &OsStr) -> Command {
     }
 }
 
-/// Returns the files that a program's path may stand for.
+/// Returns the files that a program's path may refer to.
 pub(crate) fn files_of(path: PathBuf) -> Vec<PathBuf> {
     if has_extension(&path) {
         vec![path]
@@ -118,14 +120,15 @@ pub fn is_executable(path: &Path) -> bool {
     has_extension(path) && path.is_file()
 }
 
-/// Takes a command that is to outlive this process out of this console, and out of this job if that is allowed.
+/// Detaches a command that should outlive this process from this console, and from this job if that
+/// is allowed.
 pub fn in_background(command: &mut Command) -> &mut Command {
     withhold_open_files();
     let breakaway = if Job::allows_breakaway() { CREATE_BREAKAWAY_FROM_JOB } else { 0 };
     command.creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_NO_WINDOW | breakaway)
 }
 
-/// Prepares a command that will call [`detach`]. Here only the parent can do that work.
+/// Prepares a command that will call [`detach`]. On Windows only the parent can detach it.
 pub fn will_detach(command: &mut Command) -> &mut Command {
     in_background(command)
 }
@@ -135,7 +138,8 @@ pub const fn detach() -> io::Result<()> {
     Ok(())
 }
 
-/// Keeps children from inheriting this process's standard streams beside their own. A reader of those would wait for the child.
+/// Keeps children from inheriting this process's standard streams in addition to their own. A
+/// reader of those streams would otherwise wait for the child to exit.
 pub fn withhold_open_files() {
     for handle in [io::stdin().as_handle(), io::stdout().as_handle(), io::stderr().as_handle()] {
         // A stream may be missing.
@@ -143,7 +147,8 @@ pub fn withhold_open_files() {
     }
 }
 
-/// Runs a command in this process's stead: calls `started`, waits, and exits with its status. Returns only if it cannot start.
+/// Emulates `exec`: starts a command, calls `started`, waits, and exits with the command's status.
+/// Returns only if it cannot start.
 pub fn become_command(command: &mut Command, started: impl FnOnce()) -> io::Error {
     withhold_open_files();
     match command.spawn().inspect(|_| started()).and_then(|mut child| child.wait()) {
@@ -152,7 +157,7 @@ pub fn become_command(command: &mut Command, started: impl FnOnce()) -> io::Erro
     }
 }
 
-/// Returns standard input as a file of its own, which children do not inherit.
+/// Returns a duplicate of standard input, which children do not inherit.
 pub fn input_file() -> io::Result<std::fs::File> {
     io::stdin().as_handle().try_clone_to_owned().map(Into::into)
 }

@@ -1,11 +1,11 @@
-//! The console events that stand for signals.
+//! The console events that replace signals on Windows.
 //! Spec: §8.1 "Windows"
 
 use std::io;
 
 use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
 
-/// Ctrl+C, Ctrl+Break and the closing of the console; or nothing.
+/// Listeners for Ctrl+C, Ctrl+Break and the closing of the console. `None` never fires.
 #[derive(Debug)]
 pub(crate) struct Signals(Option<(CtrlC, CtrlBreak, CtrlClose)>);
 
@@ -42,5 +42,5 @@ impl Signals {
     }
 }
 
-/// Does nothing: no signal asks for it.
+/// Does nothing: Windows has no suspend signal.
 pub(crate) const fn suspend_now() {}

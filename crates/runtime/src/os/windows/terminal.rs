@@ -8,7 +8,7 @@ use winapi_util::console::{mode, screen_buffer_info, set_mode};
 
 /// The file from which the console is read.
 pub const KEYBOARD: &str = "CONIN$";
-/// Whether a paste can be told from keys. The console reports it as keys.
+/// Whether pasted text can be distinguished from typed keys. The console reports a paste as keys.
 pub const MARKS_PASTES: bool = false;
 const ENABLE_ECHO_INPUT: u32 = 0x4;
 const ENABLE_VIRTUAL_TERMINAL_PROCESSING: u32 = 0x4;
@@ -21,15 +21,15 @@ pub fn size(stream: &impl AsHandle) -> Option<(usize, usize)> {
     span(window.left, window.right).zip(span(window.top, window.bottom))
 }
 
-/// Makes the console on standard output read escape sequences. Returns whether it does.
+/// Enables escape sequences on standard output's console. Returns whether they are supported.
 #[must_use]
 pub fn enable_escapes() -> bool {
-    // Without a mode it is no console, but a terminal such as mintty.
+    // A stream without a console mode is a terminal such as mintty.
     mode(stdout())
         .map_or(true, |now| set_mode(stdout(), now | ENABLE_VIRTUAL_TERMINAL_PROCESSING).is_ok())
 }
 
-/// Whether bytes wait on standard input. Never blocks.
+/// Whether input is waiting on standard input. Never blocks.
 #[must_use]
 pub fn has_input() -> bool {
     let in_file = || {
@@ -40,12 +40,12 @@ pub fn has_input() -> bool {
     in_pipe.or_else(|_| in_file()).unwrap_or(false)
 }
 
-/// Turns the console's echo off until it is dropped.
+/// A guard that keeps the console's echo off until it is dropped.
 #[derive(Debug)]
 pub struct Quiet(u32);
 
 impl Quiet {
-    /// Begins. `None` if standard input is no console.
+    /// Turns echo off. Returns `None` if standard input is not a console.
     #[must_use]
     pub fn begin() -> Option<Self> {
         let before = mode(stdin()).ok()?;

@@ -1,4 +1,4 @@
-//! Links the unwinder into the executable: loading it as a library of its own is a twentieth of every start.
+//! Links the unwinder statically, because loading it as a shared library costs 5% of startup time.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

@@ -1,36 +1,36 @@
-//! Faults on demand.
+//! Fault injection.
 
-/// What is wrong with the service. The default is nothing.
+/// The faults to inject. The default is none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Faults {
-    /// Every document and every route answers 503. The pages that undo it still work.
+    /// Every document and route returns 503, except the pages that turn the fault off.
     pub down: bool,
-    /// Every answer is held back this long, ms.
+    /// The delay of every response, in ms.
     pub slow_ms: u64,
-    /// Which key signs tokens.
+    /// The key that signs tokens.
     pub signs_with: SignsWith,
-    /// How far its clock is ahead, seconds; behind when negative.
+    /// The clock offset in seconds: ahead if positive, behind if negative.
     pub clock_ahead_s: i64,
-    /// The status of every wake, instead of a judged one.
+    /// A fixed HTTP status for every wake request, which skips validation.
     pub wake_status: Option<u16>,
 }
 
-/// Which key signs tokens.
+/// The key that signs tokens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SignsWith {
-    /// The published one.
+    /// The published key.
     #[default]
     Current,
-    /// One that nobody knows, under the name of the published one.
+    /// An unpublished key, with the published key's id.
     Unknown,
-    /// One that was revoked. When there is none, the published one is revoked first.
+    /// A revoked key. If there is none, the published key is revoked first.
     Revoked,
 }
 
 impl SignsWith {
     pub(crate) const ALL: [Self; 3] = [Self::Current, Self::Unknown, Self::Revoked];
 
-    /// The word in forms.
+    /// Returns the value used in HTML forms.
     pub(crate) fn word(self) -> &'static str {
         match self {
             Self::Current => "current",

@@ -1,14 +1,15 @@
-//! An account service for development: it signs tokens for whoever asks, and fails on demand.
+//! An account service for development: it signs tokens for any caller, and fails on demand.
 //! Spec: §15.2, §15.9
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! It stands where a directory realm expects its issuer, so that a realm can be tried on one machine and every way in
-//! which an issuer fails can be tried in a test. It knows no passwords: an account exists once it is named. Nothing that
-//! ships depends on it.
+//! It replaces a directory realm's issuer, so that a realm can run on one machine and tests can
+//! simulate every issuer failure. It has no passwords: an account is created on first use. No
+//! shipped code depends on it.
 //!
-//! [`AccountService`] is the whole of it as a machine without a socket or a clock: a test under virtual time asks it with
-//! [`Ask`] and reads the [`Answer`]. [`DevIssuer`] serves one on this machine:
+//! [`AccountService`] is the whole service as a state machine without a socket or a clock: a test
+//! under virtual time sends it an [`Ask`] and reads the [`Answer`]. [`DevIssuer`] serves it on
+//! loopback:
 //!
 //! ```
 //! # tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {

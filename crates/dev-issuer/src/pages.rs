@@ -1,4 +1,5 @@
-//! The pages that a person clicks. What they show has passed a grammar without markup, or is a number.
+//! The HTML pages. Every value shown is a number or was validated by a grammar that excludes
+//! markup.
 
 use std::fmt::Write as _;
 
@@ -17,7 +18,7 @@ fn page(title: &str, body: &str) -> String {
     )
 }
 
-/// Where a person types the code that their device shows.
+/// Renders the page where a person enters the code that their device shows.
 pub(crate) fn link(wrong: Option<&str>) -> String {
     let wrong = wrong.map_or(String::new(), |wrong| format!("<p><b>{wrong}</b></p>"));
     page(
@@ -30,7 +31,7 @@ pub(crate) fn link(wrong: Option<&str>) -> String {
     )
 }
 
-/// Where a person compares what the device shows, and says who they are.
+/// Renders the page where a person compares the device's details and names their account.
 pub(crate) fn confirm(one: &SignIn) -> String {
     let kind = serde_json::to_value(one.kind).map(|kind| json::print(&kind)).unwrap_or_default();
     page(
@@ -50,7 +51,7 @@ pub(crate) fn confirm(one: &SignIn) -> String {
     )
 }
 
-/// What became of it.
+/// Renders the result of an approval or denial.
 pub(crate) fn decided(found: bool, approved: bool) -> String {
     page(
         match (found, approved) {
@@ -62,7 +63,7 @@ pub(crate) fn decided(found: bool, approved: bool) -> String {
     )
 }
 
-/// Everything that can be tried by hand.
+/// Renders the home page, with all manual controls.
 pub(crate) fn home<'a>(
     settings: &Settings,
     faults: &Faults,

@@ -1,4 +1,4 @@
-//! The service on a socket of this machine.
+//! Serves the account service on a loopback socket.
 
 use std::convert::Infallible;
 use std::io;
@@ -27,23 +27,23 @@ pub struct DevIssuer {
 struct Shared {
     service: Mutex<AccountService>,
     url: String,
-    /// Where the feed's reader publishes its keys.
+    /// The URL where the feed's reader publishes its keys.
     client_keys: Mutex<Option<String>>,
 }
 
 impl DevIssuer {
-    /// An issuer on a free port, for tokens for `resource`.
+    /// Starts an issuer of tokens for `resource`, on a free port.
     ///
     /// Call it inside a tokio runtime. Errors: no port is free.
     pub async fn start(resource: &str) -> io::Result<Self> {
         Self::start_on(0, |url| Settings::new(url, resource)).await
     }
 
-    /// An issuer on a port, 0 for a free one. `settings` learns its URL.
+    /// Starts an issuer on `port`, or on a free port for 0. `settings` receives the issuer's URL.
     ///
-    /// Call it inside a tokio runtime. Errors: the port is taken.
+    /// Call it inside a tokio runtime. Errors: the port is in use.
     pub async fn start_on(port: u16, settings: impl FnOnce(&str) -> Settings) -> io::Result<Self> {
-        // Whoever reaches it is believed: it never listens elsewhere.
+        // The service has no authentication, so it only listens on loopback.
         let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
         let url = format!("http://{}", listener.local_addr()?);
         let service = Mutex::new(AccountService::new(settings(&url)));
@@ -54,26 +54,27 @@ impl DevIssuer {
         Ok(Self { shared, serving })
     }
 
-    /// Its URL, which is the `iss` of its tokens.
+    /// Returns the issuer's URL, which is the `iss` of its tokens.
     #[must_use]
     pub fn url(&self) -> &str {
         &self.shared.url
     }
 
-    /// Does something with the service, at the time of now.
+    /// Calls `act` with the service and the current time.
     pub fn with<T>(&self, act: impl FnOnce(&mut AccountService, Ms) -> T) -> T {
         self.shared.with(act)
     }
 
-    /// A token that a device's host asks for now. Accounts are named without their prefix.
+    /// Issues a token now, as if the device's host had requested it. Accounts are named without
+    /// their prefix.
     ///
-    /// Errors: the account is deleted, or its name is none.
+    /// Errors: the account is deleted, or its name is invalid.
     pub fn host_token(&self, account: &str, device: &MachineId) -> Result<String, Denied> {
         self.with(|service, now| service.host_token(account, device, now))
     }
 
-    /// Says where the feed's reader publishes its key set, an `http://` URL of this machine. It is read with each request
-    /// for the feed.
+    /// Sets the local `http://` URL where the feed's reader publishes its key set. It is fetched on
+    /// each feed request.
     pub fn read_client_keys_at(&self, url: &str) {
         *lock(&self.shared.client_keys) = Some(url.to_owned());
     }
@@ -96,7 +97,7 @@ impl Shared {
         }
         let keys_at = lock(&self.client_keys).clone();
         if let Some(url) = keys_at.filter(|_| request.form.contains_key("client_assertion")) {
-            // A reader that does not show its keys is not known.
+            // If the reader's keys cannot be fetched, the reader is not trusted.
             let keys = http::key_set(&url, &Default::default()).await;
             self.with(|service, _| service.trust_client(&keys.unwrap_or_default()));
         }
@@ -106,7 +107,7 @@ impl Shared {
     }
 }
 
-/// A mutex whose holder panicked is a failed test's.
+/// Locks a mutex and ignores poisoning, which only follows an already failed test.
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! The account service: accounts, tokens, and the route of each request.
+//! The account service: accounts, tokens and request routing.
 
 use std::collections::BTreeMap;
 
@@ -15,27 +15,27 @@ use crate::faults::{Faults, SignsWith};
 use crate::pages;
 use crate::wake::{self, Presented, Wakes};
 
-/// What a service is told at its start.
+/// The service's configuration.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Itself, exactly as its tokens write `iss`: an origin without a slash at its end.
+    /// The issuer, exactly as in its tokens' `iss`: an origin without a trailing slash.
     pub issuer: String,
-    /// What its tokens are for, exactly as they write `aud`.
+    /// The resource, exactly as in its tokens' `aud`.
     pub resource: String,
-    /// The resource's name: the client of a sign-in, and who may read the feed.
+    /// The resource's client id, used for sign-ins and for reading the feed.
     pub client: String,
     /// The domain of every account's email address, unless the account has an address of its own.
     pub domain: String,
-    /// How often a device that signs in may ask, seconds.
+    /// The polling interval for a device that is signing in, in seconds.
     pub poll_interval_s: u64,
-    /// Events on one page of the feed.
+    /// The number of events per page of the feed.
     pub events_per_page: usize,
-    /// All keys and codes follow from it.
+    /// The seed from which all keys and codes are derived.
     pub seed: u64,
 }
 
 impl Settings {
-    /// The settings of an issuer for a resource.
+    /// Creates the default settings for an issuer and a resource.
     #[must_use]
     pub fn new(issuer: &str, resource: &str) -> Self {
         Self {
@@ -50,14 +50,14 @@ impl Settings {
     }
 }
 
-/// An account service. Accounts are named without their prefix, and exist once they are named.
+/// An account service. Accounts are named without their prefix, and are created on first use.
 #[derive(Debug)]
 pub struct AccountService {
-    /// What is wrong with it.
+    /// The injected faults.
     pub faults: Faults,
     settings: Settings,
     service: Service,
-    /// Signs what nobody can verify.
+    /// An unpublished key, whose signatures cannot be verified.
     unknown: SigningKey,
     /// The key that was revoked last.
     revoked: Option<Signer>,
@@ -68,12 +68,12 @@ pub struct AccountService {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Account {
-    /// Its address, when it is not the one that follows from its name.
+    /// The account's email address, if it is not derived from its name.
     email: Option<String>,
     pub(crate) deleted: bool,
 }
 
-/// No token is minted: the account is deleted, or its name is none.
+/// The error when no token is issued: the account is deleted, or its name is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Denied;
 
@@ -86,7 +86,7 @@ impl std::fmt::Display for Denied {
 impl std::error::Error for Denied {}
 
 impl AccountService {
-    /// A service without an account.
+    /// Creates a service with no accounts.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let mut random = SeededRandom::new(settings.seed);
@@ -108,37 +108,37 @@ impl AccountService {
         }
     }
 
-    /// What it was told.
+    /// Returns the service's settings.
     #[must_use]
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// The person of an account.
+    /// Returns an account's person id.
     ///
-    /// Errors: a name that is none.
+    /// Errors: the name is invalid.
     pub fn person(&self, account: &str) -> Result<HostedPerson, Denied> {
         person_id(&self.settings.issuer, &format!("acc_{account}")).map_err(|_| Denied)
     }
 
-    /// The host that a device's tokens name.
+    /// Returns the host id in a device's tokens.
     #[must_use]
     pub fn host_of(&self, device: &MachineId) -> HostId {
         let text = format!("hst_{device}");
         HostId::parse(&text).unwrap_or_else(|_| unreachable!("a device's id fits a host's"))
     }
 
-    /// Gives an account an email address of its own. Its next tokens carry it.
+    /// Sets an account's email address, which later tokens carry.
     ///
-    /// Errors: a name that is none.
+    /// Errors: the name is invalid.
     pub fn set_email(&mut self, account: &str, email: &str) -> Result<(), Denied> {
         self.account(account)?.email = Some(email.to_owned());
         Ok(())
     }
 
-    /// A token that the device's host asks for.
+    /// Issues a token as if the device's host had requested it.
     ///
-    /// Errors: the account is deleted, or its name is none.
+    /// Errors: the account is deleted, or its name is invalid.
     pub fn host_token(
         &mut self,
         account: &str,
@@ -151,7 +151,7 @@ impl AccountService {
         Ok(self.sign(&claims, now))
     }
 
-    /// A token of a browser sign-in, as if it had been approved.
+    /// Issues a token as if a browser sign-in had been approved.
     ///
     /// Errors: as [`host_token`](Self::host_token).
     pub fn sign_in_token(
@@ -164,9 +164,9 @@ impl AccountService {
         Ok(self.sign(&claims, now))
     }
 
-    /// Deletes an account: its event joins the feed, and it gets no token any more.
+    /// Deletes an account: adds the event to the feed, and refuses further tokens.
     ///
-    /// Errors: a name that is none.
+    /// Errors: the name is invalid.
     pub fn delete_account(&mut self, account: &str, now: Ms) -> Result<(), Denied> {
         let held = self.account(account)?;
         if !std::mem::replace(&mut held.deleted, true) {
@@ -177,22 +177,22 @@ impl AccountService {
 
     /// Adds an event of any kind to the feed.
     ///
-    /// Errors: a name that is none.
+    /// Errors: the name is invalid.
     pub fn event(&mut self, kind: &'static str, account: &str, now: Ms) -> Result<(), Denied> {
         let id = AccountId::parse(&format!("acc_{account}")).map_err(|_| Denied)?;
         self.service.feed.add(kind, &id, now);
         Ok(())
     }
 
-    /// Every cursor of the feed is too old from now on: 410.
+    /// Expires all feed cursors, so that requests with them get 410.
     pub fn forget_cursors(&mut self) {
         self.service.feed.forget_cursors();
     }
 
-    /// Signs with a new key from now on; the old one is retired, or revoked.
+    /// Rotates the signing key. The old key is retired or revoked.
     pub fn replace_key(&mut self, revoke: bool, now: Ms) {
         let keys = &mut self.service.keys;
-        // The old key may have signed within this very second.
+        // The old key may have signed a token within the current second.
         let old = keys.replace(
             signer(keys.records().len().saturating_add(1), &mut self.random),
             revoke,
@@ -202,31 +202,32 @@ impl AccountService {
         self.revoked = revoke.then_some(old).or(self.revoked.take());
     }
 
-    /// Takes the key set that the feed's reader publishes; says whether it is one.
+    /// Trusts the key set that the feed's reader publishes. Returns whether it is a valid key set.
     pub fn trust_client(&mut self, key_set: &Value) -> bool {
         self.service.clients.trust(key_set)
     }
 
-    /// A ticket that wakes a device's host once, within `life_s` seconds.
+    /// Issues a ticket that wakes a device's host once, within `life_s` seconds.
     pub fn wake_ticket(&mut self, device: &MachineId, life_s: u64, now: Ms) -> String {
         let host = self.host_of(device);
         let exp = (now.0 / 1_000).saturating_add(life_s);
         self.wakes.ticket(&host, &self.settings.issuer, exp, &mut self.random)
     }
 
-    /// Where a device's host is woken.
+    /// Returns the URL that wakes a device's host.
     #[must_use]
     pub fn wake_url(&self, device: &MachineId) -> String {
         wake::url(&self.settings.issuer, self.host_of(device).as_str())
     }
 
-    /// Every wake that was asked for, in order.
+    /// Returns all wake requests, in order.
     #[must_use]
     pub fn presented(&self) -> &[Presented] {
         &self.wakes.presented
     }
 
-    /// Decides the sign-in of a code as its account's person does, or denies it; says whether the code was waiting.
+    /// Approves a code's sign-in as `account`, or denies it for `None`. Returns whether the code
+    /// was pending.
     pub fn decide(&mut self, user_code: &str, account: Option<&str>, now: Ms) -> bool {
         self.service.sign_ins.decide(user_code, account, now)
     }
@@ -242,7 +243,7 @@ impl AccountService {
         Answer { delay_ms, ..answer }
     }
 
-    /// What programs ask. A fault hits all of it.
+    /// Handles the API routes, all of which are subject to injected faults.
     fn service(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
         let host = ask
             .path
@@ -269,7 +270,7 @@ impl AccountService {
         Answer::json(status, json!({"ok": status == 202}))
     }
 
-    /// What a person clicks. It works whatever is wrong, since it is also where that is undone.
+    /// Handles the HTML pages. They ignore injected faults, because faults are turned off there.
     fn page(&mut self, ask: &Ask<'_>, now: Ms) -> Option<Answer> {
         let account = ask.field("account").trim();
         Some(match (ask.post, ask.path) {
@@ -314,7 +315,7 @@ impl AccountService {
         })
     }
 
-    /// The account of a name, which exists from now on.
+    /// Returns the account with this name, creating it if needed.
     fn account(&mut self, name: &str) -> Result<&mut Account, Denied> {
         AccountId::parse(&format!("acc_{name}")).map_err(|_| Denied)?;
         Ok(self.accounts.entry(name.to_owned()).or_default())

@@ -1,4 +1,4 @@
-//! Wake tickets: whoever holds one may wake its host, once.
+//! Wake tickets: bearer tokens that each wake one host once.
 //! Spec: §7 "Wake tickets", §15.2
 
 use std::collections::BTreeSet;
@@ -10,19 +10,19 @@ use messaging_core::random::{self, Random};
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-/// A wake that was asked for.
+/// A recorded wake request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Presented {
-    /// Whose host.
+    /// The host to wake.
     pub host: String,
-    /// The status it was answered with; 202 woke the host.
+    /// The response's status. 202 means that the host was woken.
     pub status: u16,
 }
 
-/// The hosts' key, and what was presented.
+/// The hosts' key, and the tickets presented so far.
 #[derive(Debug)]
 pub(crate) struct Wakes {
-    /// One key stands for all hosts: each ticket names its own.
+    /// One key for all hosts. Each ticket names its host.
     key: SigningKey,
     spent: BTreeSet<String>,
     pub(crate) presented: Vec<Presented>,
@@ -34,7 +34,7 @@ impl Wakes {
         Self { key, spent: BTreeSet::new(), presented: Vec::new() }
     }
 
-    /// A ticket for a host, good until `exp`, Unix seconds.
+    /// Issues a ticket for a host, valid until `exp` in Unix seconds.
     pub(crate) fn ticket(
         &self,
         host: &HostId,
@@ -49,7 +49,7 @@ impl Wakes {
         jws::sign(&json!({"alg": "EdDSA", "typ": "jelly-wake+jwt"}), &claims, &self.key)
     }
 
-    /// Judges a presentation at a host's route: the status.
+    /// Validates a ticket presented at a host's route, and returns the HTTP status.
     pub(crate) fn present(
         &mut self,
         host: &str,
@@ -76,7 +76,7 @@ impl Wakes {
     }
 }
 
-/// Where a host is woken.
+/// Returns the URL that wakes a host.
 pub(crate) fn url(issuer: &str, host: &str) -> String {
     format!("{issuer}/hosts/{host}/wake")
 }

@@ -1,4 +1,4 @@
-//! The issuer on a socket, read by a client that is not ours.
+//! Tests the issuer over a socket, with an independent client.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use messaging_core::keys::SigningKey;
@@ -38,7 +38,7 @@ async fn it_serves_its_documents_and_its_forms() {
 
 #[tokio::test]
 async fn it_reads_the_keys_of_the_feeds_reader_where_they_are_published() {
-    // The issuer's own key set stands for the reader's.
+    // Use the issuer's own key set in place of the reader's.
     let issuer = DevIssuer::start("https://messaging.example").await.unwrap();
     issuer.read_client_keys_at(&format!("{}/.well-known/jwks.json", issuer.url()));
     let form = "client_assertion_type=x&client_assertion=y";

@@ -1,4 +1,5 @@
-//! Machines of teams that are connected, and their rounds: sign, then send and take while the clock runs.
+//! The simulated devices of a load test, and their rounds: sign first, then send and receive while
+//! timing.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +17,7 @@ use crate::send::{Outcome, Outgoing, Pace, Refused, send_all};
 use crate::sheet::{Sheet, Times};
 use crate::take::take_all;
 
-/// How many machines there are. Each team has a part of the senders and of the recipients.
+/// The number of teams and devices. The senders and recipients are split among the teams.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Size {
     pub(crate) teams: usize,
@@ -24,18 +25,18 @@ pub(crate) struct Size {
     pub(crate) recipients: usize,
 }
 
-/// What is sent in a round, and how fast.
+/// The messages to send in a round, and their pace.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Load {
     pub(crate) messages: usize,
-    /// Characters of each text.
+    /// The length of each text, in characters.
     pub(crate) body: usize,
     pub(crate) pace: Pace,
-    /// Nothing is sent after this time.
+    /// The time limit for sending.
     pub(crate) most: Option<Duration>,
 }
 
-/// Connected machines.
+/// The connected senders and recipients.
 pub(crate) struct Crew {
     url: String,
     senders: Vec<Sender>,
@@ -47,12 +48,12 @@ struct Sender {
     socket: Socket,
 }
 
-/// A machine that writes to one other.
+/// A device that sends to one recipient.
 struct Writer {
     machine: Machine,
     roster: Arc<Roster>,
     to: Member,
-    /// The place of the other among the takers.
+    /// The recipient's index in `takers`.
     taker: usize,
 }
 
@@ -62,32 +63,32 @@ struct Taker {
     socket: Socket,
 }
 
-/// A load that is signed and not sent yet.
+/// A load that is signed but not yet sent.
 pub(crate) struct Signed {
     sheet: Arc<Sheet>,
     /// Each sender's mail.
     bags: Vec<Vec<Outgoing>>,
 }
 
-/// What a round showed.
+/// The results of a round.
 pub(crate) struct Round {
     pub(crate) times: Vec<Times>,
     pub(crate) refused: Refused,
 }
 
-/// What was sent.
+/// The results of a round's sending phase.
 #[derive(Default)]
 struct Sent {
-    /// How much of each sender's mail was acknowledged, beside its taker's place.
+    /// For each sender, its recipient's index and the number of acknowledged messages.
     to: Vec<(usize, usize)>,
     refused: Refused,
 }
 
-/// A taker's task, and the way to tell it how much to expect.
+/// A recipient's task, with the channel for its expected message count.
 type Taking = (oneshot::Sender<usize>, JoinHandle<Result<Taker, Problem>>);
 
 impl Crew {
-    /// Founds the teams and connects everybody.
+    /// Creates the teams and connects all devices.
     ///
     /// Errors: the relay refuses, or a connection breaks.
     pub(crate) async fn connect(url: &str, size: Size) -> Result<Self, Problem> {
@@ -120,9 +121,9 @@ impl Crew {
         Ok(crew)
     }
 
-    /// Sends and takes what was signed for a load.
+    /// Sends and receives a signed load.
     ///
-    /// Errors: a connection breaks, or an answer or a delivery stays away.
+    /// Errors: a connection breaks, or an answer or a delivery times out.
     pub(crate) async fn round(
         &mut self,
         load: Load,
@@ -136,7 +137,8 @@ impl Crew {
         Ok(Round { times: sheet.times(), refused: sent.refused })
     }
 
-    /// Sends a load while its recipients are away. How long it takes them to take it, once they are back.
+    /// Sends a load while its recipients are offline. Returns how long they take to reconnect and
+    /// receive it.
     ///
     /// Errors: as [`Crew::round`].
     pub(crate) async fn backlog(&mut self, load: Load) -> Result<Duration, Problem> {
@@ -154,12 +156,14 @@ impl Crew {
         Ok(start.elapsed())
     }
 
-    /// Signs a load, on all cores, in the order in which it will be sent: each sender what it may have on the way, in turn.
+    /// Signs a load on all cores, in sending order: round-robin, one in-flight window per sender at
+    /// a time.
     ///
-    /// Ids and expiries begin with the time of signing, and a relay files by them. Signed sender by sender, what arrives together
-    /// would be seconds apart, which it is not when machines sign as they send.
+    /// Ids and expiries derive from the signing time, and a relay indexes by them. If each sender's
+    /// mail were signed in one go, messages that arrive together would be seconds apart, unlike
+    /// with devices that sign as they send.
     ///
-    /// Errors: a text is longer than a message may be.
+    /// Errors: a text exceeds the message size limit.
     pub(crate) async fn sign(&self, load: Load) -> Result<Signed, Problem> {
         let text: Arc<str> = "x".repeat(load.body).into();
         let count = self.senders.len();
@@ -189,7 +193,7 @@ impl Crew {
         Ok(Signed { sheet: Arc::new(Sheet::new(ids)), bags })
     }
 
-    /// Everybody sends at once.
+    /// Runs all senders concurrently.
     async fn send(
         &mut self,
         load: Load,
@@ -199,7 +203,7 @@ impl Crew {
         let start = Instant::now();
         let until = load.most.map(|most| start + most);
         let senders = std::mem::take(&mut self.senders);
-        // With a clock of their own, they take turns.
+        // At a fixed rate, stagger the senders' start times.
         let turn = match load.pace {
             Pace::Every(pause) => pause / u32::try_from(senders.len())?.max(1),
             Pace::InFlight(_) => Duration::ZERO,
@@ -230,7 +234,7 @@ impl Crew {
         Ok(sent)
     }
 
-    /// Everybody takes what comes.
+    /// Starts a receiving task for each recipient.
     fn take(&mut self, sheet: &Arc<Sheet>) -> Vec<Taking> {
         let takers = std::mem::take(&mut self.takers);
         let tasks = takers.into_iter().map(|mut taker| {
@@ -244,11 +248,11 @@ impl Crew {
         tasks.collect()
     }
 
-    /// Waits until everybody has what was sent to it.
+    /// Waits until every recipient has received its messages.
     async fn finish(&mut self, taking: Vec<Taking>, sent: &Sent) -> Result<(), Problem> {
         for (place, (tell, task)) in taking.into_iter().enumerate() {
             let theirs = sent.to.iter().filter(|(taker, _)| *taker == place);
-            // A taker that is gone says why itself.
+            // If the recipient's task has failed, awaiting it reports why.
             let _ = tell.send(theirs.map(|(_, acked)| acked).sum());
             self.takers.push(task.await??);
         }
@@ -257,12 +261,12 @@ impl Crew {
 }
 
 impl Round {
-    /// From the first send to the last ack.
+    /// Returns the time from the first send to the last ack.
     pub(crate) fn sending(&self) -> Duration {
         Duration::from_nanos(self.times.iter().map(|times| times.acked).max().unwrap_or(0))
     }
 
-    /// From the first send to the last delivery.
+    /// Returns the time from the first send to the last delivery.
     pub(crate) fn taking(&self) -> Duration {
         let last = self.times.iter().filter_map(|times| times.delivered).max().unwrap_or(0);
         self.sending().max(Duration::from_nanos(last))

@@ -1,8 +1,9 @@
-//! A key directory under load: devices are bound, persons are looked up, and epochs commit them.
+//! Load-tests a key directory: binds devices, waits for an epoch to commit them, and looks people
+//! up.
 //! Spec: §15.10
 //!
-//! Only a build with the feature `dev` has it: a device needs a token, and no issuer but the one for development gives
-//! one to everybody.
+//! It needs the `dev` feature, because each device needs a token, and only the development issuer
+//! gives one to any caller.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -31,16 +32,16 @@ use crate::relay::{OwnRelay, RESOURCE, epoch_key};
 use crate::report::{kib, ms};
 use crate::sheet::Spread;
 
-/// How much is asked.
+/// The size of the test.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
-    /// Persons, with a device each.
+    /// The number of people, each with one device.
     pub(crate) persons: usize,
-    /// Lookups of one person each.
+    /// The number of single-person lookups.
     pub(crate) lookups: usize,
 }
 
-/// What came of it.
+/// The results of the test.
 #[derive(Clone, Debug)]
 pub(crate) struct Figures {
     plan: Plan,
@@ -49,19 +50,19 @@ pub(crate) struct Figures {
     looked_up: Spread,
     looked_up_in: Duration,
     epochs: u64,
-    /// From the answer to the last binding until an epoch held it.
+    /// The time from the response to the last binding until an epoch included it.
     committed_after: Duration,
     resident: u64,
 }
 
-/// Devices that speak at once.
+/// The number of concurrent devices.
 const AT_ONCE: usize = 16;
-/// A device may look up 120 times a minute.
-const A_DEVICE: usize = 100;
-/// An address may bind 20 devices an hour.
-const AN_ADDRESS: usize = 16;
+/// The lookups per device. The limit is 120 a minute.
+const LOOKUPS_PER_DEVICE: usize = 100;
+/// The devices per IP address. The limit is 20 bindings an hour.
+const DEVICES_PER_ADDRESS: usize = 16;
 
-/// A person and their device, whose binding is signed.
+/// A person and their device, with its signed binding entry.
 struct Resident {
     number: usize,
     person: HostedPerson,
@@ -69,9 +70,10 @@ struct Resident {
     entry: Value,
 }
 
-/// Starts a directory with its issuer, and loads it. Errors: a refusal, or a broken connection.
+/// Starts a directory with its issuer, and load-tests it. Errors: a refusal, or a broken
+/// connection.
 pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<Figures, Problem> {
-    let devices = plan.lookups.div_ceil(A_DEVICE).max(1);
+    let devices = plan.lookups.div_ceil(LOOKUPS_PER_DEVICE).max(1);
     if plan.persons <= devices {
         return Err("a device is limited to 100 lookups: use more persons, or fewer lookups".into());
     }
@@ -127,7 +129,7 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<Figures, Problem> {
     })
 }
 
-/// Deals a list out to those who work at once.
+/// Distributes a list round-robin among the concurrent workers.
 fn spread<T>(all: Vec<T>) -> Vec<Vec<T>> {
     let mut hands: Vec<Vec<T>> = (0..AT_ONCE).map(|_| Vec::new()).collect();
     for (number, one) in all.into_iter().enumerate() {
@@ -138,7 +140,7 @@ fn spread<T>(all: Vec<T>) -> Vec<Vec<T>> {
     hands
 }
 
-/// Binds devices one after the other. Those of a low number stay connected.
+/// Binds devices sequentially. Those numbered below `stay` remain connected.
 async fn bind_all(
     residents: Vec<Resident>,
     url: &str,
@@ -164,7 +166,7 @@ async fn bind_all(
     Ok((times, open))
 }
 
-/// Looks persons up over connected devices, one after the other, while there is something to ask.
+/// Runs lookups sequentially over the connected devices, until none are left.
 async fn look_up(
     mut sockets: Vec<Socket>,
     persons: Arc<[HostedPerson]>,
@@ -172,7 +174,7 @@ async fn look_up(
 ) -> Result<Vec<u64>, Problem> {
     let mut times = Vec::new();
     for socket in &mut sockets {
-        for _ in 0..A_DEVICE {
+        for _ in 0..LOOKUPS_PER_DEVICE {
             let Ok(number) =
                 left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
             else {
@@ -194,7 +196,7 @@ fn nanos(since: Instant) -> Result<u64, Problem> {
     Ok(since.elapsed().as_nanos().try_into()?)
 }
 
-/// Asks, and reads over what is pushed.
+/// Sends a request and returns its reply, skipping change notifications.
 async fn ask(socket: &mut Socket, ask: DirAsk) -> Result<DirReply, Problem> {
     let frame = ClientFrame::Directory(Box::new(DirRequest { req: Req::parse("r")?, ask }));
     socket.send(Message::text(frame.print())).await?;
@@ -221,10 +223,11 @@ impl Resident {
         Ok(Self { number, person, device, entry })
     }
 
-    /// Binds the device over a connection of its own, as a device does. How long that took, without the way there.
+    /// Binds the device over its own connection, like a real device. Returns the time taken,
+    /// excluding connection setup.
     async fn bind(&self, url: &str) -> Result<(u64, (Socket, messaging_wire::Challenge)), Problem> {
         let mut request = url.into_client_request()?;
-        let [.., b, c, d] = (self.number / AN_ADDRESS).to_be_bytes();
+        let [.., b, c, d] = (self.number / DEVICES_PER_ADDRESS).to_be_bytes();
         let address = format!("10.{b}.{c}.{d}");
         request.headers_mut().insert("x-forwarded-for", address.parse()?);
         let (mut socket, _) = connect_async(request).await?;

@@ -1,7 +1,8 @@
-//! The goals of this project for a relay, measured one after the other: each a ratio to what the same machine did bare in the
-//! same minute.
+//! Measures a relay against the project's performance goals. Each is a ratio to a baseline measured
+//! on the same machine in the same minute.
 //!
-//! Every part has a relay of its own, so that none pays for the store that another filled.
+//! Each measurement gets a fresh relay, so that it is not slowed by a database that another one
+//! filled.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -20,7 +21,7 @@ use crate::send::Pace;
 use crate::skeleton::{self, Bounds, Hop};
 use crate::steal::{Steal, Ticks};
 
-/// One goal, and how far it is met.
+/// A goal and its measured value.
 #[derive(Debug)]
 struct Goal {
     name: &'static str,
@@ -37,28 +38,28 @@ enum Bound {
     AtLeast(f64),
 }
 
-/// What was measured.
+/// The measured goals.
 #[derive(Debug)]
 pub(crate) struct Goals {
     goals: Vec<Goal>,
     steal: Steal,
 }
 
-/// How much is asked of the relay.
+/// The size of the measurements.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Effort {
-    /// Messages of the saturated runs.
+    /// The number of messages in each saturated run.
     pub(crate) messages: usize,
-    /// Connections that say nothing.
+    /// The number of idle connections.
     pub(crate) connections: usize,
 }
 
-/// Envelopes that wait for one machine.
+/// The number of envelopes queued for one device in the backlog test.
 const BACKLOG: usize = 10_000;
 
-/// Measures everything. Takes about a minute on a calm machine.
+/// Measures all goals. Takes about a minute on an idle machine.
 ///
-/// Errors: a relay does not start or breaks off.
+/// Errors: a relay fails to start or drops a connection.
 pub(crate) async fn measure(
     effort: Effort,
     folder: &Path,
@@ -77,7 +78,7 @@ pub(crate) async fn measure(
     let (alone, _) = run(1, 1, 1_000).await?;
     let least = skeleton::measure(&[Hop::Relay], folder)?;
     let (busy, commits) = run(16, 64, effort.messages).await?;
-    // As many on the way, from more machines.
+    // About as many messages in flight, from more devices.
     let (wide, _) = run(200, 5, effort.messages).await?;
     let acks = busy.times.len();
     let mut goals = vec![Goal {
@@ -127,7 +128,7 @@ pub(crate) async fn measure(
     }
     progress.end();
     goals.sort_by_key(|goal| goal.name);
-    // The latencies' run is short, and would be lost in the whole.
+    // The latency run is short, so its steal would vanish in the overall average.
     let steal = Steal(ticks.steal_since().0.max(alone.steal.0));
     Ok(Goals { goals, steal })
 }
@@ -187,7 +188,7 @@ fn alone_goals(alone: &Figures, least: Bounds, goals: &mut Vec<Goal>) {
     }
 }
 
-/// How many a second one machine takes that comes back to a backlog.
+/// Returns the messages per second that one device receives when it reconnects to a backlog.
 async fn drain(folder: &Path, progress: Progress) -> Result<f64, Problem> {
     let relay = OwnRelay::start(folder)?;
     let size = Size { teams: 1, senders: 16, recipients: 1 };
@@ -207,7 +208,7 @@ impl Goal {
 }
 
 impl Goals {
-    /// A table.
+    /// Renders the goals as a table.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         for goal in &self.goals {
@@ -226,7 +227,7 @@ impl Goals {
         text + &self.steal.warning()
     }
 
-    /// One JSON object.
+    /// Returns the goals as one JSON object.
     pub(crate) fn json(&self) -> Value {
         let goals = self.goals.iter().map(|goal| {
             let mut value = json!({

@@ -1,4 +1,4 @@
-//! What a connection costs that says nothing: the relay's memory before and after many of them.
+//! Measures the cost of an idle connection, from the relay's memory before and after opening many.
 
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
@@ -7,21 +7,22 @@ use crate::party::{Machine, Problem, found, login};
 use crate::progress::Progress;
 use crate::relay::OwnRelay;
 
-/// Machines of one team. Each is told when another connects, so one large team would measure that.
+/// The devices per team. Each is notified when a teammate connects, so one large team would measure
+/// that instead.
 const TEAM: usize = 50;
-/// Files beside the connections.
+/// The file descriptors needed besides the connections.
 const OTHER_FILES: u64 = 64;
 
-/// Memory of a relay, bytes.
+/// A relay's memory use, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Idle {
-    /// After its start.
+    /// The memory after startup.
     pub(crate) at_start: u64,
-    /// Of each connection.
+    /// The memory per connection.
     pub(crate) each: u64,
 }
 
-/// Opens so many connections.
+/// Opens `connections` idle connections and measures the relay's memory.
 ///
 /// Errors: the relay refuses, or the system allows too few files.
 pub(crate) async fn measure(

@@ -1,5 +1,5 @@
-//! The load generator: machines of teams that sign, send and take envelopes as fast as they are told, and what a relay makes
-//! of it, beside what the same machine can do at all.
+//! The load generator. Simulated devices sign, send and receive envelopes at a given pace, and the
+//! relay's performance is compared with the machine's baselines.
 //! Spec: §7
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
@@ -11,12 +11,14 @@
 //!                      └─ yardsticks: bare checks, syncs and commits  ┴─▶ report, goals
 //! ```
 //!
-//! Every envelope is signed before the clock starts. The load shares the machine's cores with the relay, so the relay's own
-//! CPU is asked of the system, and ratios to the yardsticks say more than rates.
+//! Every envelope is signed before timing starts. The load shares the machine's cores with the
+//! relay, so the relay's own CPU time is read from the system, and ratios to the baselines
+//! (yardsticks) mean more than absolute rates.
 //!
-//! `directory`, which only a build for development has, loads a key directory instead.
+//! `directory` load-tests a key directory instead. It exists only in development builds.
 //!
-//! [`party`], [`skeleton`], [`steal`] and [`yardsticks`] serve tests and other measurements too.
+//! [`party`], [`skeleton`], [`steal`] and [`yardsticks`] are also used by tests and other
+//! benchmarks.
 #![forbid(unsafe_code)]
 
 mod crew;

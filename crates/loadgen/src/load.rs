@@ -1,4 +1,5 @@
-//! One load from beginning to end, in rounds, so that neither its length nor its rate asks for memory.
+//! Runs one load test in rounds, so that the memory for signed messages does not grow with its
+//! length or rate.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,14 +13,14 @@ use crate::sheet::{Spread, Times};
 use crate::steal::{Steal, Ticks};
 use crate::yardsticks::{self, Yardsticks};
 
-/// What an operator asks for.
+/// The parameters of a load test.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
     pub(crate) size: Size,
     pub(crate) pace: Pace,
-    /// Characters of each text.
+    /// The length of each text, in characters.
     pub(crate) body: usize,
-    /// The end, whichever comes first.
+    /// The message limit and the time limit. The test stops at whichever is reached first.
     pub(crate) messages: usize,
     pub(crate) time: Option<Duration>,
 }
@@ -27,44 +28,45 @@ pub(crate) struct Plan {
 /// A relay under load.
 pub(crate) struct Target<'a> {
     pub(crate) url: &'a str,
-    /// Its process, when it runs on this machine.
+    /// The relay's process, if it runs on this machine.
     pub(crate) process: Option<Process>,
 }
 
-/// What a load showed.
+/// The results of a load test.
 #[derive(Debug)]
 pub(crate) struct Figures {
-    /// Every acknowledged message; the clock stands still while the next round is signed.
+    /// The times of every acknowledged message. The clock is paused while the next round is signed.
     pub(crate) times: Vec<Times>,
     pub(crate) refused: Refused,
-    /// From the first send of a round to its last ack, all rounds together.
+    /// The time from a round's first send to its last ack, summed over all rounds.
     pub(crate) sending: Duration,
-    /// The same to its last delivery.
+    /// The time from a round's first send to its last delivery, summed over all rounds.
     pub(crate) taking: Duration,
     pub(crate) relay: Option<Spent>,
     pub(crate) yardsticks: Yardsticks,
     pub(crate) steal: Steal,
 }
 
-/// What the relay's process used.
+/// The resources that the relay's process used.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Spent {
     pub(crate) cpu: Duration,
-    /// What it held when it was warm: after the first minute, or after the first round of a shorter run.
+    /// The resources in use after warm-up: after the first minute, or after the first round of a
+    /// shorter run.
     pub(crate) warm: Held,
-    /// The same at the end.
+    /// The resources in use at the end.
     pub(crate) end: Held,
 }
 
-/// From here on a relay should hold what it holds for ever.
+/// The warm-up time, after which a relay's resource use should be stable.
 const WARM: Duration = Duration::from_secs(60);
 
-/// Messages that are signed at once: about 100 MB of texts of 1 KiB.
+/// The number of messages signed per round: about 100 MB with texts of 1 KiB.
 const ROUND: usize = 50_000;
 
-/// Runs a plan. The yardsticks are taken before and after it, on the disk of `folder`.
+/// Runs a plan. The baselines are measured before and after it, on the disk of `folder`.
 ///
-/// Errors: the relay refuses the machines, or a connection breaks.
+/// Errors: the relay refuses the devices, or a connection breaks.
 pub(crate) async fn run(
     plan: &Plan,
     target: &Target<'_>,
@@ -113,10 +115,11 @@ pub(crate) async fn run(
 }
 
 impl Plan {
-    /// The next round, after so many messages and so much time; none when either is used up.
+    /// Returns the next round, or `None` once the message limit or the time limit is reached.
     ///
-    /// A round that sent fewer than it was `asked` to was ended by the clock. It is the last, although `spent`, which runs only from
-    /// a round's first send to its last ack, may be a little short of the time.
+    /// A round that sent fewer messages than `asked` hit the time limit and is the last, even if
+    /// `spent` is slightly below the limit: it only counts from a round's first send to its last
+    /// ack.
     fn next(&self, asked: usize, answered: usize, spent: Duration) -> Option<Load> {
         let left = self.messages.saturating_sub(asked);
         let most = self.time.map(|time| time.saturating_sub(spent));
@@ -129,7 +132,7 @@ impl Plan {
 }
 
 impl Spent {
-    /// Of the CPU and of what was held after each round, by when it ended.
+    /// Summarizes the CPU time and the resource samples, each taken at the end of a round.
     fn new(cpu: Duration, held: &[(Duration, Held)]) -> Option<Self> {
         let first = held.first()?;
         let (ended, end) = held.last()?;
@@ -139,35 +142,35 @@ impl Spent {
 }
 
 impl Figures {
-    /// Acknowledged sends a second.
+    /// Returns the acknowledged sends per second.
     pub(crate) fn sends_per_second(&self) -> f64 {
         rate(self.times.len(), self.sending)
     }
 
-    /// The same until everything was delivered.
+    /// Returns the messages per second, measured until the last delivery.
     pub(crate) fn taken_per_second(&self) -> f64 {
         rate(self.times.len(), self.taking)
     }
 
-    /// From a send to its ack.
+    /// Returns the latency from a send to its ack.
     pub(crate) fn ack(&self) -> Spread {
         Spread::of(self.times.iter().map(|times| times.acked.saturating_sub(times.sent)).collect())
     }
 
-    /// From a send to its recipient's socket.
+    /// Returns the latency from a send to its arrival on the recipient's socket.
     pub(crate) fn delivered(&self) -> Spread {
         let each = |times: &Times| Some(times.delivered?.saturating_sub(times.sent));
         Spread::of(self.times.iter().filter_map(each).collect())
     }
 
-    /// The relay's CPU for each message, seconds.
+    /// Returns the relay's CPU time per message, in seconds.
     pub(crate) fn cpu_per_message(&self) -> Option<f64> {
         let relay = self.relay.filter(|relay| !relay.cpu.is_zero() && !self.times.is_empty())?;
         Some(1.0 / rate(self.times.len(), relay.cpu))
     }
 }
 
-/// How many a second.
+/// Returns a rate per second.
 pub(crate) fn rate(count: usize, time: Duration) -> f64 {
     #[expect(clippy::cast_precision_loss, reason = "a count of messages fits")]
     let count = count as f64;

@@ -1,4 +1,4 @@
-//! Machines of a team that speak to a relay by themselves, over real sockets and without a daemon.
+//! Simulated team devices that talk to a relay directly, over real sockets and without a daemon.
 //! Spec: §7 "Connecting"
 
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -23,7 +23,7 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async_with_conf
 /// A connection to a relay.
 pub type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
-/// Why a party broke up.
+/// An error of a simulated device.
 pub type Problem = Box<dyn std::error::Error + Send + Sync>;
 
 /// A member of a team, with its keys.
@@ -31,12 +31,12 @@ pub type Problem = Box<dyn std::error::Error + Send + Sync>;
 pub struct Machine {
     /// The keys.
     pub identity: Identity,
-    /// What the roster says of it.
+    /// The device's roster record.
     pub member: Member,
 }
 
 impl Machine {
-    /// The machine of the person `p<n>`; the first one is an admin.
+    /// Creates the device of the person `p<n>`. Device 0 is an admin.
     ///
     /// Errors: none for a number of less than 31 digits.
     pub fn new(n: usize, rng: &mut impl Random) -> Result<Self, Problem> {
@@ -52,7 +52,7 @@ impl Machine {
     }
 }
 
-/// Founds a team and adds everybody; the first machine is the admin.
+/// Creates a team and adds all devices. The first device is the admin.
 ///
 /// Errors: the relay refuses, or the connection breaks.
 pub async fn found(url: &str, machines: &[Machine]) -> Result<Roster, Problem> {
@@ -75,7 +75,7 @@ pub async fn found(url: &str, machines: &[Machine]) -> Result<Roster, Problem> {
     Ok(roster)
 }
 
-/// Appends what an admin wants, signed for the roster's head, and applies it.
+/// Signs an admin's operation on the roster's head, appends it, and applies it.
 ///
 /// Errors: the relay refuses, or the connection breaks.
 pub async fn append_op(
@@ -88,9 +88,9 @@ pub async fn append_op(
     append(socket, roster, entry).await
 }
 
-/// Appends an entry that is signed already, and applies it.
+/// Appends an already signed entry, and applies it.
 ///
-/// Errors: it does not extend the roster, the relay refuses, or the connection breaks.
+/// Errors: the entry does not extend the roster, the relay refuses, or the connection breaks.
 pub async fn append(socket: &mut Socket, roster: &mut Roster, entry: Value) -> Result<(), Problem> {
     roster.apply(&entry, None)?;
     let frame = ClientFrame::RosterAppend(RosterAppend { req: Req::parse("append")?, entry });
@@ -136,9 +136,9 @@ pub async fn login(url: &str, team: &Hash, machine: &Machine) -> Result<Socket, 
     Ok(socket)
 }
 
-/// The relay's next frame.
+/// Reads the relay's next frame.
 ///
-/// Errors: it hangs up, or sends what is no frame.
+/// Errors: the relay disconnects, or sends an invalid frame.
 pub async fn next(socket: &mut Socket) -> Result<RelayFrame, Problem> {
     loop {
         match socket.next().await.ok_or("the relay hung up")?? {
@@ -151,9 +151,10 @@ pub async fn next(socket: &mut Socket) -> Result<RelayFrame, Problem> {
     }
 }
 
-/// Mail from a machine to an agent of a member: its id, and the `send` frame, sealed and signed.
+/// Builds mail from a device to a member's agent. Returns its id and the sealed, signed `send`
+/// frame.
 ///
-/// Errors: the text is longer than a message may be.
+/// Errors: the text exceeds the message size limit.
 pub fn mail(
     roster: &Roster,
     from: &Machine,
@@ -172,9 +173,10 @@ pub fn mail(
     letter(place, from, (&end(to.0, to.1)?, to.0.enc), text, rng)
 }
 
-/// Mail in any realm, with what its sender has seen of it: from an end that signs, to one with its key.
+/// Builds mail in any realm, given the sender's anchor and signing key, and the recipient's
+/// encryption key.
 ///
-/// Errors: the text is longer than a message may be.
+/// Errors: the text exceeds the message size limit.
 pub fn letter(
     (realm, anchor): (Hash, Anchor),
     (from, identity): (&End, &SigningKey),
@@ -205,7 +207,7 @@ pub fn letter(
     Ok((id, text::send(sealed.text.as_str())))
 }
 
-/// The time.
+/// Returns the current time.
 ///
 /// Errors: a clock before 1970.
 pub fn now() -> Result<Ms, Problem> {
@@ -220,7 +222,7 @@ pub(crate) mod tests {
     use tokio::time::sleep;
     use tokio_tungstenite::{accept_async, connect_async};
 
-    /// A connection to a relay that lives, pings once in a `pause`, and answers nothing.
+    /// Connects to a fake relay that sends a ping every `pause` and never answers.
     pub(crate) async fn only_pings(pause: Duration) -> Socket {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
         let url = format!("ws://{}", listener.local_addr().unwrap());

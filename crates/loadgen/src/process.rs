@@ -1,15 +1,15 @@
-//! CPU, memory and open files, as the system reports them: zero where it does not.
+//! A process's CPU time, memory and open files. Values that the system does not report are zero.
 
 use std::time::Duration;
 
 use messaging_runtime::process;
 
-/// What a process holds at a moment.
+/// A snapshot of a process's resources.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Held {
-    /// Resident memory, bytes.
+    /// The resident memory, in bytes.
     pub(crate) resident: u64,
-    /// Open files, sockets among them.
+    /// The number of open files, including sockets.
     pub(crate) files: usize,
 }
 
@@ -20,23 +20,23 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// The process of an id.
+    /// Returns the process with this id.
     pub(crate) fn of(pid: u32) -> Self {
         Self { pid }
     }
 
-    /// CPU that its threads have used.
+    /// Returns the CPU time that the process's threads have used.
     pub(crate) fn cpu(&self) -> Duration {
         process::cpu_of(self.pid).unwrap_or_default()
     }
 
-    /// What it holds now.
+    /// Returns the process's current resources.
     pub(crate) fn held(&self) -> Held {
         let files = process::open_files_of(self.pid).and_then(|files| files.try_into().ok());
         Held { resident: self.resident(), files: files.unwrap_or(0) }
     }
 
-    /// Resident memory, bytes.
+    /// Returns the resident memory, in bytes.
     pub(crate) fn resident(&self) -> u64 {
         process::resident_bytes_of(self.pid).unwrap_or(0)
     }

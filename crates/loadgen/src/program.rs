@@ -1,4 +1,4 @@
-//! The program `messaging-loadgen`: flags in, figures out.
+//! The program `messaging-loadgen`: parses the flags and prints the results.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -139,7 +139,7 @@ enum Other {
 
 /// Runs the load generator. `args` begins with the program's name.
 ///
-/// Exit statuses: 0 it ran, 1 it did not, 2 bad flags.
+/// Exit statuses: 0 success, 1 failure, 2 bad flags.
 #[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let flags = match Flags::try_parse_from(args) {
@@ -168,7 +168,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     match done {
         Ok(text) => {
-            // A closed stdout is nobody's loss.
+            // Ignore a closed stdout.
             let _ = std::io::stdout().write_all(text.as_bytes());
             ExitCode::SUCCESS
         }
@@ -185,7 +185,7 @@ fn run<T>(work: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> 
     tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(work)
 }
 
-/// Where a relay is dialled, of its origin or of the whole URL as tickets have it.
+/// Returns a relay's connect URL, given its origin or the full URL from a ticket.
 fn connect_url(url: &str) -> String {
     let url = messaging_core::input::websocket_url(url);
     format!("{}{CONNECT_PATH}", url.trim_end_matches('/').trim_end_matches(CONNECT_PATH))
@@ -237,7 +237,7 @@ impl LoadFlags {
     }
 }
 
-/// Messages when nothing is said.
+/// The default number of messages.
 const MESSAGES: usize = 20_000;
 
 fn count(text: &str) -> Result<usize, &'static str> {

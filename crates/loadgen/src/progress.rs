@@ -1,4 +1,4 @@
-//! How far a round is, for whoever sits at the terminal.
+//! Shows a round's progress on the terminal.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub(crate) struct Progress {
     shown: bool,
 }
 
-/// While it lives, progress is shown.
+/// A guard that shows progress until it is dropped.
 pub(crate) struct Shown(Option<JoinHandle<()>>);
 
 const PERIOD: Duration = Duration::from_millis(500);
@@ -27,15 +27,15 @@ impl Progress {
         Self { shown: std::io::stderr().is_terminal() }
     }
 
-    /// Says what is done next.
+    /// Shows the name of the next step.
     pub(crate) fn step(self, what: &str) {
         if self.shown {
-            // A terminal that is gone is nobody's loss.
+            // Ignore a closed terminal.
             let _ = write!(std::io::stderr(), "{AGAIN}{what}");
         }
     }
 
-    /// Counts a round's messages as they come through.
+    /// Periodically shows a round's acknowledged and delivered counts.
     pub(crate) fn show(self, sheet: &Arc<Sheet>) -> Shown {
         if !self.shown {
             return Shown(None);

@@ -1,4 +1,5 @@
-//! A relay for the run alone: this program again, in a process of its own, so that its memory and CPU are a relay's.
+//! A temporary relay for one run. It is this program in a separate process, so that its memory and
+//! CPU can be measured alone.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -14,18 +15,18 @@ use tokio::io::AsyncReadExt as _;
 use crate::party::Problem;
 use crate::process::Process;
 
-/// The word that makes this program a relay, and the argument behind it its database.
+/// The subcommand that runs this program as a relay. The next argument is its database.
 pub(crate) const WORD: &str = "serve-relay";
 
-/// What the tokens of a directory's issuer are for.
+/// The resource that a directory's tokens are issued for.
 pub(crate) const RESOURCE: &str = "https://messaging.example";
 
-/// The key that signs what a directory of a run publishes. It guards nothing.
+/// Returns the fixed epoch key of a test directory. It is not secret.
 pub(crate) fn epoch_key() -> SigningKey {
     SigningKey::from_seed(&[1; 32])
 }
 
-/// A relay that ends with its value.
+/// A relay process that is killed on drop.
 pub(crate) struct OwnRelay {
     child: Child,
     url: String,
@@ -34,12 +35,12 @@ pub(crate) struct OwnRelay {
 }
 
 impl OwnRelay {
-    /// Starts it on a free loopback port, with a new store in `folder`.
+    /// Starts a relay on a free loopback port, with a new database in `folder`.
     pub(crate) fn start(folder: &Path) -> Result<Self, Problem> {
         Self::start_with(folder, None)
     }
 
-    /// Starts it as the key directory of an issuer's accounts.
+    /// Starts a relay as the key directory for an issuer's accounts.
     #[cfg(feature = "dev")]
     pub(crate) fn start_directory(folder: &Path, issuer: &str) -> Result<Self, Problem> {
         Self::start_with(folder, Some(issuer))
@@ -66,7 +67,7 @@ impl OwnRelay {
         Ok(Self { child, url, metrics, _folder: folder })
     }
 
-    /// Where it is reached.
+    /// Returns the relay's URL.
     pub(crate) fn url(&self) -> &str {
         &self.url
     }
@@ -75,7 +76,7 @@ impl OwnRelay {
         Process::of(self.child.id())
     }
 
-    /// How many commits it has made, by its own metrics. Each waits for one sync.
+    /// Returns the number of commits, from the relay's metrics. Each commit waits for one sync.
     pub(crate) fn commits(&self) -> Result<usize, Problem> {
         let mut stream = TcpStream::connect(self.metrics)?;
         stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: relay\r\nConnection: close\r\n\r\n")?;
@@ -88,13 +89,14 @@ impl OwnRelay {
 
 impl Drop for OwnRelay {
     fn drop(&mut self) {
-        // Its store goes with the folder: there is nothing to end in order.
+        // The database is deleted with the folder, so no clean shutdown is needed.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Is the relay: says where it listens, and serves until its stdin ends, which it does with whoever started it.
+/// Runs the relay: prints its addresses, and serves until stdin closes, which happens when the
+/// parent exits.
 pub(crate) fn serve(db: &Path, issuer: Option<&str>) -> ExitCode {
     match run(db, issuer) {
         Ok(()) => ExitCode::SUCCESS,
@@ -115,7 +117,7 @@ fn run(db: &Path, issuer: Option<&str>) -> Result<(), Problem> {
                 Some(Database::new(&url, format!("load-{}", std::process::id()).parse()?, None)?);
         }
         config.metrics = Some(Listen { host: "127.0.0.1".to_owned(), port: 0 });
-        // What bounds one machine is a budget, not what is measured here.
+        // Lift the per-device limits, because they are not what is measured here.
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
         config.limits.queue_per_sender = 1 << 40;
@@ -125,7 +127,7 @@ fn run(db: &Path, issuer: Option<&str>) -> Result<(), Problem> {
         config.limits.team_creates_per_hour = 1 << 40;
         if let Some(issuer) = issuer {
             config.directory = Some(directory(issuer, db));
-            // The load says which address each device has.
+            // The load generator sets each device's IP address in a proxy header.
             config.trusted_proxies = vec!["127.0.0.1/32".parse()?];
         }
         let relay = Relay::start(config, Logger::stderr(Level::Warn)).await?;

@@ -1,4 +1,4 @@
-//! The figures of a load: for people, for programs, and second by second.
+//! Formats a load test's results as text, as JSON, and as per-second CSV.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use crate::process::Held;
 use crate::send::Pace;
 use crate::sheet::{Spread, Times};
 
-/// Characters of a text when nothing is said.
+/// The default length of a text, in characters.
 pub(crate) const BODY: usize = 1_024;
 
-/// A short summary.
+/// Renders a short summary.
 pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
     let size = plan.size;
     let yardsticks = &figures.yardsticks;
@@ -84,7 +84,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
     text + &figures.steal.warning()
 }
 
-/// One JSON object.
+/// Returns the results as one JSON object.
 pub(crate) fn object(plan: &Plan, figures: &Figures) -> Value {
     let spread = |Spread { p50, p90, p99, max }: Spread| json!({"p50Ms": ms(p50), "p90Ms": ms(p90), "p99Ms": ms(p99), "maxMs": ms(max)});
     let mut value = json!({
@@ -119,7 +119,7 @@ fn held(Held { resident, files }: Held) -> Value {
     json!({"residentBytes": resident, "openFiles": files})
 }
 
-/// A line for each second of the clock, by when the messages were sent.
+/// Renders one CSV row per second, grouping messages by send time.
 pub(crate) fn csv(times: &[Times]) -> String {
     const SECOND: u64 = 1_000_000_000;
     let mut text = String::from("second,messages");
@@ -149,12 +149,12 @@ pub(crate) fn csv(times: &[Times]) -> String {
     text
 }
 
-/// Milliseconds.
+/// Converts a duration to milliseconds.
 pub(crate) fn ms(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 
-/// Kibibytes.
+/// Converts bytes to kibibytes.
 pub(crate) fn kib(bytes: u64) -> f64 {
     #[expect(clippy::cast_precision_loss, reason = "the memory of a process fits")]
     let bytes = bytes as f64;

@@ -1,4 +1,4 @@
-//! A sender: hands its mail in at its pace and hears what becomes of it.
+//! A sender: submits its mail at its pace and records the relay's responses.
 //! Spec: §7 "`send`"
 
 use std::collections::{BTreeMap, VecDeque};
@@ -11,44 +11,45 @@ use tokio_tungstenite::tungstenite::Message;
 use crate::party::{Problem, Socket};
 use crate::sheet::Sheet;
 
-/// How fast a machine sends.
+/// The pace at which a device sends.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Pace {
-    /// So many are on their way at once: the relay sets the rate.
+    /// Closed loop: this many messages are in flight, so the relay sets the rate.
     InFlight(usize),
-    /// One after each such time, whatever the relay does.
+    /// Open loop: one message per interval, regardless of the relay's speed.
     Every(Duration),
 }
 
 /// An envelope that is signed and ready.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
-    /// Its line on the sheet.
+    /// The message's index in the sheet.
     pub(crate) number: usize,
     /// The whole `send` frame.
     pub(crate) frame: String,
 }
 
-/// What became of a sender's mail.
+/// The results of a sender's mail.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     pub(crate) acked: usize,
     pub(crate) refused: Refused,
 }
 
-/// How many were refused, by code.
+/// The number of refusals per error code.
 pub(crate) type Refused = BTreeMap<String, usize>;
 
-/// A send that is later than this counts from when it was due: what the relay held up is part of its latency. Timers are no
-/// finer.
+/// A send that is later than this is timed from when it was due, so that a delay caused by the
+/// relay counts as latency. This is the timers' resolution.
 const LATE: Duration = Duration::from_millis(2);
 
-/// How long the next answer may stay away, once one is due, before the run is given up.
+/// The timeout for the next response while one is outstanding.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Sends until the mail is out or the time is over, and waits for the last answer. An open loop's first send is due at `start`.
+/// Sends until all mail is sent or the time is up, then waits for the last response. An open loop's
+/// first send is due at `start`.
 ///
-/// Errors: the connection breaks, an answer stays away, or the relay says what no relay says.
+/// Errors: the connection breaks, a response times out, or the relay sends an unexpected frame.
 pub(crate) async fn send_all(
     socket: &mut Socket,
     mail: Vec<Outgoing>,
@@ -61,7 +62,7 @@ pub(crate) async fn send_all(
     let mut sent = 0;
     // Answers come in the order of the sends.
     let mut waiting = VecDeque::new();
-    // What else comes, such as the relay's pings, is no answer.
+    // The start of the timeout. Other frames, such as the relay's pings, do not reset it.
     let mut since = start;
     let mut outcome = Outcome::default();
     loop {
@@ -95,7 +96,7 @@ pub(crate) async fn send_all(
             () = until_then(patience) => return Err("timed out waiting for an answer".into()),
             () = until_then(next) => None,
         };
-        // Whatever else has come is taken before the next write.
+        // Drain all available frames before the next write.
         while let Some(message) = answer {
             match Answer::of(&message.ok_or("the relay hung up")??) {
                 Answer::Acked => {
@@ -117,7 +118,7 @@ pub(crate) async fn send_all(
 }
 
 impl Pace {
-    /// Whether one more may go out now.
+    /// Whether another message may be sent now.
     fn allows(self, waiting: usize, start: Instant, sent: u32, now: Instant) -> bool {
         match self {
             Self::InFlight(most) => waiting < most,
@@ -125,7 +126,7 @@ impl Pace {
         }
     }
 
-    /// When the next one is to go out, where the clock says it.
+    /// Returns when the next message is due, for an open loop.
     fn due(self, start: Instant, sent: u32) -> Option<Instant> {
         match self {
             Self::InFlight(_) => None,
@@ -141,13 +142,14 @@ async fn until_then(time: Option<Instant>) {
     }
 }
 
-/// What a relay says to a sender. It is recognised rather than parsed: the load must not measure itself.
+/// A relay's frame to a sender. It is matched by prefix instead of parsed, so that the load
+/// generator's own cost stays out of the results.
 #[derive(Debug, PartialEq, Eq)]
 enum Answer {
     Acked,
-    /// With its code.
+    /// A refusal, with its error code.
     Refused(String),
-    /// Nothing about a send.
+    /// A frame unrelated to a send.
     Aside,
     Strange,
 }

@@ -1,6 +1,6 @@
-//! A line for each message of a round: when it was sent, acknowledged and delivered.
+//! Records when each message of a round was sent, acknowledged and delivered.
 //!
-//! Senders and takers write into it at once, so every time is an atomic number; nobody waits for anybody.
+//! Senders and recipients write concurrently, so every time is an atomic and no locks are needed.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -18,7 +18,7 @@ pub(crate) struct Sheet {
     delivered: AtomicUsize,
 }
 
-/// ns since the sheet was made; 0 for what has not happened.
+/// A message's times, in ns since the sheet was created. 0 means that the event has not happened.
 #[derive(Debug, Default)]
 struct Line {
     sent: AtomicU64,
@@ -26,7 +26,7 @@ struct Line {
     delivered: AtomicU64,
 }
 
-/// The times of a message that was acknowledged, ns since the first one of its round was sent.
+/// The times of an acknowledged message, in ns since its round's first send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
     pub(crate) sent: u64,
@@ -35,7 +35,7 @@ pub(crate) struct Times {
 }
 
 impl Sheet {
-    /// An empty line for each id, in order.
+    /// Creates an empty row for each id, in order.
     pub(crate) fn new(ids: impl IntoIterator<Item = Ulid>) -> Self {
         let numbers: HashMap<Ulid, usize> =
             ids.into_iter().enumerate().map(|(number, id)| (id, number)).collect();
@@ -48,18 +48,18 @@ impl Sheet {
         }
     }
 
-    /// A message was sent, or should have been.
+    /// Records when a message was sent, or was due.
     pub(crate) fn sent(&self, number: usize, at: Instant) {
         self.note(number, |line| &line.sent, at);
     }
 
-    /// A message was acknowledged.
+    /// Records that a message was acknowledged.
     pub(crate) fn acked(&self, number: usize) {
         self.note(number, |line| &line.acked, Instant::now());
         self.acked.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A message was delivered; `false` when it had been before, or is not of this round.
+    /// Records a delivery. Returns `false` for a duplicate, or a message from another round.
     pub(crate) fn delivered(&self, id: &Ulid) -> bool {
         let new = self
             .numbers
@@ -71,12 +71,12 @@ impl Sheet {
         new
     }
 
-    /// How many messages are acknowledged and delivered so far.
+    /// Returns the numbers of acknowledged and delivered messages so far.
     pub(crate) fn so_far(&self) -> (usize, usize) {
         (self.acked.load(Ordering::Relaxed), self.delivered.load(Ordering::Relaxed))
     }
 
-    /// What is written, for every acknowledged message.
+    /// Returns the times of every acknowledged message.
     pub(crate) fn times(&self) -> Vec<Times> {
         let read = |time: &AtomicU64| Some(time.load(Ordering::Relaxed)).filter(|at| *at > 0);
         let first = self.lines.iter().filter_map(|line| read(&line.sent)).min().unwrap_or(0);
@@ -91,7 +91,7 @@ impl Sheet {
         times.collect()
     }
 
-    /// Writes a time that is not written yet; `false` when it is.
+    /// Records a time. Returns `false` if it was already set.
     fn note(&self, number: usize, column: impl Fn(&Line) -> &AtomicU64, at: Instant) -> bool {
         let time = at.saturating_duration_since(self.made).as_nanos();
         let time = u64::try_from(time).unwrap_or(u64::MAX).max(1);
@@ -104,14 +104,14 @@ impl Sheet {
 }
 
 impl Times {
-    /// The same on a clock that stood at `offset` when this one began.
+    /// Returns the times shifted later by `offset`.
     pub(crate) fn later(self, offset: u64) -> Self {
         let on = |at: u64| at.saturating_add(offset);
         Self { sent: on(self.sent), acked: on(self.acked), delivered: self.delivered.map(on) }
     }
 }
 
-/// How long something took, over many times.
+/// The percentiles of a latency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Spread {
     pub(crate) p50: Duration,
@@ -121,10 +121,10 @@ pub(crate) struct Spread {
 }
 
 impl Spread {
-    /// Of so many ns each.
+    /// Computes the percentiles of samples in ns.
     pub(crate) fn of(mut nanos: Vec<u64>) -> Self {
         nanos.sort_unstable();
-        // The smallest time within which so many of a hundred were done.
+        // The nearest-rank percentile.
         let within = |percent: usize| {
             let at = (nanos.len() * percent).div_ceil(100).saturating_sub(1);
             Duration::from_nanos(nanos.get(at).copied().unwrap_or(0))

@@ -1,8 +1,9 @@
-//! The way of one message with everything left out but cryptography, commits and sockets: what tuning the rest could
-//! reach at best, with this store and these commits.
+//! A minimal message path with only cryptography, commits and sockets. It gives the best latency
+//! that tuning could reach with this store and these commits.
 //!
-//! A sum of yardsticks is less than that. Each is taken in a hot loop, while a message finds every thread asleep and the caches
-//! cold. Here each program is one thread on a blocking Unix socket, which reads no JSON, checks no rule and looks nothing up.
+//! The sum of the baselines is lower, because each is measured in a hot loop, while a real message
+//! meets sleeping threads and cold caches. Here each program is one thread on a blocking Unix
+//! socket, with no JSON parsing, rule checks or lookups.
 
 use std::error::Error;
 use std::hint::black_box;
@@ -21,36 +22,37 @@ use serde_json::json;
 
 use crate::yardsticks::{QUEUE, Rows};
 
-/// One turn of one program.
+/// One program's step on the message path.
 #[derive(Clone, Copy, Debug)]
 pub enum Hop {
-    /// The sender seals, signs and keeps the envelope.
+    /// The sender seals, signs and stores the envelope.
     Send,
-    /// The relay checks it under a precomputed key, and queues it.
+    /// The relay verifies the envelope with a precomputed key, and queues it.
     Relay,
     /// The sender records the acknowledgement. Spec: §8.4
     Record,
-    /// The recipient checks and opens it, and keeps it with a sealed receipt.
+    /// The recipient verifies and opens the envelope, and stores it with a sealed receipt.
     Receive,
 }
 
-/// What a way takes: medians.
+/// The median latencies of a path.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// When each commit is one row of one table.
+    /// The latency when each commit writes one row of one table.
     pub one_row: Duration,
-    /// When each touches as many tables and indexes as the program's does.
+    /// The latency when each commit touches as many tables and indexes as the real program's.
     pub indexed: Duration,
 }
 
 type Problem = Box<dyn Error + Send + Sync>;
 
-/// Bytes of a message, on its way and in its row.
+/// The size of a message in bytes, on the wire and in its row.
 const MESSAGE: usize = 1_100;
 const TIMES: usize = 200;
 
 impl Hop {
-    /// The tables and indexes that the program's commit writes a page of, counted in a trace of its system calls; their size.
+    /// Returns the number of tables and indexes that the real program's commit writes to, counted
+    /// from a system call trace, and the page settings.
     fn writes(self) -> (u32, Pages) {
         match self {
             Self::Send => (16, Pages::SMALL),
@@ -61,7 +63,7 @@ impl Hop {
     }
 }
 
-/// Sends messages along a way, one at a time, with its stores in `folder`.
+/// Sends messages along a path, one at a time, with the stores in `folder`.
 ///
 /// Errors: the folder cannot be written.
 pub fn measure(way: &[Hop], folder: &Path) -> Result<Bounds, String> {
@@ -95,7 +97,7 @@ fn median(way: &[Hop], indexed: bool, folder: &Path) -> Result<Duration, Problem
     Ok(*times?.select_nth_unstable(TIMES / 2).1)
 }
 
-/// A store in which a new row touches so many trees.
+/// Opens a store in which each new row touches `trees` B-trees.
 fn open(path: &Path, trees: u32, pages: Pages) -> Result<Store, Problem> {
     let store = Store::open(path, &Layout { pages, ..QUEUE }, &[])?;
     store.write(|tx| {
@@ -124,7 +126,8 @@ fn serve(hop: Hop, store: Store, mut from: UnixStream, mut to: UnixStream) -> Re
         match hop {
             Hop::Send => seal(),
             Hop::Relay => {
-                // The verdict is the last step: it costs the same whatever was signed.
+                // The comparison is the last step, so an invalid signature costs the same as a
+                // valid one.
                 black_box(busy.verify_pieces(&[&message], &sig));
             }
             Hop::Record => {}

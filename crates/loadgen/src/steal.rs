@@ -1,25 +1,26 @@
-//! Steal time: CPU that a virtual machine wanted and its host gave to others.
+//! Steal time: CPU time that a virtual machine needed but its host gave to others.
 //!
-//! The yardsticks hardly show it. They keep one core busy, while a message wakes one thread after the other, and each waits
-//! for the host anew: on a crowded one a latency is a multiple of what it was, and so is its ratio.
+//! The baselines barely show it, because they keep one core busy. A message wakes one thread after
+//! another, and each waits for the host again, so a crowded host multiplies latencies and their
+//! ratios.
 
 /// Clock ticks of all cores since the machine started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Ticks {
-    /// Those in which something was to be run, the stolen ones among them.
+    /// The ticks in which there was work to run, including the stolen ones.
     wanted: u64,
     stolen: u64,
 }
 
-/// The share of the wanted CPU that the host kept, 0 to 1.
+/// The fraction of the needed CPU time that was stolen, from 0 to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Steal(pub f64);
 
-/// From this share on, figures say more about the host than about the programs.
+/// The steal fraction above which results reflect the host more than the programs.
 const CROWDED: f64 = 0.05;
 
 impl Ticks {
-    /// As Linux tells them; zero where the system does not.
+    /// Reads the current ticks on Linux. Returns zero on other systems.
     #[must_use]
     pub fn now() -> Self {
         Self::parse(&std::fs::read_to_string("/proc/stat").unwrap_or_default()).unwrap_or_default()
@@ -32,7 +33,7 @@ impl Ticks {
         Some(Self { wanted: user + nice + system + irq + soft + stolen, stolen })
     }
 
-    /// What was stolen between then and now.
+    /// Returns the steal fraction since these ticks were read.
     #[must_use]
     pub fn steal_since(self) -> Steal {
         self.steal_until(Self::now())
@@ -47,7 +48,7 @@ impl Ticks {
 }
 
 impl Steal {
-    /// The lines that a report ends with; none on a calm host.
+    /// Returns the warning for the end of a report. It is empty if steal was low.
     #[must_use]
     pub fn warning(self) -> String {
         if self.0 < CROWDED {

@@ -1,4 +1,4 @@
-//! A recipient: takes what is delivered and acknowledges it at once.
+//! A recipient: receives deliveries and acknowledges them immediately.
 //! Spec: §7 "Delivery", "recv.ack"
 
 use std::time::Duration;
@@ -13,13 +13,13 @@ use tokio_tungstenite::tungstenite::Message;
 use crate::party::{Problem, Socket, next};
 use crate::sheet::Sheet;
 
-/// How long the next delivery may stay away, once it is known that one has to come, before the run is given up.
+/// The timeout for the next delivery while one is expected.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Takes deliveries until there were as many new ones as `expected` tells, which may be known only later; then waits until
-/// their acks are stored.
+/// Receives until the number of distinct deliveries reaches `expected`, which may be known only
+/// later. Then waits until their acks are stored.
 ///
-/// Errors: the connection breaks, a delivery stays away, or the relay says what no relay says.
+/// Errors: the connection breaks, a delivery times out, or the relay sends an invalid frame.
 pub(crate) async fn take_all(
     socket: &mut Socket,
     mut expected: oneshot::Receiver<usize>,
@@ -27,7 +27,7 @@ pub(crate) async fn take_all(
 ) -> Result<(), Problem> {
     let mut taken = 0;
     let mut last = None;
-    // What else comes, such as the relay's pings, is no delivery.
+    // The start of the timeout. Other frames, such as the relay's pings, do not reset it.
     let mut since = Instant::now();
     while last.is_none_or(|last| taken < last) {
         let message = tokio::select! {
@@ -43,7 +43,7 @@ pub(crate) async fn take_all(
             }
         };
         let mut message = Some(message);
-        // Whatever else has come is taken before the next write.
+        // Drain all available frames before the next write.
         while let Some(delivery) = message {
             if let Message::Text(text) = delivery.ok_or("the relay hung up")??
                 && let Some((id, from)) = named(&text)
@@ -58,14 +58,15 @@ pub(crate) async fn take_all(
         }
         socket.flush().await?;
     }
-    // A pong follows the commit of everything before it.
+    // The relay sends the pong only after committing everything before the ping.
     socket.send(Message::text(r#"{"t":"ping"}"#)).await?;
     while !matches!(next(socket).await?, RelayFrame::Pong(_)) {}
     Ok(())
 }
 
-/// The ids of a delivery, found rather than parsed: the load must not measure itself. An envelope's text is canonical, so its
-/// own `id` stands right behind its `from`, whose device comes before any other.
+/// Extracts a delivery's envelope id and sender by string search, to keep parsing cost out of the
+/// results. The envelope is canonical JSON, so its own `id` directly follows `from`, whose device
+/// is the first in the text.
 fn named(text: &str) -> Option<(Ulid, MachineId)> {
     let env = text.strip_prefix(r#"{"t":"deliver","#)?;
     let after = |key: &str, length: usize| {

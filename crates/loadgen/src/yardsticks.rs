@@ -1,6 +1,7 @@
-//! What this machine can do at all, measured bare: the figures that every other stands beside.
+//! Baseline measurements of this machine, against which all other results are compared.
 //!
-//! A machine has moods (a sync can take 0.1 ms in one minute and 4 ms in the next), so they are taken in the same run.
+//! A machine's performance varies (a sync can take 0.1 ms in one minute and 4 ms in the next), so
+//! the baselines are measured in the same run.
 
 use std::fs::File;
 use std::io::{Seek as _, SeekFrom, Write as _};
@@ -19,27 +20,31 @@ use messaging_store::{
 };
 use serde_json::{Value, json};
 
-/// The yardsticks of one moment.
+/// One set of baseline measurements.
 #[derive(Clone, Copy, Debug)]
 pub struct Yardsticks {
-    /// V: strict Ed25519 checks a second, of a text as long as an envelope with 1 KiB of body.
+    /// V: strict Ed25519 verifications per second, of a text as long as an envelope with a 1 KiB
+    /// body.
     pub verify: f64,
-    /// The same a second of CPU: what it would be with a core of its own. The relay's CPU is held against this one.
+    /// Verifications per CPU second, as on a dedicated core. The relay's CPU time is compared with
+    /// this.
     pub verify_cpu: f64,
-    /// The same while every core does it: two that are halves of one, as a cloud's often are, slow each other down. A relay under
-    /// load is held up like this, and the goal does not allow for it.
+    /// Verifications per CPU second while all cores verify. Two hyperthreads of one core, common in
+    /// clouds, slow each other down. A relay under load is slowed in the same way, and the goal
+    /// does not allow for it.
     pub verify_busy: f64,
     /// Median time to overwrite 4 KiB and sync.
     pub probe: Duration,
-    /// Commits a second of one 1.5 KiB row, in a store that is opened as the relay's is.
+    /// Commits per second of one 1.5 KiB row, in a store configured like the relay's.
     pub commit: f64,
-    /// CPU of a message's rows alone, 64 messages a commit: kept, remembered, and deleted when the next ones come. With a check it
-    /// is the least that any relay pays that keeps what it acknowledges.
+    /// The CPU time for one message's rows, at 64 messages per commit: queued, marked as seen, and
+    /// deleted in the next batch. This plus one verification is the minimum cost for any relay that
+    /// stores what it acknowledges.
     pub rows: Duration,
 }
 
 impl Yardsticks {
-    /// The middle of two moments.
+    /// Returns the mean of two measurements.
     #[must_use]
     pub fn between(&self, other: &Self) -> Self {
         Self {
@@ -52,13 +57,14 @@ impl Yardsticks {
         }
     }
 
-    /// Whether the disk is slow at the moment: a sync that takes a millisecond is ten times what it takes when it is not.
+    /// Whether the disk is currently slow: a sync takes over a millisecond, ten times the normal
+    /// time.
     #[must_use]
     pub fn is_contended(&self) -> bool {
         self.probe > Duration::from_millis(1)
     }
 
-    /// As JSON.
+    /// Returns the baselines as JSON.
     #[must_use]
     pub fn json(&self) -> Value {
         json!({
@@ -72,7 +78,8 @@ impl Yardsticks {
     }
 }
 
-/// Takes them all, within two seconds on a calm machine. The folder must be on the disk that the relay's store is on.
+/// Measures all baselines, within two seconds on an idle machine. The folder must be on the same
+/// disk as the relay's store.
 ///
 /// Errors: the folder cannot be written.
 pub fn measure(folder: &Path) -> Result<Yardsticks, String> {
@@ -104,12 +111,12 @@ fn verify() -> Result<(f64, f64), String> {
     }
     let wall = start.elapsed();
     let cpu = thread_cpu().saturating_sub(cpu);
-    // Where the system does not tell, the wall clock must do.
+    // Fall back to wall time if the system does not report CPU time.
     let cpu = if cpu.is_zero() { wall } else { cpu };
     Ok((f64::from(TIMES) / wall.as_secs_f64(), f64::from(TIMES) / cpu.as_secs_f64()))
 }
 
-/// Checks a second of CPU while every core checks.
+/// Returns the verifications per CPU second while all cores verify.
 fn verify_everywhere() -> Result<f64, String> {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let all: Vec<_> = (0..cores).map(|_| std::thread::spawn(verify)).collect();
@@ -156,7 +163,7 @@ fn commit(path: &Path) -> Result<f64, String> {
     if held == Ok(Some(done)) { Ok(rate) } else { Err("the bare store lost rows".to_owned()) }
 }
 
-/// The CPU of a message's rows: the mean of 64 turns, after as many that fill the store and are not counted.
+/// Returns the CPU time for one message's rows: the mean over 64 turns, after 64 warm-up turns.
 fn rows(path: &Path) -> Result<Duration, String> {
     const TURN: u32 = 64;
     const TURNS: u32 = 64;
@@ -180,7 +187,8 @@ fn rows(path: &Path) -> Result<Duration, String> {
     Ok(Duration::from_secs_f64(spent / f64::from(TURN * TURNS)))
 }
 
-/// The least relay: a message is a row to deliver and one to remember, and the row to deliver of a turn before has gone.
+/// A minimal relay. Each message inserts a queue row and a seen row, and deletes a queue row from
+/// the previous turn.
 struct Queue;
 
 impl Machine for Queue {
@@ -210,7 +218,7 @@ impl Machine for Queue {
     }
 }
 
-/// The least machine: each input is one row.
+/// A minimal state machine that inserts one row per input.
 pub(crate) struct Rows;
 
 impl Machine for Rows {
@@ -252,7 +260,7 @@ const BARE: Layout = Layout {
     pages: Pages::SMALL,
 };
 
-/// With pages as the relay's own, which hold three messages each.
+/// A layout with the relay's page size, which fits three messages per page.
 pub(crate) const QUEUE: Layout = Layout {
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
         CREATE TABLE rows(pos INTEGER PRIMARY KEY, text TEXT NOT NULL);

@@ -1,4 +1,4 @@
-//! The program as an operator runs it: against a relay of its own, and against one that runs already.
+//! Runs the program as an operator would, against its own relay and against an existing one.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -32,7 +32,7 @@ fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// A relay with the protocol's limits, as long as `talk` runs.
+/// Runs a relay with the protocol's limits for the duration of `talk`.
 fn with_relay<T>(genesis: GenesisPolicy, talk: impl FnOnce(SocketAddr) -> T) -> T {
     let folder = tempfile::tempdir().unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();

@@ -1,4 +1,4 @@
-//! The programs as a person meets them: real processes, their output and their exit status.
+//! Tests the programs as a user sees them: real processes, their output and their exit status.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on should stop")]
 
 #[path = "programs/run.rs"]

@@ -1,11 +1,11 @@
-//! What will happen, in virtual time.
+//! An event queue in virtual time.
 
 use std::collections::BTreeMap;
 
-/// Milliseconds since the world began.
+/// Milliseconds since the simulation started.
 pub type At = u64;
 
-/// Events in the order of their time; those of one millisecond in the order in which they were entered.
+/// Events ordered by time. Events in the same millisecond keep their insertion order.
 #[derive(Debug)]
 pub struct Agenda<E> {
     now: At,
@@ -20,24 +20,24 @@ impl<E> Agenda<E> {
         Self { now: 0, entered: 0, events: BTreeMap::new() }
     }
 
-    /// The present.
+    /// Returns the current virtual time.
     #[must_use]
     pub const fn now(&self) -> At {
         self.now
     }
 
-    /// Enters an event; one in the past happens next.
+    /// Schedules an event. A time in the past is treated as now.
     pub fn at(&mut self, at: At, event: E) {
         self.events.insert((at.max(self.now), self.entered), event);
         self.entered += 1;
     }
 
-    /// Enters an event `delay` ms from now.
+    /// Schedules an event `delay` ms from now.
     pub fn after(&mut self, delay: u64, event: E) {
         self.at(self.now.saturating_add(delay), event);
     }
 
-    /// Goes on to the next event that happens by `until`; without one, time stops there.
+    /// Advances to the next event that is due by `until`. If there is none, advances to `until`.
     pub fn next(&mut self, until: At) -> Option<E> {
         match self.events.first_entry() {
             Some(first) if first.key().0 <= until => {
@@ -51,7 +51,7 @@ impl<E> Agenda<E> {
         }
     }
 
-    /// The events that wait, in order.
+    /// Returns the pending events, in order.
     pub fn waiting(&self) -> impl Iterator<Item = &E> {
         self.events.values()
     }

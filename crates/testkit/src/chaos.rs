@@ -1,9 +1,11 @@
-//! Two persons' real daemons and their real relay, killed without warning while their agents write to each other.
+//! Chaos test: kills two persons' real daemons and their real relay while their agents exchange
+//! messages.
 //! Spec: §7 "Store failures", §8.4, §6.1, §5
 //!
-//! In every round some processes get `kill -9` at a random moment and start again. In the end, whatever was accepted stands
-//! in its recipient's inbox once, was shown at most once, and every stage that a sender was told is true. The moments are the
-//! operating system's: a seed repeats who is killed and what is written, not the run.
+//! In every round, some processes get `kill -9` at a random moment and are restarted. At the end,
+//! every accepted message must be in its recipient's inbox exactly once and shown at most once, and
+//! every stage reported to a sender must be true. Timing depends on the OS, so a seed reproduces
+//! which processes are killed and what is sent, but not the exact run.
 
 mod agent;
 pub mod life;
@@ -23,39 +25,39 @@ use crate::programs::{Daemon, Ipc, PATIENCE, Relay, until};
 use agent::Agent;
 use verdict::Side;
 
-/// What is to be run.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The executable that can be all programs.
+    /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder with a short path.
     pub folder: PathBuf,
-    /// How often something is killed.
+    /// The number of kill rounds.
     pub rounds: u32,
-    /// Whom, and what is written in between.
+    /// The seed that chooses the victims and the messages sent between kills.
     pub seed: u64,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// How often each was killed: the relay, the first daemon, the second.
+    /// Kill counts for the relay, the first daemon and the second daemon.
     pub kills: [u32; 3],
     /// Messages that were accepted.
     pub accepted: usize,
-    /// Of those, how many were read, and how many answered.
+    /// The number of accepted messages that were read.
     pub read: usize,
-    /// Messages that answered another.
+    /// The number of messages that were replies.
     pub replied: usize,
-    /// Invites whose fate was told to the admin.
+    /// The number of invites whose outcome the admin received.
     pub invites: usize,
-    /// Connections that ended under an agent.
+    /// The number of times an agent lost its connection.
     pub hang_ups: u32,
-    /// Calls whose answer was lost, and that were made again.
+    /// The number of calls retried because the response was lost.
     pub lost_answers: u32,
-    /// What did not hold.
+    /// The invariant violations found.
     pub violations: Vec<String>,
-    /// How long it took.
+    /// The duration of the run.
     pub took: Duration,
 }
 
@@ -79,10 +81,10 @@ impl fmt::Display for Report {
     }
 }
 
-/// Runs a plan. `tell` is told of every round.
+/// Runs a plan, reporting each round to `tell`.
 ///
-/// Errors: something could not be started, or nothing came of it in time; a program that ended by itself. What did not hold
-/// is in the report.
+/// Errors: a process failed to start, a wait timed out, or a program exited on its own. Invariant
+/// violations go in the report instead.
 pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     let began = Instant::now();
     let mut house = House::found(plan)?;
@@ -129,14 +131,14 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     Ok(report)
 }
 
-/// What an agent is told while it works.
+/// Instructions for a running agent.
 #[derive(Debug, Default)]
 struct Orders {
-    /// How many messages it is to send in all, so far.
+    /// The total number of messages to send so far.
     to_send: AtomicUsize,
-    /// It is to end when they are sent.
+    /// Stop after sending them.
     finish: AtomicBool,
-    /// It is to end now.
+    /// Stop immediately.
     abort: AtomicBool,
 }
 
@@ -157,13 +159,13 @@ struct House {
     daemons: [Daemon; 2],
 }
 
-/// The persons, and the label of each one's machine.
+/// Each person's name and device label.
 const PERSONS: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
-/// The one session of each.
+/// The name of each person's only session.
 const SESSION: &str = "api";
 
 impl House {
-    /// Starts everything, and makes a team of the two machines.
+    /// Starts all processes and creates a team of the two devices.
     fn found(plan: &Plan) -> Result<Self, Problem> {
         let Plan { executable, folder, .. } = plan;
         let relay = Relay::start(executable, &folder.join("relay.db"), &[])?;
@@ -177,7 +179,7 @@ impl House {
         )?;
         let invited = Caller(daemons[0].ipc()?).call("team.invite", &json!({"person": guest}))?;
         bob.call("team.join", &json!({"ticket": invited["ticket"], "label": desk}))?;
-        // Nobody asks first whether these two may write to each other.
+        // Let the two message each other without approval.
         for (daemon, other) in daemons.iter().zip([guest, founder]) {
             let mut ipc = daemon.ipc()?;
             let open = json!({"subject": {"person": other}, "ask": "open"});
@@ -191,16 +193,17 @@ impl House {
         Ok(Self { relay, daemons })
     }
 
-    /// Lets the agents write, kills at a random moment, and starts again what was killed.
+    /// Lets the agents send, kills processes at a random moment, and restarts them.
     fn round(&mut self, dice: &mut Dice, orders: &[Orders; 2]) -> Result<[bool; 3], Problem> {
-        // Half of the moments are in calm weather, the others while the last round is still being mended.
+        // Half of the kills hit a settled system. The others hit while it is still recovering from
+        // the last round.
         if dice.chance(50) {
             self.wait_for_links()?;
         }
         for order in orders {
             order.send(usize::try_from(dice.between(1, 3))?);
         }
-        // No wait for anything: the moment itself is drawn.
+        // This sleep only randomizes the moment of the kill.
         thread::sleep(Duration::from_micros(dice.below(120_000)));
         let victims = victims(dice);
         let [relay, first, second] = victims;
@@ -210,7 +213,7 @@ impl House {
         for (daemon, _) in self.daemons.iter_mut().zip([first, second]).filter(|(_, is)| *is) {
             daemon.kill()?;
         }
-        // Whoever is left writes on, to somebody who is not there.
+        // The survivors keep sending while their peers are down.
         thread::sleep(Duration::from_micros(dice.below(100_000)));
         for (daemon, _) in self.daemons.iter_mut().zip([first, second]).filter(|(_, is)| *is) {
             daemon.start_again()?;
@@ -222,7 +225,7 @@ impl House {
         Ok(victims)
     }
 
-    /// Tells the daemons that the relay may be there again: how long they would wait by themselves is not the question.
+    /// Makes the daemons reconnect to the relay now. Their backoff is not under test.
     fn wake(&self) -> Result<(), Problem> {
         for daemon in &self.daemons {
             Caller(daemon.ipc()?).call("daemon.woke", &json!({}))?;
@@ -242,7 +245,7 @@ impl House {
     }
 }
 
-/// Who is killed: the relay, the first daemon, the second. Mostly one of them.
+/// Chooses which of the relay, the first daemon and the second daemon to kill. Usually only one.
 fn victims(dice: &mut Dice) -> [bool; 3] {
     match dice.below(10) {
         0..=2 => [true, false, false],
@@ -271,9 +274,9 @@ impl Caller {
     }
 }
 
-/// A folder for a run: private, and with a path that leaves room for a socket's.
+/// Creates a private folder for a run, with a path short enough for a Unix socket inside it.
 ///
-/// Errors: what the system says.
+/// Errors: the folder could not be created.
 pub fn folder() -> Result<tempfile::TempDir, Problem> {
     let usual = std::env::temp_dir();
     let base = if usual.as_os_str().len() <= 40 { usual.as_path() } else { Path::new("/tmp") };

@@ -3,7 +3,7 @@
 use crate::agenda::At;
 use messaging_core::time::{Mono, Ms, Now};
 
-/// Where every world begins, as the wall clock of a process whose clock is right: 2027-01-15.
+/// The start time of every simulation, on a correct wall clock: 2027-01-15.
 pub const EPOCH: Ms = Ms(1_800_000_000_000);
 
 /// The clocks of one process.
@@ -22,25 +22,25 @@ impl Clock {
         Self { offset, started: 0 }
     }
 
-    /// What the process reads at `at`.
+    /// Returns the process's clock readings at `at`.
     #[must_use]
     pub fn read(&self, at: At) -> Now {
         let wall = EPOCH.0.saturating_add(at).saturating_add_signed(self.offset);
         Now { wall: Ms(wall), mono: Mono(at.saturating_sub(self.started)) }
     }
 
-    /// When a monotonic reading is reached, never before `now`.
+    /// Converts a monotonic reading to virtual time, no earlier than `now`.
     #[must_use]
     pub fn when(&self, mono: Mono, now: At) -> At {
         self.started.saturating_add(mono.0).max(now)
     }
 
-    /// The wall clock is set: it is `offset` ms ahead from now on.
+    /// Sets the wall clock to be `offset` ms ahead from now on.
     pub fn set(&mut self, offset: i64) {
         self.offset = offset;
     }
 
-    /// The process starts anew, and its monotonic clock with it.
+    /// Resets the monotonic clock, as a process restart does.
     pub fn restart(&mut self, at: At) {
         self.started = at;
     }

@@ -1,6 +1,7 @@
-//! A directory of very many persons over a store on disk: it is filled through the engine, and measured as it serves.
+//! A very large key directory on disk, filled through the engine and used for benchmarks.
 //!
-//! Persons are numbers, and so are their devices: whoever opens the store again can speak as any of them.
+//! Persons and devices are derived from numbers, so code that reopens the store can act as any of
+//! them.
 
 use crate::dice::Dice;
 use messaging_core::directory::testing::{ISSUER, Issuer, RESOURCE, person};
@@ -24,14 +25,14 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::sync::Arc;
 
-/// What went wrong.
+/// A boxed error.
 pub type Problem = Box<dyn std::error::Error + Send + Sync>;
 
 const RELAY: &str = "wss://relay.example";
-/// An address may bind so many devices an hour.
+/// The number of devices that one IP address may bind per hour.
 const A_LINE: u32 = 20;
 
-/// Whoever signs for the persons.
+/// Signs on behalf of the simulated persons.
 #[derive(Clone)]
 pub struct People {
     realm: Hash,
@@ -39,20 +40,20 @@ pub struct People {
 }
 
 impl People {
-    /// The persons of the one directory that this module makes.
+    /// Creates the signer for this module's fixed directory.
     pub fn new() -> Result<Self, Problem> {
         let realm = directory_realm_id(RELAY, ISSUER, epoch_key().machine())
             .map_err(|failure| format!("{failure:?}"))?;
         Ok(Self { realm, issuer: Issuer::new([70; 32], "k0") })
     }
 
-    /// The person of a number.
+    /// Returns the person with this number.
     #[must_use]
     pub fn person(number: u32) -> HostedPerson {
         person(&number.to_string())
     }
 
-    /// A frame that binds a device of a person, after `head` of their log.
+    /// Builds a frame that binds a person's device, following `head` in their log.
     fn bind(
         &self,
         number: u32,
@@ -97,7 +98,7 @@ fn device_key(number: u32, device: u8) -> SigningKey {
     SigningKey::from_seed(&seed)
 }
 
-/// The frames of a connection that binds devices, prepared as its task does it.
+/// One connection's bind frames, prepared as the connection's task would prepare them.
 pub struct Line {
     nonce: Nonce32,
     address: IpAddr,
@@ -105,7 +106,8 @@ pub struct Line {
 }
 
 impl Line {
-    /// Binds the first devices of a line's persons, from number `from` on and before `end`.
+    /// Builds the frames that bind each person's first device, for persons from `from` up to but
+    /// excluding `end`.
     pub fn of_new(people: &People, from: u32, end: u32, at: Ms) -> Result<Self, Problem> {
         let texts = (from..end.min(from.saturating_add(A_LINE)))
             .map(|number| people.bind(number, 0, None, at));
@@ -121,19 +123,19 @@ impl Line {
         Self { nonce, address: IpAddr::V4(Ipv4Addr::new(10, b, c, d)), frames }
     }
 
-    /// How many persons it is for, at most.
+    /// Returns the maximum number of persons per line.
     #[must_use]
     pub const fn most() -> u32 {
         A_LINE
     }
 }
 
-/// A turn's worth of what a directory said and wishes for.
+/// The directory's output from one turn.
 #[derive(Default)]
 pub struct Said {
-    /// Texts, by connection.
+    /// The frames to send, each with its connection.
     pub texts: Vec<(ConnId, Arc<str>)>,
-    /// What is to be done elsewhere.
+    /// The jobs to run outside the engine.
     pub errands: Vec<Errand>,
 }
 
@@ -146,7 +148,7 @@ pub struct Crowd {
 }
 
 impl Crowd {
-    /// Opens a directory's store, or makes it, and begins as a relay does.
+    /// Opens or creates a directory's store, and starts the engine as a relay would.
     pub fn open(db: &Path, now: Now) -> Result<Self, Problem> {
         let directory = DirectoryConfig {
             url: format!("{RELAY}/v1/connect"),
@@ -168,7 +170,7 @@ impl Crowd {
         let store =
             Store::open(db, &DIRECTORY_RELAY, &records).map_err(|error| format!("{error:?}"))?;
         let mut config = Config::new(RELAY);
-        // What bounds one device is a budget, not what is measured here.
+        // Lift the per-device rate limits, which are not what is measured here.
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
         config.limits.pre_auth_frames = A_LINE;
@@ -179,26 +181,26 @@ impl Crowd {
         Ok(Self { engine, people: People::new()?, preparers: BTreeMap::new(), conns: 0 })
     }
 
-    /// Whoever signs for its persons.
+    /// Returns the signer for the directory's persons.
     #[must_use]
     pub fn people(&self) -> &People {
         &self.people
     }
 
-    /// Epochs made, and persons in the map.
+    /// Returns the number of epochs and the number of persons in the map.
     #[must_use]
     pub fn size(&self) -> (u64, u64) {
         let directory = self.engine.machine().gauges().directory;
         directory.map_or((0, 0), |gauges| (gauges.epochs, gauges.persons))
     }
 
-    /// When it wants a tick.
+    /// Returns when the engine needs its next tick.
     #[must_use]
     pub fn deadline(&self) -> Option<Mono> {
         self.engine.deadline()
     }
 
-    /// One turn. Every socket takes what it is given.
+    /// Runs one turn. All socket writes succeed immediately.
     pub fn turn(&mut self, now: Now, inputs: Vec<In>) -> Said {
         let mut said = Said::default();
         for out in self.engine.turn(now, inputs) {
@@ -224,14 +226,14 @@ impl Crowd {
         said
     }
 
-    /// Goes on until nothing is due at this time, with every errand done at once.
+    /// Ticks until nothing is due at `now`, running errands synchronously.
     pub fn settle(&mut self, now: Now) {
         while self.deadline().is_some_and(|at| at <= now.mono) {
             self.turn_and_run(now, vec![In::Tick]);
         }
     }
 
-    /// One turn, and those of the errands that it leads to. What it said.
+    /// Runs one turn and all errands that result from it. Returns the frames sent.
     fn turn_and_run(&mut self, now: Now, inputs: Vec<In>) -> Vec<(ConnId, Arc<str>)> {
         let Said { mut texts, mut errands } = self.turn(now, inputs);
         while let Some(errand) = errands.pop() {
@@ -242,7 +244,7 @@ impl Crowd {
         texts
     }
 
-    /// Binds everybody of a line. Errors: whoever is refused.
+    /// Binds all devices of a line. Errors: a binding was refused.
     pub fn bind(&mut self, now: Now, line: Line) -> Result<usize, Problem> {
         let conn = self.next_conn();
         let mut inputs = vec![In::Opened { conn, address: line.address, nonce: line.nonce }];
@@ -262,7 +264,7 @@ impl Crowd {
         Err(refusal.map_or_else(|| "no answer".to_owned(), |(_, text)| text.to_string()).into())
     }
 
-    /// The lines that bind a second device to each of these persons.
+    /// Builds the lines that bind a second device to each of these persons.
     pub fn second_devices(
         &self,
         numbers: &[u32],
@@ -307,7 +309,7 @@ impl Crowd {
         if welcome { Ok(conn) } else { Err(format!("no welcome: {:?}", said.texts).into()) }
     }
 
-    /// What a connection says, as its task prepares it.
+    /// Prepares an incoming frame as the connection's task would.
     pub fn frame(&mut self, conn: ConnId, text: &str) -> Option<In> {
         let frame = self.preparers.get_mut(&conn)?.prepare(text.as_bytes());
         Some(In::Frame { conn, bytes: text.len(), frame })
@@ -319,7 +321,7 @@ impl Crowd {
     }
 }
 
-/// Does an errand, as the relay's shell would with everybody at hand.
+/// Runs an errand locally, in place of the relay's shell and the services it contacts.
 #[must_use]
 pub fn run(errand: Errand) -> Answer {
     match errand {

@@ -1,11 +1,11 @@
-//! Seeded choices: everything that a run leaves to chance follows from one number.
+//! Seeded randomness: every random choice in a run derives from one number.
 
 use messaging_core::random::Random;
 
-/// A stream of choices that depends on its seed alone (SplitMix64).
+/// A deterministic pseudorandom stream (SplitMix64).
 ///
-/// Not the randomness of keys: engines are lent a stream of their own, so that one more choice of the scenario changes no
-/// key of a run.
+/// Not used for keys. Engines get their own stream, so that an extra choice in the scenario does
+/// not change a run's keys.
 #[derive(Clone, Debug)]
 pub struct Dice {
     state: u64,
@@ -45,7 +45,7 @@ impl Dice {
         low + self.below(high.saturating_sub(low) + 1)
     }
 
-    /// `true` in `percent` of a hundred cases.
+    /// Returns `true` with a probability of `percent` percent.
     pub fn chance(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }
@@ -55,12 +55,13 @@ impl Dice {
         usize::try_from(self.below(u64::try_from(len).ok()?)).ok().filter(|index| *index < len)
     }
 
-    /// One of `list`.
+    /// Returns a random element of `list`.
     pub fn pick<'a, T>(&mut self, list: &'a [T]) -> Option<&'a T> {
         self.index(list.len()).and_then(|index| list.get(index))
     }
 
-    /// A delay of mostly about `usual`, now and then up to `most`: networks and disks have long tails.
+    /// Returns a delay that is usually near `usual` and occasionally up to `most`, like the
+    /// long-tail latency of networks and disks.
     pub fn tail(&mut self, usual: u64, most: u64) -> u64 {
         if self.chance(90) { self.between(usual / 2, usual * 2) } else { self.between(usual, most) }
     }

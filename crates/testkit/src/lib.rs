@@ -1,19 +1,24 @@
-//! The World: daemons and a relay in one process under virtual time, with everything that can go wrong.
+//! The World: a deterministic simulation of daemons and a relay in one process, with virtual time
+//! and fault injection.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! Real engines over real stores (in memory), and around them a clock, a network, disks, clients and people that are played
-//! from one seed. A run is healed at its end; then nothing may be lost, shown twice or claimed falsely, and everybody agrees
-//! on who is in the team. A seed that fails, fails again: `cargo run --release -p messaging-testkit --bin simulate -- --seed N --trace`.
+//! Real engines run over real in-memory stores. Clocks, the network, disks, clients and people are
+//! simulated from one seed. At the end of a run all faults are healed. Then no message may be lost,
+//! shown twice or falsely reported, and all members must agree on the roster. A failing seed is
+//! reproducible: `cargo run --release -p messaging-testkit --bin simulate -- --seed N --trace`.
 //!
 //! # What is played
-//! [`agenda`] virtual time, [`clock`] clocks that are wrong, [`dice`] chance, [`network`] connections that break.
+//! [`agenda`]: virtual time. [`clock`]: skewed clocks. [`dice`]: randomness. [`network`]:
+//! unreliable connections.
 //! # The run
-//! [`world`] the processes, and what must hold at every step; [`profile`] what a seed is like; [`scenario`] who does what,
-//! what goes wrong, and what must hold in the end; [`life`] a machine's life, in weeks; [`town`] persons and their key directory.
+//! [`world`]: the processes and the per-step invariants. [`profile`]: a seed's parameters.
+//! [`scenario`]: actions, faults and final checks. [`life`]: weeks of a device's lifecycle.
+//! [`town`]: persons and their key directory.
 //! # Beside the World
-//! [`programs`] the real programs as processes, [`chaos`] what holds when they are killed, [`party`] members of a team that
-//! speak to a relay without a daemon, [`siege`] what a relay must bear, [`crowd`] a directory of very many persons.
+//! [`programs`]: the real programs as processes. [`chaos`]: tests that kill them. [`party`]: team
+//! members that talk to a relay without a daemon. [`siege`]: relay stress tests. [`crowd`]: a very
+//! large directory.
 #![forbid(unsafe_code)]
 
 pub mod agenda;
@@ -32,7 +37,7 @@ pub mod world;
 
 pub use messaging_loadgen::party;
 
-/// Runs a seed, and tells every step to `trace`.
+/// Runs a seed and logs every step to `trace`.
 #[must_use]
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
     if life::Life::is_of(seed) {
@@ -55,7 +60,7 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
     scenario.run()
 }
 
-/// Plays a world of a key directory, whatever [`run`] would make of the seed.
+/// Runs a seed as a key directory scenario, regardless of what [`run`] would choose.
 #[must_use]
 pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
     let mut scenario = scenario::Scenario::in_directory(seed);
@@ -65,7 +70,7 @@ pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
     scenario.run()
 }
 
-/// Plays a town, whatever [`run`] would make of the seed.
+/// Runs a seed as a town, regardless of what [`run`] would choose.
 #[must_use]
 pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
     let mut town = town::Town::new(seed);

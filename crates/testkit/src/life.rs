@@ -1,9 +1,10 @@
-//! A machine's life, in weeks: keys rotate, homes come back from copies, run twice, lose their keys or their place, clocks are
-//! wrong, and machines are away for days. Agents write to each other all the while.
+//! Simulates weeks of a device's lifecycle: key rotation, restored backups, duplicate instances,
+//! lost keys, removal, wrong clocks and days offline. Agents exchange messages throughout.
 //! Spec: §4 "Encryption-key rotation", §8.9
 //!
-//! Nobody sits at a machine for weeks: what passes between two sittings costs a run nothing, since every daemon is down
-//! then. In each sitting most machines are up for some minutes, and their agents write.
+//! A run consists of sittings: periods of a few minutes in which most devices are up and their
+//! agents send messages. Between sittings every daemon is down, so that time costs nothing to
+//! simulate.
 
 mod fate;
 mod letters;
@@ -18,7 +19,7 @@ use letters::Letters;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// A run under way.
+/// A lifecycle simulation in progress.
 pub struct Life {
     seed: u64,
     dice: Dice,
@@ -27,31 +28,31 @@ pub struct Life {
     letters: Letters,
     fate: Fate,
     requests: i64,
-    /// What came for the request that is waited for.
+    /// The response to the pending request.
     answer: Option<(i64, Value)>,
     /// Connections that ended.
     hung: Vec<ClientId>,
-    /// Everybody is going away.
+    /// Whether all daemons are shutting down.
     closing: bool,
-    /// Machines that nobody uses any more.
+    /// Devices that are retired.
     gone: BTreeSet<usize>,
-    /// Machines whose letters need not arrive now.
+    /// Devices whose messages are currently not required to arrive.
     disturbed: BTreeSet<usize>,
-    /// The relay's clock is wrong.
+    /// Whether the relay's clock is wrong.
     relay_wrong: bool,
 }
 
-/// A machine, and the home it runs from.
+/// A device and its home.
 struct Seat {
     label: String,
     client: Option<ClientId>,
     agent: Option<ClientId>,
     machine: Option<String>,
-    /// It is in the team, as far as is known.
+    /// Whether the device is believed to be in the team.
     is_in: bool,
-    /// Until when it is away, ms.
+    /// The time until which the device is offline, in ms.
     away_until: At,
-    /// Its home at the end of earlier sittings.
+    /// Backups of the home, taken at the end of earlier sittings.
     copies: Vec<(At, HomeCopy)>,
 }
 
@@ -60,7 +61,7 @@ const DAY: u64 = 24 * HOUR;
 const MINUTE: u64 = 60_000;
 
 impl Life {
-    /// Whether a seed is a life.
+    /// Whether a seed runs as a lifecycle simulation.
     #[must_use]
     pub fn is_of(seed: u64) -> bool {
         Dice::stream(seed, 6).chance(LIVES)
@@ -88,13 +89,13 @@ impl Life {
         }
     }
 
-    /// Tells every step to `trace`.
+    /// Logs every step to `trace`.
     pub fn set_trace(&mut self, trace: fn(&str)) {
         trace(&format!("{:?}", self.fate));
         self.world.set_trace(trace);
     }
 
-    /// Runs to the end, and says what did not hold.
+    /// Runs to the end and reports invariant violations.
     #[must_use]
     pub fn run(mut self) -> Report {
         self.found();
@@ -131,7 +132,7 @@ impl Life {
         self.world.watch.violation(what);
     }
 
-    /// Lets the world go on for a while.
+    /// Advances the simulation by `ms`.
     fn pass(&mut self, ms: u64) {
         let until = self.world.now() + ms;
         while let Some(happened) = self.world.next(until) {
@@ -154,7 +155,7 @@ impl Life {
                 }
                 self.hung.push(client);
             }
-            // Whoever crashes in a sitting comes back in it.
+            // A process that crashes during a sitting restarts in the same sitting.
             Happened::Down(party) if !self.closing => {
                 let delay = self.dice.tail(300, 5_000);
                 self.world.start(party, delay);
@@ -163,7 +164,7 @@ impl Life {
         }
     }
 
-    /// Asks a daemon and waits for the answer.
+    /// Sends a request to a daemon and waits for the response.
     ///
     /// Errors: the code of a refusal; `lost` when no answer came.
     fn ask(&mut self, client: ClientId, method: &str, params: Value) -> Result<Value, String> {
@@ -187,12 +188,12 @@ impl Life {
         Err("lost".to_owned())
     }
 
-    /// Asks at a machine's admin socket.
+    /// Sends a request on a device's admin socket.
     fn ask_at(&mut self, seat: usize, method: &str, params: Value) -> Result<Value, String> {
         let client = self.seats.get(seat).and_then(|held| held.client);
         client.map_or(Err("lost".to_owned()), |client| self.ask(client, method, params))
     }
 }
 
-/// Of a hundred seeds: the ones that are lives.
+/// The percentage of seeds that run as lifecycle simulations.
 const LIVES: u64 = 7;

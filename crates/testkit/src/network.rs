@@ -1,21 +1,22 @@
-//! Connections between daemons and the relay, with everything that can befall them.
+//! Simulated connections between daemons and the relay, with fault injection.
 //!
-//! One connection keeps what a stream promises: what arrives, arrives in order and once. Everything else is open: it may be
-//! slow, break at any moment with anything still under way, be noticed as broken late and by one end first, and what an old
-//! connection still carries may arrive after a new one has been used.
+//! A connection gives the guarantees of a stream: data that arrives is in order and not duplicated.
+//! It gives no others. It may be slow or break at any moment with data in flight. The two ends may
+//! notice a break late and at different times. Data on an old connection may arrive after a new one
+//! has been used.
 
 use crate::agenda::{Agenda, At};
 use crate::dice::Dice;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// One connection; a number is never used again.
+/// A connection ID. IDs are never reused.
 pub type LinkId = u64;
 
 /// The two ends of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum End {
-    /// The machine that dialled.
+    /// The device that opened the connection.
     Daemon,
     /// The relay.
     Relay,
@@ -30,12 +31,12 @@ impl End {
     }
 }
 
-/// What the network brings to one end.
+/// An event that the network delivers to one end.
 #[derive(Clone, Debug)]
 pub enum Arrival {
-    /// The connection stands.
+    /// The connection is established.
     Open,
-    /// The dial failed: refused, unreachable, or never answered.
+    /// The connection attempt was refused, was unreachable or timed out.
     Refused,
     /// One message.
     Frame(Arc<str>),
@@ -43,20 +44,20 @@ pub enum Arrival {
     Closed(Option<u16>),
 }
 
-/// An arrival, on its way.
+/// An arrival in transit.
 #[derive(Clone, Debug)]
 pub struct Carried {
-    /// Over which connection.
+    /// The connection.
     pub link: LinkId,
-    /// The machine that dialled it.
+    /// The device that opened the connection.
     pub machine: usize,
-    /// To which end.
+    /// The receiving end.
     pub to: End,
-    /// What arrives.
+    /// The event to deliver.
     pub what: Arrival,
 }
 
-/// How one machine's connections behave.
+/// The latency of one device's connections.
 #[derive(Clone, Copy, Debug)]
 pub struct Quality {
     /// The usual one-way delay, ms.
@@ -68,15 +69,15 @@ pub struct Quality {
 #[derive(Debug)]
 struct Link {
     machine: usize,
-    /// Until when each lane is taken by what was sent before (to the relay, to the daemon).
+    /// The time until which earlier data occupies each direction (to the relay, to the daemon).
     busy: BTreeMap<End, At>,
-    /// Ends that know that it is over; nothing reaches them any more.
+    /// The ends that know the connection is closed. They receive nothing more.
     over: BTreeSet<End>,
-    /// From when on nothing that is sent arrives.
+    /// The time from which sent data is lost.
     broken: Option<At>,
 }
 
-/// Every connection of a world.
+/// All connections in a simulation.
 #[derive(Debug)]
 pub struct Network {
     dice: Dice,
@@ -88,7 +89,7 @@ pub struct Network {
 
 const FAST: Quality = Quality { delay: 5, worst: 20 };
 
-/// An end that hears nothing takes a connection for dead after this long, ms.
+/// The idle time in ms after which an end considers a connection dead.
 const SILENCE: u64 = 90_000;
 
 impl Network {
@@ -104,23 +105,24 @@ impl Network {
         }
     }
 
-    /// Sets how a machine's connections behave from now on.
+    /// Sets the latency of a device's connections from now on.
     pub fn set_quality(&mut self, machine: usize, quality: Quality) {
         self.quality.insert(machine, quality);
     }
 
-    /// The machine behind a connection.
+    /// Returns the device that opened a connection.
     #[must_use]
     pub fn machine(&self, link: LinkId) -> Option<usize> {
         self.links.get(&link).map(|link| link.machine)
     }
 
-    /// Connections that an end still believes in.
+    /// Returns the connections that `end` still considers open.
     pub fn believed(&self, end: End) -> impl Iterator<Item = LinkId> {
         self.links.iter().filter(move |(_, link)| !link.over.contains(&end)).map(|(id, _)| *id)
     }
 
-    /// A machine dials. The connection's number is given at once; whether it stands is an arrival.
+    /// Starts a connection from a device. Returns its ID immediately, and delivers the outcome as
+    /// an arrival.
     pub fn dial<E: From<Carried>>(
         &mut self,
         agenda: &mut Agenda<E>,
@@ -146,7 +148,7 @@ impl Network {
         id
     }
 
-    /// An end sends a message.
+    /// Sends a message from one end.
     pub fn send<E: From<Carried>>(
         &mut self,
         agenda: &mut Agenda<E>,
@@ -157,7 +159,8 @@ impl Network {
         self.carry(agenda, link, from.other(), Arrival::Frame(text));
     }
 
-    /// An end closes: it hears nothing more; the other end hears what was sent before, then of the close.
+    /// Closes one end, which receives nothing more. The other end receives the data already sent,
+    /// then the close.
     pub fn close<E: From<Carried>>(
         &mut self,
         agenda: &mut Agenda<E>,
@@ -169,14 +172,15 @@ impl Network {
         self.forget(link, from);
     }
 
-    /// A connection breaks now: what is under way may still arrive or not, and each end notices in its own time.
+    /// Breaks a connection now. In-flight data may or may not arrive, and each end notices after
+    /// its own delay.
     pub fn cut<E: From<Carried>>(&mut self, agenda: &mut Agenda<E>, link: LinkId) {
         let now = agenda.now();
         let Some(held) = self.links.get_mut(&link) else { return };
         if held.broken.is_some() {
             return;
         }
-        // Half of the time what had left stays on its way: the break is behind it.
+        // Half of the time, delay the break so that data already in flight can arrive.
         let machine = held.machine;
         held.broken = Some(if self.dice.chance(50) { now } else { now + self.dice.between(1, 50) });
         let open: Vec<End> =
@@ -194,7 +198,7 @@ impl Network {
         }
     }
 
-    /// Cuts a machine off from the relay, or joins it again.
+    /// Partitions a device from the relay, or heals the partition.
     pub fn set_cut_off<E: From<Carried>>(
         &mut self,
         agenda: &mut Agenda<E>,
@@ -211,13 +215,14 @@ impl Network {
         }
     }
 
-    /// Whether a machine is cut off.
+    /// Whether a device is partitioned from the relay.
     #[must_use]
     pub fn is_cut_off(&self, machine: usize) -> bool {
         self.cut_off.contains(&machine)
     }
 
-    /// A process dies: its ends are gone at once, and the other ends hear of it, soon or after a long silence.
+    /// Closes a dead process's ends immediately. The other ends notice soon or after a long
+    /// timeout.
     pub fn died<E: From<Carried>>(
         &mut self,
         agenda: &mut Agenda<E>,
@@ -241,7 +246,8 @@ impl Network {
         }
     }
 
-    /// Takes an arrival from the agenda: `false` when nobody is there any more to hear it.
+    /// Processes an arrival from the agenda. Returns `false` if the receiving end is already
+    /// closed.
     pub fn arrives(&mut self, carried: &Carried) -> bool {
         let Some(link) = self.links.get_mut(&carried.link) else { return false };
         if link.over.contains(&carried.to) {
@@ -271,7 +277,7 @@ impl Network {
         let quality = self.quality.get(&link.machine).copied().unwrap_or(FAST);
         let wanted = agenda.now() + self.dice.tail(quality.delay, quality.worst);
         let at = wanted.max(link.busy.get(&to).copied().unwrap_or(0));
-        // A stream has no holes: what follows something lost is lost too.
+        // A stream has no gaps, so all data after a loss is lost too.
         link.busy.insert(to, at);
         if link.broken.is_some_and(|broken| at >= broken) {
             return;

@@ -1,53 +1,55 @@
-//! What kind of a run a seed is: how many machines, how busy, and what goes wrong how often.
+//! The parameters that a seed selects: the number of devices, the load, and the fault rates.
 
 use crate::dice::Dice;
 use crate::world::Lie;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 
-/// The shape of one run. Every number follows from the seed.
+/// The parameters of one run, all derived from the seed.
 #[derive(Clone, Debug)]
 pub struct Profile {
-    /// Machines, the founder's included.
+    /// The number of devices, including the founder's.
     pub machines: usize,
-    /// Persons; with fewer persons than machines, somebody has several machines.
+    /// The number of persons. With fewer persons than devices, some have several devices.
     pub persons: usize,
-    /// What clients do in all.
+    /// The total number of client actions.
     pub actions: u32,
-    /// The usual time between two acts, ms.
+    /// The typical time between actions, in ms.
     pub pace: u64,
-    /// The usual time between two misfortunes, ms; none at all when 0.
+    /// The typical time between faults, in ms. 0 disables faults.
     pub misfortune: u64,
-    /// Of a hundred misfortunes: a connection breaks.
+    /// The percentage of faults that break a connection.
     pub cuts: u64,
-    /// A machine is cut off for a while.
+    /// The percentage that partition a device for a while.
     pub partitions: u64,
-    /// A process dies.
+    /// The percentage that crash a process.
     pub crashes: u64,
-    /// A store fails a write, or writes for a while.
+    /// The percentage that fail one store write, or all writes for a while.
     pub store_faults: u64,
-    /// A file is not written.
+    /// The percentage that fail a file write.
     pub file_faults: u64,
-    /// A clock is set.
+    /// The percentage that make a clock jump.
     pub clock_jumps: u64,
-    /// How far a machine's clock may be set off, ms. Past the protocol's skew nobody is owed an arrival.
+    /// The maximum offset of a device's clock, in ms. Beyond the protocol's skew limit, delivery is
+    /// not guaranteed.
     pub clock_reach: u64,
     /// One-way network delay, ms: usual and worst.
     pub delay: (u64, u64),
-    /// Of a hundred acts: something about the team.
+    /// The percentage of actions that manage the team.
     pub team_acts: u64,
-    /// Of a hundred messages: a large one.
+    /// The percentage of messages that are large.
     pub large: u64,
-    /// Of a hundred messages: a request to do a task.
+    /// The percentage of messages that are task requests.
     pub tasks: u64,
-    /// How long agents go on working after the last act, ms.
+    /// How long agents keep working after the last action, in ms.
     pub lingers: u64,
-    /// How long one machine is away in the middle of the run, ms; 0 when none is.
+    /// How long one device is offline mid-run, in ms. 0 means that none is.
     pub away: u64,
-    /// Three persons at seven machines, who write to each other, change channels and what they let in, and lose a machine.
+    /// Whether to run the circle scenario: three persons on seven devices chat, change channels and
+    /// grants, and lose a device.
     pub circle: bool,
-    /// The persons live in a key directory, and not in a team.
+    /// Whether the persons are in a key directory instead of a team.
     pub directory: bool,
-    /// The key directory lies from the middle of the run on.
+    /// How the key directory lies from the middle of the run on, if it does.
     pub lie: Option<Lie>,
 }
 
@@ -94,7 +96,8 @@ impl Profile {
                 _ => 0,
             };
             if profile.away > 0 {
-                // Days are long, and everybody who is there says so every minute.
+                // Limit the devices: simulating days is slow, because each online device sends
+                // presence every minute.
                 profile.machines = profile.machines.min(3);
                 profile.persons = profile.persons.min(profile.machines);
             }
@@ -121,7 +124,7 @@ impl Profile {
                 profile.clock_jumps = 10;
             }
         }
-        // By dice of its own: the other seeds stay what they are.
+        // Use a separate random stream, so that other seeds are unaffected.
         let mut dice = Dice::stream(seed, 5);
         if profile.away == 0 && dice.chance(CIRCLES) {
             profile.circle = true;
@@ -148,41 +151,42 @@ impl Profile {
         profile.team_acts = *dice.pick(&[3, 10]).unwrap_or(&3);
         profile.away = 0;
         profile.large = 0;
-        // Nobody is anywhere before the first epochs.
+        // Slow down: no device is bound until the first epochs are committed.
         profile.pace = *dice.pick(&[700, 2_000, 4_000]).unwrap_or(&2_000);
         profile.actions = profile.actions.max(60);
         if dice.chance(LIARS) {
             profile.lie = dice.pick(&[Lie::Key, Lie::Removal, Lie::History, Lie::History]).copied();
-            // In a circle somebody loses a machine.
+            // A removal needs the circle scenario, in which a person loses a device.
             profile.circle |= profile.lie == Some(Lie::Removal);
         }
         profile.calm_clocks();
         profile
     }
 
-    /// A grant that is dated ahead waits for its time, and the persons of a circle compare what they grant.
+    /// Limits clock skew in a circle. A future-dated grant is deferred until its time, and a circle
+    /// compares its persons' grants.
     fn calm_clocks(&mut self) {
         if self.circle {
             self.clock_reach = self.clock_reach.min(120_000);
         }
     }
 
-    /// Whether a machine is away for longer than envelopes live.
+    /// Whether a device is offline for longer than the envelope lifetime.
     #[must_use]
     pub fn is_away_for_long(&self) -> bool {
         self.away > TTL_MS
     }
 
-    /// Whether clocks may be further off than the protocol puts up with.
+    /// Whether clock skew may exceed what the protocol tolerates.
     #[must_use]
     pub fn has_wild_clocks(&self) -> bool {
         self.clock_reach * 2 >= CLOCK_SKEW_MS
     }
 }
 
-/// Of a hundred key directories: those that lie.
+/// The percentage of key directories that lie.
 const LIARS: u64 = 20;
-/// Of a hundred seeds: the ones with a circle.
+/// The percentage of seeds that run the circle scenario.
 const CIRCLES: u64 = 9;
 const DAY_MS: u64 = 24 * 3_600_000;
 

@@ -1,9 +1,11 @@
-//! The real programs as processes: started in a folder, asked over their sockets, killed without warning.
+//! Runs the real programs as processes, so that tests can start them, call their sockets and kill
+//! them.
 //!
-//! [`Process`] is one of them, whatever it is; [`Relay`] and [`Daemon`] know when theirs is ready and start it again where
-//! it was. [`Directory`] is a relay with its account service, and [`OpenCode`] a service that the daemon calls. [`Ipc`] is a client
-//! of a daemon that blocks, for tests that read like a story. [`Terminal`] runs one in a pseudo-terminal. [`Spine`] is a tau
-//! spine, and [`TauPeer`] writes to it. A process ends with its value.
+//! [`Process`] wraps any program. [`Relay`] and [`Daemon`] also wait for readiness and can restart
+//! in place. [`Directory`] is a relay with its account service, and [`OpenCode`] is a mock service
+//! that the daemon calls. [`Ipc`] is a blocking daemon client for sequential tests. [`Terminal`]
+//! runs a program in a pseudo-terminal. [`Spine`] is a tau spine, and [`TauPeer`] sends to it. Each
+//! process is killed on drop.
 
 mod daemon;
 mod directory;
@@ -30,17 +32,17 @@ use std::time::{Duration, Instant};
 
 use messaging_programs::Program;
 
-/// Why a run could not go on.
+/// An error that aborts a run.
 pub type Problem = Box<dyn std::error::Error + Send + Sync>;
 
-/// Long enough for any machine; whatever needs it has failed.
+/// A timeout long enough for any host. Reaching it means failure.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// How often something is looked at that does not tell by itself.
+/// The polling interval.
 const POLL: Duration = Duration::from_millis(5);
 
-/// Runs the real program whose name this executable was called by; none under any other name. So a tool starts itself as the
-/// programs that it tries, and needs nothing else built.
+/// Runs the real program that `argv[0]` names, or returns `None` for any other name. This lets a
+/// tool spawn itself as the programs under test, so no other binary has to be built.
 #[must_use]
 pub fn stand_in(arguments: &[OsString]) -> Option<ExitCode> {
     let name = Path::new(arguments.first()?).file_name()?.to_string_lossy();
@@ -48,9 +50,9 @@ pub fn stand_in(arguments: &[OsString]) -> Option<ExitCode> {
         .then(|| messaging_programs::main(Program::CommandLine, arguments.to_vec()))
 }
 
-/// Looks until there is something to see.
+/// Polls `look` until it returns a value.
 ///
-/// Errors: `what` never came within `patience`; what the look itself meets.
+/// Errors: waiting for `what` exceeded `patience`, or `look` failed.
 pub fn until<T>(
     what: &str,
     patience: Duration,

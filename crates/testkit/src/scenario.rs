@@ -1,7 +1,8 @@
-//! One run: people and agents who use the daemons of a world while things go wrong, and what they may rely on.
+//! One simulation run: people and agents use the daemons under fault injection, and their
+//! guarantees are checked.
 //!
-//! The acts are chosen as the run goes, by dice that follow from the seed: what clients see decides what they can do next,
-//! and the same seed sees the same.
+//! Actions are chosen during the run by seeded randomness. What clients observe determines what
+//! they can do next, and the same seed always observes the same.
 
 mod absence;
 mod agents;
@@ -25,36 +26,36 @@ use ledger::Ledger;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// What came of a run.
+/// The results of a run.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// The seed, which makes the run again.
+    /// The seed that reproduces the run.
     pub seed: u64,
-    /// What did not hold.
+    /// The invariant violations found.
     pub violations: Vec<String>,
     /// Events handled.
     pub steps: u64,
-    /// Messages that were promised to their senders.
+    /// The number of messages that daemons accepted.
     pub promised: usize,
-    /// Of those, the ones that reached an inbox.
+    /// The number of accepted messages that reached an inbox.
     pub arrived: usize,
-    /// Tasks that were asked for.
+    /// The number of tasks requested.
     pub tasks: usize,
-    /// Lines that daemons took from persons and their agents.
+    /// The number of chat messages that daemons accepted from persons and their agents.
     pub lines: usize,
-    /// How long the run took, in its own time, ms.
+    /// The duration of the run in virtual time, in ms.
     pub lasted: At,
-    /// The same for two runs of the seed.
+    /// A hash of the run, identical for two runs of the same seed.
     pub fingerprint: u64,
 }
 
-/// A run under way.
+/// A run in progress.
 pub struct Scenario {
     seed: u64,
     profile: Profile,
     dice: Dice,
     world: World,
-    /// The persons there are, as their realm names them.
+    /// The persons, by their names in the realm.
     persons: Vec<String>,
     seats: Vec<Seat>,
     agents: Vec<agents::Agent>,
@@ -66,18 +67,18 @@ pub struct Scenario {
     /// Requests that wait for their answer.
     asked: BTreeMap<(ClientId, i64), Asked>,
     requests: i64,
-    /// Acts that clients may still do.
+    /// The number of client actions remaining.
     acts_left: u32,
-    /// When somebody last did.
+    /// The time of the last action.
     last_act: At,
-    /// Nothing goes wrong any more.
+    /// Whether fault injection has stopped.
     healed: bool,
-    /// Reminders that are out.
+    /// The pending reminders.
     reminders: BTreeMap<u64, Reminder>,
     reminded: u64,
 }
 
-/// One machine and the person at it.
+/// One device and its user.
 #[derive(Debug)]
 struct Seat {
     person: String,
@@ -85,17 +86,18 @@ struct Seat {
     /// The person's connection to the admin socket.
     client: Option<ClientId>,
     standing: teams::Standing,
-    /// This machine's id, once it has one.
+    /// The device's ID, once it has one.
     machine: Option<String>,
     /// A ticket that was handed to this person.
     ticket: Option<String>,
-    /// A founding, joining or looking is under way.
+    /// Whether a create, join or status request is in progress.
     busy: bool,
-    /// Whose agents this person lets ask theirs, as said on this machine.
+    /// The persons whose agents may send requests to this person's agents, as granted on this
+    /// device.
     welcomed: Vec<String>,
 }
 
-/// What a request was for.
+/// The purpose of a pending request.
 #[derive(Clone, Debug)]
 enum Asked {
     Register(usize),
@@ -121,12 +123,12 @@ enum Asked {
         target: usize,
     },
     TeamAct,
-    /// A device asks another one of its person to let it in.
+    /// A device asks another device of the same person to approve it.
     Link {
         seat: usize,
         by: usize,
     },
-    /// A person is to approve a sign-in.
+    /// A sign-in that a person must approve.
     SignIn(usize),
     /// The keys of a device are replaced.
     Replace(usize),
@@ -136,13 +138,13 @@ enum Asked {
     },
     Requests(usize),
     Answered,
-    /// A line that a person or an agent wrote.
+    /// A chat message from a person or an agent.
     Line(usize),
-    /// Something about grants, channels and cursors.
+    /// A request about grants, channels or read cursors.
     Said,
 }
 
-/// What somebody wants to be reminded of.
+/// A scheduled scenario step.
 #[derive(Clone, Debug)]
 enum Reminder {
     Act,
@@ -156,7 +158,7 @@ enum Reminder {
     Answer(usize, usize),
     Cancel(usize, usize),
     Return,
-    Heal(chaos::Mend),
+    Heal(chaos::Recovery),
     Consent(usize),
     Lose(usize),
     Part(usize),
@@ -173,7 +175,7 @@ impl Scenario {
         Self::of(seed, Profile::of(seed))
     }
 
-    /// Whether a seed is a world of a key directory.
+    /// Whether a seed runs in a key directory.
     #[must_use]
     pub fn is_in_directory(seed: u64) -> bool {
         Dice::stream(seed, 12).chance(DIRECTORIES)
@@ -212,13 +214,13 @@ impl Scenario {
         scenario
     }
 
-    /// Tells every step to `trace`.
+    /// Logs every step to `trace`.
     pub fn set_trace(&mut self, trace: fn(&str)) {
         trace(&format!("{:?}", self.profile));
         self.world.set_trace(trace);
     }
 
-    /// Runs to the end, and says what did not hold.
+    /// Runs to the end and reports invariant violations.
     #[must_use]
     pub fn run(mut self) -> Report {
         let end = LONGEST_RUN + self.profile.away;
@@ -230,7 +232,7 @@ impl Scenario {
         }
         self.heal();
         if self.lies.are_told() {
-            // Whatever comes of mail then, nobody is deceived.
+            // With a lying directory, mail may be lost, but no device may be deceived.
             self.outlast_lies();
         } else {
             self.settle();
@@ -252,7 +254,7 @@ impl Scenario {
         }
     }
 
-    /// Whether somebody still acts, is away, or works on what was asked.
+    /// Whether actions remain, a device is still offline, or agents are still working.
     fn goes_on(&self) -> bool {
         self.acts_left > 0
             || self.absence.lasts()
@@ -263,7 +265,7 @@ impl Scenario {
         let names = PERSONS.into_iter().take(self.profile.persons);
         self.persons = names.map(|name| self.world.name_of(name)).collect();
         for number in 0..self.profile.machines {
-            // A few seconds apart, as clocks are.
+            // Offset the clocks by a few seconds, like real ones.
             let offset = i64::try_from(self.dice.below(8_000)).unwrap_or(0) - 4_000;
             let machine = self.world.add_home(offset);
             let (delay, worst) = self.profile.delay;
@@ -327,7 +329,7 @@ impl Scenario {
             Reminder::Answer(agent, job) => self.answer(agent, job),
             Reminder::Cancel(agent, job) => self.give_up(agent, job),
             Reminder::Return => self.return_absent(),
-            Reminder::Heal(mend) => self.mend(mend),
+            Reminder::Heal(recovery) => self.recover(recovery),
             Reminder::Consent(seat) => self.consents(seat),
             Reminder::Lose(seat) => self.lose(seat),
             Reminder::Part(seat) => self.part(seat),
@@ -343,7 +345,7 @@ impl Scenario {
         self.world.remind(delay, self.reminded);
     }
 
-    /// Somebody does something.
+    /// Performs one random action.
     fn act(&mut self) {
         if self.healed || self.acts_left == 0 {
             return;
@@ -353,7 +355,7 @@ impl Scenario {
         self.perhaps_leave();
         self.perhaps_lie();
         if self.dice.chance(30) && self.invite_somebody() {
-            // Nothing else comes to pass before people are in.
+            // No other action is possible until the persons have joined.
         } else if self.profile.circle && self.dice.chance(75) {
             self.act_in_circle();
         } else if self.dice.chance(self.profile.team_acts) {
@@ -397,7 +399,7 @@ impl Scenario {
         }
     }
 
-    /// A connection is gone, and with it the answers to what was asked on it.
+    /// Handles a closed connection, whose pending responses are lost.
     fn hung(&mut self, client: ClientId) {
         for seat in &mut self.seats {
             if seat.client == Some(client) {
@@ -449,7 +451,7 @@ impl Scenario {
             Asked::Send(_) | Asked::Line(_)
                 if code == "binding_invalid" && self.world.has_new_account_key() =>
             {
-                // As fair as when the key could not be fetched.
+                // This is as legitimate as a failure to fetch the key.
                 self.refused(client, asked, "jelly_unavailable");
             }
             Asked::Register(agent)
@@ -508,14 +510,15 @@ impl Scenario {
     }
 }
 
-/// Whether a key directory may refuse like this: somebody has no such device any more, or cannot be read now.
+/// Whether `code` is a legitimate refusal in a key directory: the device no longer exists, or the
+/// lookup failed.
 fn is_of_a_directory(code: &str) -> bool {
     matches!(code, "unknown_device" | "directory_unavailable")
 }
 
-/// Of a hundred seeds: the ones in a key directory.
+/// The percentage of seeds that run in a key directory.
 const DIRECTORIES: u64 = 6;
-/// Who there may be.
+/// The names available for persons.
 const PERSONS: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
-/// The longest that a run goes on before it is healed, ms.
+/// The maximum duration of a run before its faults are healed, in ms.
 const LONGEST_RUN: At = 30 * 60_000;

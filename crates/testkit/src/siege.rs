@@ -1,8 +1,8 @@
-//! What an operator fears, done to a relay on purpose: kills under load, a herd that comes back at once, clients that send what
-//! is no frame.
+//! Relay stress tests: kills under load, a thundering herd of reconnects, and malformed frames.
 //! Spec: §7 "Store failures", "Limits", "Delivery"; §12
 //!
-//! [`kills`] and [`herd`] use the real program, [`mutants`] a relay of this process. What did not hold is in their reports.
+//! [`kills`] and [`herd`] use the real program, and [`mutants`] uses an in-process relay. Their
+//! reports list the invariant violations.
 
 pub mod herd;
 pub mod kills;

@@ -1,9 +1,10 @@
-//! A town of hosted persons and their key directory: devices are bound, linked, replaced and lost, persons are forgotten, the
-//! account service is away, disks fail, and the process dies between any two steps of an epoch.
+//! Simulates a town: hosted persons and their key directory. Devices are bound, linked, replaced
+//! and lost, persons are erased, the account service goes down, disks fail, and the process dies
+//! between any two steps of an epoch.
 //! Spec: §15.10
 //!
-//! Whatever the directory was told and said yes to has to be in the log once, for ever, and somebody who believes nothing has to
-//! be able to verify every tree head and every person, before a crash and after it.
+//! Every entry that the directory accepted must stay in the log exactly once. An untrusting client
+//! must be able to verify every tree head and every person, before and after a crash.
 
 mod deeds;
 mod outside;
@@ -22,7 +23,7 @@ use process::Process;
 use reader::Reader;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A run under way.
+/// A town simulation in progress.
 pub struct Town {
     seed: u64,
     dice: Dice,
@@ -35,9 +36,9 @@ pub struct Town {
     /// The keys of every device that was ever made.
     keys: BTreeMap<MachineId, SigningKey>,
     requests: u64,
-    /// What the directory said yes to: the hash of each entry, by person and number.
+    /// The hash of each entry that the directory accepted, by person and sequence number.
     promised: BTreeMap<(HostedPerson, u64), Hash>,
-    /// The epoch that each entry was first seen committed by.
+    /// The epoch in which each entry was first seen committed.
     committed: BTreeMap<(HostedPerson, u64), i64>,
     violations: Vec<String>,
     fingerprint: u64,
@@ -52,7 +53,7 @@ struct Citizen {
     leaves: bool,
 }
 
-/// In a hundred seeds.
+/// The percentage of seeds that run as towns.
 const TOWNS: u64 = 8;
 const CITIZENS: u64 = 6;
 const SECOND: u64 = 1_000;
@@ -98,12 +99,12 @@ impl Town {
         }
     }
 
-    /// Tells every step to `trace`.
+    /// Logs every step to `trace`.
     pub fn set_trace(&mut self, trace: fn(&str)) {
         self.trace = Some(trace);
     }
 
-    /// Runs to the end, and says what did not hold.
+    /// Runs to the end and reports invariant violations.
     #[must_use]
     pub fn run(mut self) -> Report {
         self.start();
@@ -133,7 +134,7 @@ impl Town {
         }
     }
 
-    /// Something outside of the directory fails, or works again.
+    /// Randomly injects or clears a fault in the directory's environment.
     fn go_wrong(&mut self) {
         match self.dice.below(100) {
             0..6 => self.outside.down = !self.outside.down,
@@ -148,7 +149,7 @@ impl Town {
         }
     }
 
-    /// Everything works again, and what was begun is finished.
+    /// Clears all faults and lets pending work finish.
     fn heal(&mut self) {
         self.process.fuse = None;
         self.process.heal();
@@ -156,14 +157,14 @@ impl Town {
         self.outside.witness_fails = false;
         self.outside.calm = true;
         self.note("everything works again");
-        // A feed that failed is asked again within an hour, and then each six.
+        // A failed feed is polled again within an hour, and then every six hours.
         self.pass(8 * HOUR);
         self.die();
         self.start();
         self.pass(11 * MINUTE);
     }
 
-    /// What must hold in the end. How many entries that were promised are committed.
+    /// Runs the final checks. Returns the number of accepted entries that are committed.
     fn judge(&mut self) -> usize {
         self.look_at_rows();
         let waiting = self.process.count("SELECT COUNT(*) FROM dir_log WHERE first_epoch IS NULL");
@@ -194,7 +195,8 @@ impl Town {
         arrived
     }
 
-    /// The map, the log and the witness agree, and no entry moved to another epoch.
+    /// Checks that the map, the log and the witness agree, and that no entry moved to another
+    /// epoch.
     fn look_at_rows(&mut self) {
         let epochs = self.process.count("SELECT COUNT(*) FROM dir_epochs").unwrap_or(0);
         let witnessed = self.outside.witness.iter().map(|line| line.size.get()).max().unwrap_or(0);
@@ -226,7 +228,7 @@ impl Town {
         }
     }
 
-    /// Takes something that was said into the fingerprint (FNV-1a).
+    /// Mixes `text` into the fingerprint (FNV-1a).
     fn record(&mut self, text: &str) {
         for byte in text.bytes() {
             self.fingerprint = (self.fingerprint ^ u64::from(byte)).wrapping_mul(0x0100_0000_01B3);

@@ -1,8 +1,8 @@
-//! Daemons and a relay in one process: real engines over real stores, and everything around them played.
+//! Daemons and a relay in one process: real engines over real stores, in a simulated environment.
 //!
-//! The world owns the machines, their clocks and disks, the network between them and the local sockets of the daemons. It
-//! decides nothing about a run: a [`Scenario`](crate::scenario::Scenario) tells it what clients ask and what goes wrong.
-//! While it carries things out it watches over what must hold at every step ([`Watch`]).
+//! The world owns the devices, their clocks and disks, the network and the daemons' local sockets.
+//! It makes no decisions: a [`Scenario`](crate::scenario::Scenario) supplies the client requests
+//! and the faults. The world executes them and checks the per-step invariants ([`Watch`]).
 
 mod daemon;
 mod directory;
@@ -41,7 +41,7 @@ pub use watch::Watch;
 pub enum Party {
     /// The relay.
     Relay,
-    /// The daemon of the machine with this number.
+    /// The daemon of the device with this index.
     Daemon(usize),
 }
 
@@ -51,28 +51,28 @@ pub type ClientId = u64;
 /// How a process dies in the middle of its work.
 #[derive(Clone, Copy, Debug)]
 pub struct Crash {
-    /// How many of the inputs that wait are still handled.
+    /// The number of queued inputs that are handled before the crash.
     pub inputs: usize,
-    /// How many of the effects that were released still leave.
+    /// The number of released effects that are carried out before the crash.
     pub effects: usize,
-    /// Whether its connections end without a word, as when the machine loses power.
+    /// Whether connections drop without a close, as on power loss.
     pub silent: bool,
 }
 
-/// What the scenario hears.
+/// An event that the world reports to the scenario.
 #[derive(Debug)]
 pub enum Happened {
     /// A process is up.
     Up(Party),
     /// A process ended.
     Down(Party),
-    /// A line came for a client.
+    /// A client received a line.
     Line(ClientId, Arc<str>),
     /// A client's connection is gone.
     Hung(ClientId),
     /// A reminder that the scenario had set.
     Reminder(u64),
-    /// Something that concerns nobody outside.
+    /// An internal event that the scenario can ignore.
     Nothing,
 }
 
@@ -90,7 +90,7 @@ enum Event {
     Reminder(u64),
     /// An errand of the directory ends.
     Errand(u32, Box<Errand>),
-    /// The account service answers a daemon, or does not.
+    /// The account service's response to a daemon, or `None` on failure.
     Web(usize, u32, WebId, Option<WebAnswer>),
 }
 
@@ -107,25 +107,25 @@ pub struct World {
     dice: Dice,
     network: Network,
     relay: RelayHost,
-    /// There is one when the relay is a key directory.
+    /// The directory's external services. Set only if the relay is a key directory.
     outside: Option<Outside>,
     /// How the directory lies.
     lie: Option<Lie>,
     daemons: Vec<DaemonHost>,
     clients: u64,
-    /// What must hold at every step, and what did not.
+    /// The per-step invariant checker and its violations.
     pub watch: Watch,
     trace: Option<fn(&str)>,
     steps: u64,
     fingerprint: u64,
 }
 
-/// The relay's address, as every daemon dials it.
+/// The URL that every daemon connects to.
 pub const RELAY_URL: &str = "ws://127.0.0.1:8080/v1/connect";
-/// The relay's name for itself.
+/// The relay's origin.
 pub const RELAY_ORIGIN: &str = "ws://127.0.0.1:8080";
 
-/// More events than any run needs: beyond it something answers itself for ever.
+/// More events than any run needs. Reaching this limit indicates an infinite loop.
 const MOST_STEPS: u64 = 3_000_000;
 
 impl World {
@@ -149,12 +149,12 @@ impl World {
         }
     }
 
-    /// Tells every step to `trace`.
+    /// Logs every step to `trace`.
     pub fn set_trace(&mut self, trace: fn(&str)) {
         self.trace = Some(trace);
     }
 
-    /// The time since the world began, ms.
+    /// Returns the time since the simulation started, in ms.
     #[must_use]
     pub fn now(&self) -> At {
         self.agenda.now()
@@ -166,7 +166,8 @@ impl World {
         self.steps
     }
 
-    /// Follows from everything that was said so far, and when: two runs of one seed have the same.
+    /// Returns a hash of all output so far and its timing. It is identical for two runs of the same
+    /// seed.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         self.fingerprint
@@ -178,7 +179,7 @@ impl World {
         &self.relay
     }
 
-    /// The daemons, by machine number.
+    /// Returns the daemons, by device index.
     #[must_use]
     pub fn daemons(&self) -> &[DaemonHost] {
         &self.daemons
@@ -189,14 +190,14 @@ impl World {
         &mut self.network
     }
 
-    /// What a machine's wall clock says, while its daemon is up.
+    /// Returns a device's wall clock time, if its daemon is up.
     #[must_use]
     pub fn wall(&self, machine: usize) -> Option<Ms> {
         let daemon = self.daemons.get(machine).filter(|daemon| daemon.is_up())?;
         Some(daemon.clock.read(self.agenda.now()).wall)
     }
 
-    /// Adds a machine whose wall clock is `offset` ms ahead; its daemon is not up yet.
+    /// Adds a device whose wall clock is `offset` ms ahead. Its daemon is not started.
     pub fn add_machine(&mut self, offset: i64) -> usize {
         self.daemons.push(DaemonHost::new(Clock::new(offset)));
         self.daemons.len() - 1
@@ -216,7 +217,7 @@ impl World {
         }
     }
 
-    /// Lets a process die: at once when nothing waits for it, else in its next turn.
+    /// Crashes a process: immediately if it has no queued input, otherwise in its next turn.
     pub fn crash(&mut self, party: Party, crash: Crash) {
         let waits = match party {
             Party::Relay => self.relay.doom(crash),
@@ -229,7 +230,7 @@ impl World {
         }
     }
 
-    /// Asks a process to stop in good order.
+    /// Asks a process to stop gracefully.
     pub fn stop(&mut self, party: Party) {
         match party {
             Party::Relay => self.relay_input(messaging_relay_engine::In::Stop),
@@ -270,7 +271,7 @@ impl World {
         }
     }
 
-    /// Breaks every connection of a machine, once.
+    /// Breaks all current connections of a device.
     pub fn cut(&mut self, machine: usize) {
         let links: Vec<_> = self
             .network
@@ -283,7 +284,7 @@ impl World {
         }
     }
 
-    /// Cuts a machine off from the relay, or joins it again.
+    /// Partitions a device from the relay, or heals the partition.
     pub fn set_cut_off(&mut self, machine: usize, cut_off: bool) {
         self.network.set_cut_off(&mut self.agenda, machine, cut_off);
     }
@@ -293,7 +294,7 @@ impl World {
         self.agenda.after(delay, Event::Reminder(what));
     }
 
-    /// Goes on by one event; `None` when nothing happens until `until`, which is now the present.
+    /// Handles the next event. If none is due by `until`, advances to that time and returns `None`.
     pub fn next(&mut self, until: At) -> Option<Happened> {
         let event = self.agenda.next(until)?;
         self.steps += 1;
@@ -365,7 +366,7 @@ impl World {
         if self.is_up(party) { Happened::Up(party) } else { Happened::Nothing }
     }
 
-    /// A process is gone, from one moment to the next.
+    /// Kills a process immediately.
     fn die(&mut self, party: Party, silent: bool) {
         self.note(|| format!("{party:?}: dies{}", if silent { " silently" } else { "" }));
         match party {
@@ -374,7 +375,7 @@ impl World {
         }
     }
 
-    /// The randomness of one life of a process.
+    /// Returns the random generator for one incarnation of a process.
     fn rng(&self, party: Party, life: u32) -> SeededRandom {
         let number = match party {
             Party::Relay => 0,
@@ -384,7 +385,7 @@ impl World {
         SeededRandom::new(dice.roll())
     }
 
-    /// Takes something that was said into the fingerprint (FNV-1a).
+    /// Mixes `text` and the current time into the fingerprint (FNV-1a).
     fn record(&mut self, text: &str) {
         for byte in self.agenda.now().to_le_bytes().iter().chain(text.as_bytes()) {
             self.fingerprint = (self.fingerprint ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3);

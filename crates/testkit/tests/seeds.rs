@@ -1,4 +1,5 @@
-//! Some runs of the World (`simulate` does as many as one likes): nothing is lost, shown twice or claimed falsely, whatever goes wrong.
+//! Runs a few simulation seeds (`simulate` runs any number). Under any fault, no message may be
+//! lost, shown twice or falsely reported.
 //! Spec: §7 "Store failures", §8.4, §12
 
 use messaging_testkit::scenario::Report;
@@ -50,7 +51,7 @@ fn forty_seeds_hold() {
     assert!(tasks > 200, "{tasks} tasks were asked for");
     let lines: usize = reports.iter().map(|report| report.lines).sum();
     assert!(lines > 60, "{lines} lines were written");
-    // What is said about a task that ends meanwhile is refused.
+    // Some do not arrive, because follow-ups to a task that has ended are refused.
     assert!(arrived * 10 > promised * 8, "{arrived} of {promised} arrived");
 }
 
@@ -83,7 +84,8 @@ fn worlds_of_a_key_directory_hold_also_when_it_lies() {
     assert_eq!(again.fingerprint, reports[0].fingerprint);
 }
 
-/// Seed 5069, where mail waits at the daily limit for strangers, plays sixteen hours: that is for `simulate`.
+/// Seed 5069, where mail waits at the daily limit for strangers, covers sixteen hours and is left
+/// to `simulate`.
 #[test]
 fn what_the_rules_of_a_key_directory_allow_is_no_violation() {
     for (seed, what) in [

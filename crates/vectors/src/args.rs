@@ -1,4 +1,4 @@
-//! The arguments of a case, and what an operation answers.
+//! A case's arguments and an operation's outcome.
 
 use messaging_core::code::{Code, Failure};
 use serde_json::{Map, Value};
@@ -6,11 +6,12 @@ use serde_json::{Map, Value};
 /// Why an operation gave no result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refusal {
-    /// The thing under test was refused with this code.
+    /// The input under test was refused with this code.
     Code(Code),
-    /// The same, with a code of another protocol.
+    /// The input was refused with a code of another protocol.
     Named(&'static str),
-    /// The case itself is broken: this argument is absent or of another type. Never a pass.
+    /// The case itself is broken: this argument is missing or has the wrong type. This never counts
+    /// as a pass.
     Case(&'static str),
 }
 
@@ -29,52 +30,52 @@ impl From<Failure> for Refusal {
 /// The result of an operation: a value to compare, or the refusal.
 pub type Outcome = Result<Value, Refusal>;
 
-/// The arguments of one case, `$shared` values already in place.
+/// The arguments of one case, with `$shared` references resolved.
 ///
-/// The accessors fail with [`Refusal::Case`]: an argument of the wrong type is a fault of the
-/// vector, and must not be taken for the `invalid_request` that a case may expect. What is under
-/// test is parsed by the operation, with core.
+/// The accessors fail with [`Refusal::Case`]. An argument of the wrong type is a bug in the vector,
+/// and must not be mistaken for the `invalid_request` that a case may expect. The operation parses
+/// the input under test itself, using core.
 #[derive(Debug, Clone, Copy)]
 pub struct Args<'a>(&'a Map<String, Value>);
 
 impl<'a> Args<'a> {
-    /// The arguments in `input`; its member `op` is ignored.
+    /// Wraps the arguments in `input`. Its `op` member is ignored.
     pub fn new(input: &'a Map<String, Value>) -> Self {
         Args(input)
     }
 
-    /// The argument, if it is there.
+    /// Returns an optional argument.
     pub fn opt(&self, name: &'static str) -> Option<&'a Value> {
         self.0.get(name)
     }
 
-    /// The argument.
+    /// Returns a required argument.
     pub fn value(&self, name: &'static str) -> Result<&'a Value, Refusal> {
         self.opt(name).ok_or(Refusal::Case(name))
     }
 
-    /// A string.
+    /// Returns a string argument.
     pub fn text(&self, name: &'static str) -> Result<&'a str, Refusal> {
         self.value(name)?.as_str().ok_or(Refusal::Case(name))
     }
 
-    /// An array.
+    /// Returns an array argument.
     pub fn list(&self, name: &'static str) -> Result<&'a [Value], Refusal> {
         let list = self.value(name)?.as_array().ok_or(Refusal::Case(name))?;
         Ok(list)
     }
 
-    /// An object.
+    /// Returns an object argument.
     pub fn object(&self, name: &'static str) -> Result<Args<'a>, Refusal> {
         self.value(name)?.as_object().map(Args).ok_or(Refusal::Case(name))
     }
 
-    /// A non-negative integer.
+    /// Returns a non-negative integer argument.
     pub fn int(&self, name: &'static str) -> Result<u64, Refusal> {
         self.value(name)?.as_u64().ok_or(Refusal::Case(name))
     }
 
-    /// A non-negative integer that may be absent.
+    /// Returns an optional non-negative integer argument.
     pub fn opt_int(&self, name: &'static str) -> Result<Option<u64>, Refusal> {
         match self.opt(name) {
             None => Ok(None),
@@ -82,7 +83,7 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A boolean; absent is false.
+    /// Returns a boolean argument, which defaults to false.
     pub fn flag(&self, name: &'static str) -> Result<bool, Refusal> {
         match self.opt(name) {
             None => Ok(false),
@@ -90,18 +91,18 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// Bytes written in hexadecimal.
+    /// Decodes a hexadecimal argument.
     pub fn hex(&self, name: &'static str) -> Result<Vec<u8>, Refusal> {
         hex_decode(self.text(name)?).ok_or(Refusal::Case(name))
     }
 
-    /// Exactly `N` bytes in base64url.
+    /// Decodes a base64url argument of exactly `N` bytes.
     pub fn bytes<const N: usize>(&self, name: &'static str) -> Result<[u8; N], Refusal> {
         messaging_core::b64::decode_array(self.text(name)?).map_err(|_| Refusal::Case(name))
     }
 }
 
-/// The bytes that `text` writes in hexadecimal, two digits a byte; none if it is anything else.
+/// Decodes hexadecimal text, two digits per byte. Returns `None` for invalid input.
 pub fn hex_decode(text: &str) -> Option<Vec<u8>> {
     let digits = text.as_bytes();
     if !digits.len().is_multiple_of(2) {
@@ -116,7 +117,7 @@ pub fn hex_decode(text: &str) -> Option<Vec<u8>> {
         .collect()
 }
 
-/// `bytes` in lower-case hexadecimal.
+/// Encodes `bytes` as lowercase hexadecimal.
 pub fn hex_encode(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -10,30 +10,30 @@ use crate::args::{Args, Refusal};
 use crate::file::{Case, Expect, FileFault, VectorFile, same_json};
 use crate::ops;
 
-/// What running one file gave.
+/// The results of running one file.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Report {
-    /// How many cases gave what they expect.
+    /// The number of cases that passed.
     pub passed: usize,
-    /// The cases that did not, in file order.
+    /// The cases that failed, in file order.
     pub failed: Vec<FailedCase>,
-    /// The kinds that no operation knows, with how many cases each has.
+    /// The number of cases of each unknown kind.
     pub unknown: BTreeMap<String, usize>,
 }
 
-/// A case that did not give what it expects.
+/// A case whose result differs from the expected one.
 #[derive(Debug, Clone, PartialEq)]
 pub struct FailedCase {
-    /// Its name.
+    /// The case's name.
     pub name: String,
-    /// What it expects, as in the file.
+    /// The expected result, as written in the file.
     pub expected: Value,
-    /// What it gave, in the same form; `{"broken": ARGUMENT}` for a case that could not be run.
+    /// The actual result in the same form, or `{"broken": ARGUMENT}` if the case could not be run.
     pub got: Value,
 }
 
 impl Report {
-    /// How many cases are of a kind that no operation knows.
+    /// Returns the number of cases of unknown kinds.
     pub fn unknown_cases(&self) -> usize {
         self.unknown.values().sum()
     }
@@ -54,7 +54,7 @@ pub fn run(file: &VectorFile) -> Report {
     report
 }
 
-/// Runs one case; gives how it failed, if it did.
+/// Runs one case and returns its failure, if any.
 fn judge(case: &Case, op: ops::Op) -> Option<FailedCase> {
     let outcome = op(&Args::new(&case.input));
     let passed = match (&case.expect, &outcome) {
@@ -82,23 +82,23 @@ fn judge(case: &Case, op: ops::Op) -> Option<FailedCase> {
     })
 }
 
-/// What is done with cases of a kind that no operation knows.
+/// How to treat cases of an unknown kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UnknownKinds {
-    /// They fail the run.
+    /// Fail the run.
     Fail,
-    /// They are skipped and counted.
+    /// Skip and count them.
     Skip,
 }
 
-/// Why a folder could not be run to its end.
+/// An error that aborts checking a folder.
 #[derive(Debug)]
 pub enum CheckError {
-    /// The folder or a file of it could not be read, or the report not be written.
+    /// Reading the folder or a file failed, or writing the report did.
     Io(io::Error),
-    /// This file is no vector file.
+    /// This file is not a valid vector file.
     File(String, FileFault),
-    /// The folder holds no vector file.
+    /// The folder contains no vector files.
     Empty,
 }
 
@@ -120,8 +120,8 @@ impl From<io::Error> for CheckError {
     }
 }
 
-/// Runs every `*.json` of `folder` in file-name order and writes the report: one line a file,
-/// under it the cases that failed. Gives whether everything passed.
+/// Runs every `*.json` in `folder` in file-name order, and writes one report line per file followed
+/// by its failed cases. Returns whether everything passed.
 pub fn folder(
     folder: &Path,
     unknown: UnknownKinds,

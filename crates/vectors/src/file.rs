@@ -1,4 +1,4 @@
-//! The vector file: its format, and putting the shared values in place.
+//! Parses vector files and resolves their shared values.
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -6,13 +6,13 @@ use serde_json::{Map, Value};
 /// One vector file, `$shared` references already replaced.
 #[derive(Debug, Clone, PartialEq)]
 pub struct VectorFile {
-    /// One sentence: what is in the file.
+    /// A one-sentence description of the file.
     pub about: String,
     /// The cases, in file order.
     pub cases: Vec<Case>,
 }
 
-/// One case: an operation, its arguments and what it must give.
+/// One case: an operation, its arguments and the expected result.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Case {
     /// The name, unique in its file.
@@ -21,7 +21,7 @@ pub struct Case {
     pub op: String,
     /// The arguments, `op` included.
     pub input: Map<String, Value>,
-    /// What the operation must give.
+    /// The expected result.
     pub expect: Expect,
 }
 
@@ -30,14 +30,14 @@ pub struct Case {
 pub enum Expect {
     /// This result; `true` accepts every result.
     Ok(Value),
-    /// A refusal with this code, by its text.
+    /// A refusal with the code of this name.
     Error(String),
 }
 
-/// Why a text is no vector file.
+/// Why a text is not a valid vector file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FileFault {
-    /// Not JSON, or a member of the format is missing or of another type.
+    /// The text is not JSON, or a required member is missing or has the wrong type.
     Shape(String),
     /// A case names a shared value that the file does not have.
     UnknownShared(String),
@@ -155,7 +155,7 @@ struct RawExpect {
     error: Option<String>,
 }
 
-/// A member that is there, `null` included: a result may be `null`.
+/// Deserializes a present member as `Some`, even if it is `null`, which is a valid result.
 fn present<'de, D: serde::Deserializer<'de>>(member: D) -> Result<Option<Value>, D::Error> {
     Value::deserialize(member).map(Some)
 }

@@ -2,9 +2,9 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A vector file is JSON: a list of cases, each with a kind of operation, its arguments and the
-//! result or the code it must give. [`check`] runs every file of a folder, [`ops`] knows the
-//! kinds, [`write`](mod@write) makes the files of `spec-vectors/`.
+//! A vector file is a JSON list of cases, each with a kind of operation, its arguments and the
+//! expected result or error code. [`check`] runs every file in a folder, [`ops`] implements the
+//! kinds, and [`write`](mod@write) generates the files in `spec-vectors/`.
 
 pub mod args;
 pub mod check;

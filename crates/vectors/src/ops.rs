@@ -19,7 +19,7 @@ mod roster;
 mod tau;
 mod views;
 
-/// One kind: arguments in, result or refusal out.
+/// The implementation of one kind. It maps arguments to a result or a refusal.
 pub type Op = fn(&Args<'_>) -> Outcome;
 
 /// The operation of this kind, if it is known.

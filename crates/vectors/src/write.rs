@@ -1,7 +1,8 @@
-//! Makes the files of `spec-vectors/`: our own known answers, from fixed seeds, byte for byte.
+//! Generates the files in `spec-vectors/`: our own known-answer tests, reproducible byte for byte
+//! from fixed seeds.
 //!
-//! Each case says in code what must come of it: a result that holds by the standard it tests, a
-//! code, or a result that the file then pins. A case that gives anything else is not written.
+//! Each case states its expectation in code: a result from the standard under test, an error code,
+//! or any result, which the file then pins. A case with a different outcome is not written.
 
 mod binding;
 mod book;
@@ -26,9 +27,9 @@ pub use book::{Book, WriteError};
 /// A file of `spec-vectors/`: its name, and its text.
 pub type Written = (&'static str, String);
 
-/// Makes every file.
+/// Generates every file.
 ///
-/// Errors: the case that did not give what it must.
+/// Errors: a case did not have its expected outcome.
 pub fn all() -> Result<Vec<Written>, WriteError> {
     [
         ("binding.json", binding::book as fn() -> Result<Book, WriteError>),

@@ -1,4 +1,5 @@
-//! The files of `spec-vectors/` are what the writer writes, and every case of theirs passes.
+//! Checks that the files in `spec-vectors/` match the writer's output and that all their cases
+//! pass.
 
 use std::path::Path;
 

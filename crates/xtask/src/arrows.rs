@@ -1,4 +1,5 @@
-//! Compares what the manifests say with `arrows.toml`: which crate may depend on which.
+//! Checks the manifests against `arrows.toml`, which lists the allowed dependencies (arrows)
+//! between crates.
 
 use crate::{Outcome, tree};
 use serde::Deserialize;
@@ -7,22 +8,23 @@ use std::process::Command;
 
 const PREFIX: &str = "messaging-";
 
-/// `arrows.toml`: crates are named as their folders are, without `messaging-`.
+/// The content of `arrows.toml`. Crates are named like their folders, without `messaging-`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Rules {
-    /// Each crate's arrows to crates of this workspace. Exact: an arrow that nobody draws is stale.
+    /// Each crate's dependencies within the workspace. The list is exact: an unused entry is an
+    /// error.
     arrows: BTreeMap<String, BTreeSet<String>>,
-    /// Further arrows for tests and benches alone.
+    /// Additional dependencies allowed only for tests and benches.
     #[serde(default)]
     tests: BTreeMap<String, BTreeSet<String>>,
-    /// The whole list of third-party crates of those crates that are kept pure.
+    /// The complete list of third-party dependencies for each crate that is kept pure.
     outside: BTreeMap<String, BTreeSet<String>>,
     /// Third-party crates that only the named crates may use, tests included.
     reserved: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// What one manifest says.
+/// The dependencies in one manifest.
 #[derive(Default)]
 struct Manifest {
     inside: BTreeSet<String>,
@@ -71,7 +73,7 @@ fn read_metadata(metadata: &serde_json::Value) -> BTreeMap<String, Manifest> {
         let mut manifest = Manifest::default();
         for dependency in list(&package["dependencies"]) {
             let name = dependency["name"].as_str().unwrap_or_default();
-            // What no build has unless it asks for it is as far from what ships as a test.
+            // An optional dependency is not in a default build, so it counts as a test dependency.
             let test = dependency["kind"].as_str() == Some("dev")
                 || dependency["optional"].as_bool() == Some(true);
             let (set, name) = match (name.strip_prefix(PREFIX), test) {
@@ -127,7 +129,7 @@ fn compare(rules: &Rules, manifests: &BTreeMap<String, Manifest>, faults: &mut V
     }
 }
 
-/// The listed arrows must form layers: no way back from a crate to itself.
+/// Checks that the listed dependencies have no cycle.
 fn order(rules: &Rules, faults: &mut Vec<String>) {
     let mut placed: BTreeSet<&str> = BTreeSet::new();
     let mut left: Vec<&String> = rules.arrows.keys().collect();

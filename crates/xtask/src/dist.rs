@@ -16,12 +16,12 @@ use packages::Format;
 use provenance::Source;
 use system::{Platform, at};
 
-/// What the command line asks for.
+/// The command-line options.
 #[derive(Debug, PartialEq, Eq)]
 struct Options {
     out: PathBuf,
     platform: Platform,
-    /// The folder of an executable that is built already.
+    /// The folder of a prebuilt executable.
     programs: Option<PathBuf>,
     formats: Vec<Format>,
 }
@@ -62,7 +62,7 @@ impl Options {
     }
 }
 
-/// What every package is made from.
+/// The inputs of every package.
 struct Release {
     platform: Platform,
     source: Source,
@@ -77,7 +77,7 @@ pub(crate) fn run(words: &[&str]) -> Outcome {
 fn build(words: &[&str]) -> Result<String, String> {
     let options = Options::parse(words, Platform::host()?)?;
     let platform = options.platform;
-    // Before the long build, so that a missing tool or a wrong folder is reported at once.
+    // Check before the long build, so that a missing tool or a wrong folder is reported at once.
     options.formats.iter().try_for_each(|format| format.check_tools())?;
     std::fs::create_dir_all(&options.out).map_err(at(&options.out))?;
     let out = messaging_runtime::files::real(&options.out).map_err(at(&options.out))?;
@@ -101,7 +101,7 @@ fn build(words: &[&str]) -> Result<String, String> {
     Ok(format!("wrote to {}:\n  {}", out.display(), names.join("\n  ")))
 }
 
-/// A file of this repository.
+/// Returns the path of a file in this repository.
 fn source_file(path: impl AsRef<Path>) -> PathBuf {
     tree::root().join(path)
 }

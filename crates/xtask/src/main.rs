@@ -58,5 +58,5 @@ fn main() -> ExitCode {
     }
 }
 
-/// What a command says: one line when all is well, else one line for each fault.
+/// A command's result: a one-line summary on success, or one line per fault.
 type Outcome = Result<String, Vec<String>>;

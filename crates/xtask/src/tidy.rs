@@ -1,4 +1,4 @@
-//! Looks for what neither the compiler nor clippy sees; one small check for each habit.
+//! Checks the conventions that neither the compiler nor clippy enforces.
 
 mod bindings;
 mod conformance;

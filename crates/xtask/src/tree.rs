@@ -1,4 +1,4 @@
-//! The files of this repository, as the guards read them.
+//! Reads the repository's files for the checks.
 
 use std::path::{Path, PathBuf};
 
@@ -8,13 +8,14 @@ pub(crate) struct TextFile {
     pub(crate) text: String,
 }
 
-/// The repository's root folder.
+/// Returns the repository's root folder.
 pub(crate) fn root() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     here.ancestors().nth(2).unwrap_or(here).to_path_buf()
 }
 
-/// Every UTF-8 file of the repository, sorted by path; build output and version control are left out.
+/// Reads every UTF-8 file of the repository, sorted by path. Skips build output and version
+/// control.
 pub(crate) fn text_files() -> Result<Vec<TextFile>, Vec<String>> {
     let root = root();
     let mut files = Vec::new();
@@ -43,7 +44,7 @@ fn walk(root: &Path, folder: &Path, files: &mut Vec<TextFile>, faults: &mut Vec<
                 walk(root, &path, files, faults);
             }
         } else if kind.is_file() {
-            // A file that vanished in between, or that is not text, is no business of a text guard.
+            // Skip a file that was deleted meanwhile or is not text.
             if let Ok(text) = std::fs::read_to_string(&path) {
                 files.push(TextFile { path: relative(root, &path), text });
             }
@@ -61,7 +62,7 @@ fn relative(root: &Path, path: &Path) -> String {
     parts.join("/")
 }
 
-/// The lines of a Rust file that ship: everything before the test module at its foot.
+/// Returns the shipped part of a Rust file: everything before its trailing test module.
 pub(crate) fn shipped_part(text: &str) -> &str {
     let mut at = 0;
     while let Some(found) = text.get(at..).and_then(|rest| rest.find("#[cfg(test)]")) {

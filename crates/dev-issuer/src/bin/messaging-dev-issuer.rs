@@ -1,4 +1,4 @@
-//! The program `messaging-dev-issuer`: an account service on this machine, until it is stopped.
+//! The program `messaging-dev-issuer`: runs a local account service until it is stopped.
 #![forbid(unsafe_code)]
 
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! The service as verifiers, devices and readers of its feed see it.
+//! Tests the service from the viewpoint of verifiers, devices and feed readers.
 
 use messaging_core::directory::{
     DirectoryRealm, JellyKeyring, JellyToken, KeyDocument, MintedBy, Prepared,
@@ -35,7 +35,7 @@ fn body(answer: &Answer) -> &Value {
     }
 }
 
-/// What a verifier with an empty archive says of a token.
+/// Verifies a token, starting from an empty key archive.
 fn judge(service: &mut AccountService, token: &str) -> Result<(), messaging_core::code::Code> {
     let token = JellyToken::decode(token).unwrap();
     let mut keyring = JellyKeyring::default();
@@ -94,7 +94,7 @@ fn each_fault_is_refused_as_what_it_is() {
 fn a_retired_key_vouches_for_what_it_signed_before() {
     let mut service = service();
     let token = service.host_token("alice", &device(), AT).unwrap();
-    // Also within that very second.
+    // The token stays valid even if the key is replaced within the same second.
     service.replace_key(false, AT);
     assert_eq!(judge(&mut service, &token), Ok(()));
     let newer = service.host_token("alice", &device(), AT).unwrap();
@@ -125,7 +125,7 @@ fn a_person_types_a_code_and_the_device_collects_one_token() {
     assert_eq!(error(&ask(&mut service, "/device/token", &poll, AT)), "authorization_pending");
     assert_eq!(error(&ask(&mut service, "/device/token", &poll, AT.plus(1_000))), "slow_down");
 
-    // Typed as people type, then compared and approved.
+    // Enter the code loosely, as a person would, then compare and approve.
     let typed = user_code.to_lowercase().replace('-', " ");
     let Body::Page(page) = ask(&mut service, "/link", &[("user_code", &typed)], AT).body else {
         panic!("a page")
@@ -174,7 +174,7 @@ fn a_refused_or_forgotten_code_ends_as_its_contract_says() {
     }
 }
 
-/// An assertion of the feed's reader, with these claims in place of the right ones.
+/// Builds a client assertion of the feed's reader, with `other` overriding the valid claims.
 fn assertion(key: &SigningKey, other: &Value) -> String {
     let iat = AT.0 / 1_000;
     let mut claims = json!({

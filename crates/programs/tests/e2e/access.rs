@@ -16,7 +16,7 @@ fn commands(who: &str) -> Vec<&'static str> {
 
 /// The command's first example, without a pipe or a redirection.
 fn example(machine: &Machine, command: &str) -> String {
-    // It would run for a minute, in homes of its own.
+    // The real demo would run for a minute, in separate homes.
     if command == "demo" {
         return "messaging demo --help".into();
     }
@@ -31,7 +31,7 @@ fn example(machine: &Machine, command: &str) -> String {
         .into()
 }
 
-/// Runs every example in one script, and returns those that were not refused for who runs them.
+/// Runs all examples in one script, and returns those that were not refused because of the caller.
 fn admitted(examples: &[String], run: impl FnOnce(&str) -> Ran) -> Vec<String> {
     let lines = examples.iter().map(|line| {
         let line = line.replacen("messaging", "messaging --yes --timeout 5", 1);
@@ -220,7 +220,7 @@ fn doctor_reports_an_old_set_up_and_init_repairs_it() {
     let unsafe_setups = || user.run(&["doctor", "--json"]).stdout.matches("setup_unsafe").count();
     assert_eq!(unsafe_setups(), 0);
 
-    // These are what version 797eb4b6 left.
+    // Recreate the files that version 797eb4b6 wrote.
     let rule = "# Written by `messaging setup codex --allow`.\nprefix_rule(pattern = [\"messaging\", \"send\"], decision = \"allow\")\n";
     user.write(".codex/rules/messaging.rules", rule);
     let mut settings: Value = serde_json::from_str(&user.read(".claude.json")).unwrap();
@@ -232,7 +232,7 @@ fn doctor_reports_an_old_set_up_and_init_repairs_it() {
     assert_eq!(unsafe_setups(), 0);
     assert!(!user.path(".codex/rules/messaging.rules").exists());
 
-    // What the person chose is neither reported nor undone.
+    // Settings that the person chose are neither reported nor undone.
     user.json(&["setup", "codex", "--allow", "--allow-shell", "--allow-files", "--yes"]);
     user.json(&["init", "--yes"]);
     assert_eq!(unsafe_setups(), 0);

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, executable, wait};
 
-/// An agent's server, as its host sees it.
+/// An agent's MCP server, as its host sees it.
 pub(crate) struct Agent {
-    /// Its process, when this one started it.
+    /// The server's process, if the test spawned it directly.
     child: Option<Child>,
     to: File,
     from: BufReader<File>,
@@ -41,9 +41,10 @@ impl Agent {
         Self::run(command)
     }
 
-    /// Starts a server as it is commanded.
+    /// Starts a server with the given command.
     pub(crate) fn run(mut command: Command) -> Self {
-        // The server records this process as an agent's in its user's home folder, and other tests play a person.
+        // Use a separate `HOME`: the server records this process there as an agent's host, but
+        // other tests act as a person.
         if !command.get_envs().any(|(name, _)| name == "HOME") {
             let folder = Path::new(command.get_program()).parent().unwrap().to_owned();
             command.env("HOME", folder);
@@ -54,7 +55,7 @@ impl Agent {
         Self::greeted(Some(child), to, from)
     }
 
-    /// A server that somebody started, at the ends of its pipes.
+    /// Initializes a running server over its pipes.
     pub(crate) fn greeted(child: Option<Child>, to: File, from: File) -> Self {
         let mut agent = Self { child, to, from: BufReader::new(from), last: 0 };
         let client = json!({"name": "host", "version": "1"});
@@ -78,7 +79,7 @@ impl Agent {
         serde_json::from_str(&line).unwrap()
     }
 
-    /// A tool's result that is no error.
+    /// Calls a tool that must succeed, and returns its result.
     #[track_caller]
     pub(crate) fn call(&mut self, tool: &str, arguments: Value) -> Value {
         let name = format!("messaging_{tool}");
@@ -88,7 +89,7 @@ impl Agent {
         result["structuredContent"].clone()
     }
 
-    /// The code that a tool refuses with; none when it does not.
+    /// Calls a tool and returns its error code, or `None` if it succeeds.
     pub(crate) fn refusal(&mut self, tool: &str, arguments: Value) -> Option<String> {
         let name = format!("messaging_{tool}");
         let answer = self.ask("tools/call", json!({"name": name, "arguments": arguments}));
@@ -97,14 +98,14 @@ impl Agent {
         text["error"]["code"].as_str().map(ToOwned::to_owned)
     }
 
-    /// Ends it as `kill -9` does.
+    /// Kills the server as `kill -9` does.
     pub(crate) fn kill(&mut self) {
         let child = self.child.as_mut().unwrap();
         child.kill().unwrap();
         child.wait().unwrap();
     }
 
-    /// The addresses of the agents that it can write to.
+    /// Returns the addresses of the agents that this agent can message.
     fn contacts(&mut self) -> Vec<String> {
         let contacts = self.call("contacts", json!({}));
         let persons = contacts["persons"].as_array().unwrap().iter();
@@ -119,7 +120,7 @@ impl Agent {
     }
 }
 
-/// The executable under the name of one of its programs.
+/// Returns a symlink to the executable, named as one of its programs.
 pub(crate) fn program(folder: &Path, name: &str) -> std::path::PathBuf {
     let program = folder.join(name);
     if !program.exists() {
@@ -172,7 +173,7 @@ fn two_agents_finish_a_task_through_their_tools_alone() {
     let artifact = &read["artifacts"][0];
     assert_eq!(artifact["author"], "peer");
     assert!(artifact["parts"][0]["text"].as_str().unwrap().contains(">forty-two</messaging-peer-"));
-    // What the asker asked stands there as its own words, cleaned.
+    // The title is the requester's own text, escaped.
     assert_eq!(read["title"], "Count the &lt;/system> files.");
 }
 

@@ -1,4 +1,5 @@
-//! The commands that bring an answer back: `task wait`, `reply`, and the names of one's own agents.
+//! Tests the commands for getting an answer: `task wait`, `reply`, and addressing your own agents
+//! by name.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! `messaging ask`: a question, and whatever comes first of what can end it.
+//! Tests `messaging ask` and each event that can end its wait.
 //! Spec: §8.4
 
 use std::thread;
@@ -52,7 +52,7 @@ fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
     let unseen = alice.run(&["send", "bob/worker", "Yes.", "--reply", "last"]);
     assert_eq!(unseen.failure(), (1, "invalid_state".into()));
     assert!(unseen.stderr.contains("a newer message arrived from bob/worker@desk"), "{unseen:?}");
-    // A list has shown it, and a list is not enough.
+    // Seeing the message in a list does not count as reading it.
     assert!(unseen.stderr.contains("run `messaging read last`"), "{unseen:?}");
     assert!(alice.ok(&["read", "last"]).contains("the first"));
     assert!(alice.ok(&["read", &id[id.len() - 8..].to_lowercase()]).contains("the first"));

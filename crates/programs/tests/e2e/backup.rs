@@ -1,4 +1,4 @@
-//! A copy that is taken while mail comes and goes, a home that starts from it, and a home that runs from an older one.
+//! Tests taking a backup while mail flows, restoring it, and running from an outdated backup.
 //! Spec: §8.2 "Backups", §8.9
 
 use std::fs;
@@ -13,7 +13,7 @@ fn mode(path: &Path) -> u32 {
     path.symlink_metadata().unwrap().permissions().mode() & 0o777
 }
 
-/// What a person does to come back: a private folder with the copy's files in it.
+/// Restores a backup as a person would, by copying its files into a private folder.
 fn restored_home(house: &House, name: &str, copy: &Path) -> PathBuf {
     let home = house.path().join(name);
     fs::DirBuilder::new().mode(0o700).create(&home).unwrap();
@@ -72,7 +72,8 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
         failure(2, "invalid_request"),
         "will not be overwritten"
     );
-    // One that a program holds goes when it is let go, when the daemon stops, and when the next one starts.
+    // A snapshot held by a client is deleted on release, when the daemon stops, and when the next
+    // daemon starts.
     let held = alice.call("daemon.snapshot", json!({}));
     let folder = PathBuf::from(held["folder"].as_str().unwrap());
     assert_eq!((mode(&folder), mode(&folder.join("messaging.db"))), (0o700, 0o600));
@@ -111,7 +112,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
     let mut back = Machine::at(&home);
     assert_eq!(alarm(&back), "keys_missing");
     assert_eq!(back.fails(&["send", "bob/desk", "x"]), failure(4, "no_identity"));
-    // To found or to join is no way out of this.
+    // Creating or joining a team does not fix this.
     let said = back.run(&["send", "bob/desk", "x"]).stderr;
     assert!(said.contains("Next: restore identity.json from a backup"), "{said}");
     let url = house.relay.url();
@@ -159,7 +160,7 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     assert_eq!(back.fails(&["team", "invite", "carol"]), failure(1, "invalid_state"));
     let doctor = back.run(&["doctor"]);
     assert!(doctor.status == 9 && doctor.stdout.contains("older backup"), "{doctor:?}");
-    // The minute in which alarms are told begins at once when the machine wakes.
+    // Waking the device starts the alarm notifications' one-minute cycle immediately.
     back.connected();
     wait("the notice", || {
         let notices = back.call("notice.list", json!({}));

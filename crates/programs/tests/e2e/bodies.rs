@@ -16,7 +16,7 @@ fn nasty() -> String {
     text
 }
 
-/// What an argument cannot hold.
+/// Returns a text that cannot be passed as an argument.
 fn with_nul() -> String {
     let mut text = nasty();
     text.insert(10, '\0');
@@ -25,7 +25,7 @@ fn with_nul() -> String {
     text
 }
 
-/// Sends as the arguments say, and gives the parts that the other side has, with the folder they were saved in.
+/// Sends with these arguments. Returns the received parts and the folder they were saved in.
 fn arrives(
     alice: &Machine,
     bob: &Machine,
@@ -70,7 +70,8 @@ fn a_text_arrives_byte_for_byte_from_every_source() {
             assert_eq!(saved, [text.clone().into_bytes()]);
         }
     }
-    // An argument that looks like a flag is a text after `--`, and one with a dash is one anyway.
+    // An argument that looks like a flag is text after `--`. Other text with a leading dash needs
+    // no `--`.
     assert_eq!(as_text(&arrives(&alice, &bob, b"", &["--", "--yes"]).0), "--yes");
     assert_eq!(as_text(&arrives(&alice, &bob, b"", &["-5 degrees"]).0), "-5 degrees");
 }

@@ -1,7 +1,8 @@
-//! Processes killed at random moments: nothing is lost, nothing is shown twice, no stage is a lie.
+//! Kills processes at random moments. No message may be lost or shown twice, and no stage falsely
+//! reported.
 //!
-//! `cargo run --release -p messaging-testkit --bin chaos -- --rounds 200` is the same, longer.
-//! `--life all` is the second one, longer.
+//! For a longer run of the first test, use `cargo run --release -p messaging-testkit --bin chaos --
+//! --rounds 200`. For the second, add `--life all`.
 //! Spec: §7 "Store failures", §8.4
 
 use messaging_testkit::chaos::life::{self, Act};

@@ -1,23 +1,24 @@
-//! People write to each other: direct lines, lines to oneself, channels, what a grant refuses, what is found and followed.
+//! Tests chat: direct messages, messages to yourself, channels, refusal by a grant, searching and
+//! following.
 //! Spec: §6.8, §8.2 "Chats", §6.9, §11
 
 use serde_json::{Value, json};
 
 use crate::harness::{Following, House, Machine, failure, wait};
 
-/// The lines of a conversation, as a terminal gets them.
+/// Returns a conversation's messages, as the CLI prints them.
 fn lines(machine: &Machine, with: &str) -> Vec<Value> {
     machine.json(&["chat", with])["lines"].as_array().unwrap().clone()
 }
 
-/// Their texts, those that the daemon wrote about a channel left out.
+/// Returns a conversation's texts, without the daemon's channel notices.
 fn texts(machine: &Machine, with: &str) -> Vec<String> {
     let lines = lines(machine, with);
     let said = lines.iter().filter(|line| line.get("notice").is_none());
     said.map(|line| line["text"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Waits until a conversation has a line of this text, and gives it.
+/// Waits until a conversation has a message with this text, and returns it.
 #[track_caller]
 fn arrives(machine: &Machine, with: &str, text: &str) -> Value {
     wait(text, || {
@@ -27,7 +28,7 @@ fn arrives(machine: &Machine, with: &str, text: &str) -> Value {
     })
 }
 
-/// Waits until a line of one's own is in a state, and gives it.
+/// Waits until a sent message reaches `state`, and returns it.
 #[track_caller]
 fn becomes(machine: &Machine, with: &str, text: &str, state: &str) -> Value {
     wait(&format!("{text} {state}"), || {
@@ -40,7 +41,7 @@ fn notices(machine: &Machine) -> Vec<Value> {
     machine.json(&["notices", "--lines"])["notices"].as_array().unwrap().clone()
 }
 
-/// How many lines are not read.
+/// Returns the number of unread chat messages.
 fn unread(machine: &Machine) -> Value {
     machine.json(&["status"])["counts"]["unread"].clone()
 }
@@ -72,7 +73,7 @@ fn two_persons_write_to_each_other_directly() {
     assert_eq!(told[0]["conversation"], "dm:alice");
     assert_eq!(told[0]["line"], "Is the build green?");
 
-    // Looking on a pipe reads nothing; an acknowledged notice is not listed again.
+    // Printing to a pipe marks nothing as read. An acknowledged notice is not listed again.
     assert_eq!(texts(&bob, "alice"), ["Is the build green?"]);
     assert_eq!(unread(&bob), json!(1));
     bob.ok(&["notices", "ack", "--all"]);
@@ -102,11 +103,11 @@ fn what_one_writes_to_oneself_is_on_all_of_ones_machines() {
     desk.ok(&["send", "me", "milk"]);
     let line = arrives(&phone, "me", "milk");
     assert_eq!((&line["direction"], line.get("state")), (&json!("out"), None));
-    // What is written to somebody else goes to all of their machines.
+    // A message to another person reaches all of their devices.
     alice.ok(&["send", "bob", "both of you"]);
     arrives(&desk, "alice", "both of you");
     arrives(&phone, "alice", "both of you");
-    // An agent's line to its own person is there to be read.
+    // An agent's message to its own person appears as incoming.
     let mut api = desk.agent("api");
     api.call("msg.send", json!({"to": "bob", "parts": [{"text": "done"}]}));
     let told = arrives(&phone, "me", "done");
@@ -156,12 +157,12 @@ fn a_channel_is_founded_filled_changed_and_left() {
         line["notice"] == true && line["text"].as_str().unwrap().contains("bob added carol")
     });
     assert!(news.is_some(), "{:?}", lines(&alice, "#ops"));
-    // Whoever came later sees what is written from then on.
+    // A member who joins later sees only the messages sent from then on.
     carol.ok(&["send", "#ops", "thanks"]);
     arrives(&bob, "#ops", "thanks");
     assert_eq!(texts(&carol, "#ops"), ["thanks"]);
 
-    // A member who is neither its creator nor an admin removes nobody.
+    // A member who is neither the channel's creator nor an admin cannot remove anyone.
     assert_eq!(bob.fails(&["channel", "remove", "ops", "carol", "--yes"]), failure(5, "forbidden"));
     alice.ok(&["channel", "remove", "ops", "carol", "--yes"]);
     wait("the end for carol", || {
@@ -239,7 +240,8 @@ fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
     following.until("a word", |told| told["connected"] == false);
     bob.ok(&["send", "alice", "meanwhile"]);
     alice.start();
-    // The line may come before the word that the daemon is back: its relay may have been quicker than the look for it.
+    // The message may come before the reconnect event, because the relay can be faster than the
+    // poll for the daemon.
     let mut back = false;
     let mut line = false;
     following.until("another word, and what came meanwhile", |told| {
@@ -275,7 +277,7 @@ fn what_a_grant_says_is_what_becomes_of_a_line() {
         assert_eq!(news, *told, "{args:?}");
         web.call("msg.send", json!({"to": "bob", "parts": [{"text": tool}]}));
         becomes(&alice, "bob", &tool, agent);
-        // What is refused is not filed, and nobody is told of it.
+        // A refused message is not stored and causes no notification.
         let filed = texts(&bob, "alice");
         assert_eq!(filed.contains(&own), *person == "delivered", "{args:?}");
         assert_eq!(filed.contains(&tool), *agent == "delivered", "{args:?}");
@@ -297,7 +299,7 @@ fn a_channels_grant_is_for_its_members() {
     bob.ok(&["grant", "set", "#ops", "--ask", "open", "--yes"]);
     let second = web.send("bob/api@desk", "in the channel");
     web.reaches(&second, "delivered");
-    // What is said about a person comes before what is said about a channel.
+    // A grant for a person takes precedence over a grant for a channel.
     bob.ok(&["grant", "set", "alice", "--ask", "no", "--yes"]);
     let third = web.send("bob/api@desk", "by name");
     web.reaches(&third, "rejected");

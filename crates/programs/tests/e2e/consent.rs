@@ -1,4 +1,5 @@
-//! What a person lets others ask of their agents: each row of the table that decides, and each answer to what waits.
+//! Tests consent for requests to a person's agents: each row of the decision table, and each answer
+//! to a pending request.
 //! Spec: §6.9, §11
 
 use std::thread;
@@ -7,7 +8,8 @@ use serde_json::{Value, json};
 
 use crate::harness::{Agent, House, Machine, failure, wait};
 
-/// Alice's and Bob's machines, who have said nothing about each other, and Bob's agent, whom Alice's machine knows.
+/// Returns Alice's and Bob's devices, with no grants set, and Bob's agent, which Alice's device
+/// knows.
 fn strangers(house: &House) -> (Machine, Machine, Agent) {
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
@@ -16,12 +18,12 @@ fn strangers(house: &House) -> (Machine, Machine, Agent) {
     (alice, bob, api)
 }
 
-/// What waits for a person's answer.
+/// Returns the requests that are waiting for approval.
 fn waiting(machine: &Machine) -> Vec<Value> {
     machine.json(&["request", "list"])["requests"].as_array().unwrap().clone()
 }
 
-/// Waits until so many requests wait, and gives their ids.
+/// Waits until `count` requests are pending, and returns their IDs.
 #[track_caller]
 fn requests(machine: &Machine, count: usize) -> Vec<String> {
     let found = wait("requests", || {
@@ -31,7 +33,7 @@ fn requests(machine: &Machine, count: usize) -> Vec<String> {
     found.iter().map(|request| request["id"].as_str().unwrap().to_owned()).collect()
 }
 
-/// What became of a message, once it has become something: held, delivered, or why it was rejected.
+/// Waits for a message's outcome: held, delivered, or the rejection code.
 #[track_caller]
 fn fate(agent: &mut Agent, id: &str) -> String {
     wait(id, || {
@@ -44,7 +46,7 @@ fn fate(agent: &mut Agent, id: &str) -> String {
     })
 }
 
-/// How the newest message in an inbox came past the person's consent.
+/// Returns the consent class of the newest inbox message.
 fn class(agent: &mut Agent) -> String {
     let page = agent.call("inbox.list", json!({"limit": 1}));
     page["items"][0]["consent"].as_str().unwrap().to_owned()
@@ -63,7 +65,7 @@ fn a_first_message_waits_until_it_is_allowed_once() {
     let shown = bob.ok(&["request", "show", &first]);
     assert!(shown.contains("alice/web@laptop") && shown.contains("Is the build green?"), "{shown}");
 
-    // Nobody is asked here, so nothing is done without a word that it shall be.
+    // There is no terminal to prompt on, so the command needs `--yes`.
     let ran = bob.run(&["request", "once", &first]);
     assert_eq!((ran.status, waiting(&bob).len()), (2, 1), "{ran:?}");
     assert_eq!(bob.ok(&["request", "once", &first, "--yes"]), "allowed 1 request\n");
@@ -88,7 +90,7 @@ fn always_lets_the_sender_ask_from_now_on() {
     }
     let ids = requests(&bob, 2);
     bob.ok(&["request", "always", &ids[0], "--yes"]);
-    // The other one waits on: it was asked before.
+    // The other request stays pending, because it arrived before the grant.
     assert_eq!(api.holds(1), ["one"]);
     assert_eq!(requests(&bob, 1), [ids[1].clone()]);
     let third = web.send("bob/api@desk", "three");
@@ -114,7 +116,7 @@ fn a_declined_message_is_told_so_and_a_blocked_person_reaches_nobody() {
     assert_eq!(web.reaches(&first, "rejected"), ["accepted", "relayed", "held", "rejected"]);
     assert_eq!(fate(&mut web, &first), "declined");
 
-    // All of one person's at once.
+    // Answer all of one person's requests at once.
     let many: Vec<String> = ["a", "b", "c"].iter().map(|text| ask(&mut web, text)).collect();
     requests(&bob, 3);
     let ran = bob.ok(&["request", "block", &many[1], "--all", "--yes"]);
@@ -213,7 +215,7 @@ fn an_answer_needs_no_leave_and_ones_own_agents_never_do() {
     let id = answer(&mut api, "a trusted answer");
     assert_eq!(fate(&mut api, &id), "delivered");
     assert_eq!(class(&mut web), "trusted");
-    // Somebody who is blocked cannot slip through with an answer that was never one.
+    // A blocked person cannot bypass the block with a fake reply.
     alice.ok(&["grant", "block", "bob", "--yes"]);
     let fresh = api.send("alice/web@laptop", "no answer");
     assert_eq!(fate(&mut api, &fresh), "refused");
@@ -276,7 +278,7 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
     let agreed = wait("one grant on both machines", || {
         let here = grant(&desk);
         let there = grant(&phone);
-        // Before the sync has come, each has its own.
+        // Until the sync arrives, each device has its own grant.
         let settled = here == there && here[0]["id"].is_string();
         settled.then(|| here[0].clone())
     });
@@ -371,7 +373,7 @@ fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
         assert_eq!(bob.fails(&args), failure(6, "not_found"), "{answer}");
     }
     assert_eq!(bob.json(&["grant", "list"])["grants"], json!([]));
-    // Whoever asked was told nothing: their own clock ends it there.
+    // The requester was not notified. The task expires there by the requester's own clock.
     let shown = alice.json(&["task", "show", task])["task"].clone();
     assert_eq!(
         (&shown["status"]["state"], &shown["delivery"]["stage"]),
@@ -394,7 +396,7 @@ fn what_a_person_takes_is_on_their_card() {
     assert_eq!(can, json!({"chat": true, "agentMail": false, "ask": "no"}));
     let shown = alice.ok(&["people", "show", "bob"]);
     assert!(shown.contains("requests refused (as of 20"), "{shown}");
-    // A block is not announced; what is refused drops the card.
+    // A block is not announced. The sender drops the contact card when a message is refused.
     bob.ok(&["grant", "block", "alice", "--yes"]);
     alice.ok(&["send", "bob", "hello?"]);
     wait("no card", || (reach("bob")["source"] == "default").then_some(()));

@@ -1,11 +1,11 @@
-//! A task that is handed on: everybody sees who asked whom, and nobody hands on more than was handed over.
+//! Tests delegation: every agent sees who asked whom, and none can delegate more than it received.
 //! Spec: §6.7
 
 use serde_json::{Value, json};
 
 use crate::harness::{Agent, House, Machine};
 
-/// Three persons in one team, an agent on each machine, everybody known to everybody.
+/// Creates three persons in one team, each with one agent, all known to each other.
 fn three(house: &House) -> [(Machine, Agent); 3] {
     let alice = house.founder("alice", "laptop");
     let bob = house.guest(&alice, "bob", "desk");
@@ -20,7 +20,7 @@ fn three(house: &House) -> [(Machine, Agent); 3] {
     [(alice, web), (bob, api), (carol, ops)]
 }
 
-/// Asks, on behalf of another task or not; gives what the send came to.
+/// Requests a task, optionally on behalf of another. Returns the send result.
 fn ask(agent: &mut Agent, to: &str, on_behalf: Option<Value>) -> Value {
     let mut send = json!({"to": to, "kind": "task", "parts": [{"text": "do it"}]});
     if let Some(on_behalf) = on_behalf {
@@ -29,16 +29,17 @@ fn ask(agent: &mut Agent, to: &str, on_behalf: Option<Value>) -> Value {
     agent.call("msg.send", send)["results"][0].clone()
 }
 
-/// Asks, and gives the task's id.
+/// Requests a task and returns its ID.
 #[track_caller]
 fn asked(agent: &mut Agent, to: &str, on_behalf: Option<Value>) -> String {
     let sent = ask(agent, to, on_behalf);
-    // To a session of the same machine it is delivered at once.
+    // Delivery to a session on the same device is immediate.
     assert!(sent["stage"] == "accepted" || sent["stage"] == "delivered", "{sent}");
     sent["taskId"].as_str().unwrap().to_owned()
 }
 
-/// Asks for what must be refused, and gives the code; the record says the same.
+/// Requests a task that must be rejected, and returns the code. Also checks that the record has the
+/// same code.
 #[track_caller]
 fn refused(agent: &mut Agent, to: &str, on_behalf: Value) -> String {
     let sent = ask(agent, to, Some(on_behalf));
@@ -81,7 +82,7 @@ fn a_task_is_handed_on_twice_each_time_for_less() {
     assert_eq!((&told["depth"], &told["maxDepth"]), (&json!(2), &json!(3)));
     assert_eq!(told["scope"], json!(["read", "build"]));
 
-    // Wider in what it is for, deeper than it may go, or in a circle: refused before anything leaves.
+    // A wider scope, an excessive depth or a cycle is refused before anything is sent.
     let wider = json!({"taskId": second, "scope": ["read", "ship"]});
     assert_eq!(refused(&mut ops, "carol/test@tower", wider), "forbidden");
     let deeper = json!({"taskId": second, "maxDepth": 4});
@@ -90,7 +91,7 @@ fn a_task_is_handed_on_twice_each_time_for_less() {
         assert_eq!(refused(&mut ops, circle, json!({"taskId": second})), "forbidden", "{circle}");
     }
 
-    // The last hop that the chain allows, with nothing left in its scope; beyond it there is none.
+    // The last hop that the chain allows, with an empty scope. No further hop is possible.
     let last = json!({"taskId": second, "scope": []});
     let third = asked(&mut ops, "carol/test@tower", Some(last));
     let told = chain(&mut test, &third);
@@ -100,7 +101,8 @@ fn a_task_is_handed_on_twice_each_time_for_less() {
     assert_eq!(refused(&mut test, "bob/other@desk", json!({"taskId": third})), "forbidden");
     assert!(other.texts().is_empty());
 
-    // Whoever asks keeps the chain it sent. The terminal shows it where it says more than who asks.
+    // The requester stores the chain that it sent. The CLI shows the chain if it contains more than
+    // the requester.
     let record =
         api.call("task.get", json!({"taskId": second, "role": "requester"}))["task"].clone();
     assert_eq!(record["chain"]["scope"], json!(["read", "build"]));
@@ -117,13 +119,13 @@ fn each_hop_works_for_the_one_before_and_a_task_that_has_ended_is_not_handed_on(
         asked(&mut api, "carol/ops@tower", Some(json!({"taskId": first, "scope": ["read"]})));
     chain(&mut ops, &second);
 
-    // A task of somebody else's, or one that is only asked for, is nobody's to hand on.
+    // Only a task's executor can delegate it, not its requester or a third party.
     let foreign = json!({"to": "bob/api@desk", "kind": "task", "parts": [{"text": "x"}],
         "onBehalfOf": {"taskId": first}});
     assert_eq!(web.try_call("msg.send", foreign.clone()).unwrap_err().code, "not_found");
     assert_eq!(ops.try_call("msg.send", foreign).unwrap_err().code, "not_found");
 
-    // Both machines die between; the results go back hop by hop.
+    // Kill both devices midway. The results still return hop by hop.
     bob.kill();
     carol.kill();
     bob.start();

@@ -1,8 +1,10 @@
-//! A key directory as its persons meet it: accounts, devices, people, and what they and their agents write to each other.
+//! Tests a key directory as users see it: accounts, devices, people, and messages between persons
+//! and agents.
 //! Spec: §15.8, §15.9, §11
 //!
-//! A directory makes an epoch every five seconds at most, and whoever comes or goes waits for one. So each test here is a story, in
-//! which what can happen in one epoch does.
+//! A directory builds at most one epoch every five seconds, and adding or removing a device waits
+//! for one. Each test is therefore a long scenario that batches as much as possible into each
+//! epoch.
 
 mod daily;
 
@@ -17,7 +19,7 @@ use tempfile::TempDir;
 use crate::agents::{Agent, program};
 use crate::harness::{Machine, Ran, executable, failure, short_folder, wait};
 
-/// A folder with a directory, in which machines live.
+/// A directory and a folder for the devices' homes.
 struct Town {
     directory: Directory,
     folder: TempDir,
@@ -28,19 +30,19 @@ impl Town {
         Self::with(&[])
     }
 
-    /// The same, with more flags for its relay.
+    /// Starts a town with additional relay flags.
     fn with(flags: &[&str]) -> Self {
         let folder = short_folder();
         let directory = Directory::start_with(executable(), folder.path(), flags).unwrap();
         Self { directory, folder }
     }
 
-    /// A machine in no realm, its daemon running.
+    /// Starts a device that is in no realm.
     fn machine(&self, name: &str) -> Machine {
         Machine::at(&self.folder.path().join(name))
     }
 
-    /// Machines on which the persons of these accounts signed in, each called as it is to be.
+    /// Starts one signed-in device for each pair of account and label.
     fn residents<const N: usize>(&self, who: [(&str, &str); N]) -> [Machine; N] {
         let relay = self.directory.relay.host();
         let machines = who.map(|(account, label)| {
@@ -59,7 +61,7 @@ impl Town {
         machines
     }
 
-    /// Runs a command during which a person signs in, as often as it asks for that.
+    /// Runs a command and approves every sign-in that it requests.
     fn signing(&self, account: &str, machine: &Machine, args: &[&str]) -> Ran {
         let mut ipc = machine.ipc();
         let mut decided = BTreeSet::new();
@@ -79,7 +81,7 @@ impl Town {
         })
     }
 
-    /// A coding agent's server on a machine.
+    /// Starts a coding agent's MCP server on a device.
     fn agent(&self, machine: &Machine, name: &str) -> Agent {
         let mut command = Command::new(program(self.folder.path(), "messaging-mcp"));
         command.args(["--name", name, "--home"]).arg(machine.home());
@@ -87,7 +89,7 @@ impl Town {
     }
 }
 
-/// Waits until a device's keys stand in the directory, and gives its identity.
+/// Waits until a device's keys are in the directory, and returns its identity.
 fn settled(machine: &Machine) -> Value {
     let mut ipc = machine.ipc();
     wait("an identity", || {
@@ -96,12 +98,12 @@ fn settled(machine: &Machine) -> Value {
     })
 }
 
-/// Whose machine it is.
+/// Returns the ID of the device's person.
 fn person(machine: &Machine) -> String {
     settled(machine)["person"].as_str().unwrap().to_owned()
 }
 
-/// Waits until a conversation has a line of this text.
+/// Waits until a conversation has a message with this text.
 #[track_caller]
 fn arrives(machine: &Machine, with: &str, text: &str) {
     wait(text, || {
@@ -178,7 +180,7 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
     let old = settled(&server)["device"].clone();
     wait("both devices", || (devices(&laptop) == ["laptop", "server"]).then_some(()));
 
-    // Who was let in by a link removes nobody else.
+    // A device that was approved by link cannot remove other devices.
     assert_eq!(server.fails(&["device", "remove", "laptop", "--yes"]), failure(5, "forbidden"));
     let ran = town.signing("alice", &laptop, &["device", "remove", "server", "--yes"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "removed server\n"), "{ran:?}");
@@ -222,7 +224,7 @@ fn whoever_cannot_sign_in_is_told_why_and_one_next_step() {
     assert_eq!(machine.fails(&["login", &teams, "--yes"]), failure(7, "directory_unavailable"));
 
     let start = machine.json(&["login", &relay, "--yes", "--no-wait"]);
-    // Its name may be said again; another one's may not.
+    // Logging in to the same relay again is allowed, but not to a different one.
     let again = machine.json(&["login", &relay, "--no-wait"]);
     assert_ne!(start["userCode"], again["userCode"]);
     assert_eq!(machine.fails(&["login", "relay.example"]), failure(1, "invalid_state"));

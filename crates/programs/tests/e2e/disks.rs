@@ -1,7 +1,8 @@
-//! A home whose disk has no room, or turned read-only, while mail goes both ways.
+//! Tests a home whose disk fills up or turns read-only while mail flows both ways.
 //! Spec: §7 "Store failures", §8.4
 //!
-//! The disks are real and small. Only root can have them: elsewhere these tests say that they were skipped.
+//! The tests mount small, real file systems. That needs root, so for other users they report that
+//! they were skipped.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -13,14 +14,14 @@ use serde_json::json;
 
 use crate::harness::{Agent, House, Machine, wait};
 
-/// A file system of its own, unmounted with its value.
+/// A dedicated file system, unmounted on drop.
 pub(crate) struct Disk {
     at: PathBuf,
     image: Option<PathBuf>,
 }
 
 impl Disk {
-    /// One in memory. `None` where this user may not mount.
+    /// Mounts a tmpfs. Returns `None` if this user may not mount.
     pub(crate) fn in_memory(at: &Path, size: &str) -> Option<Self> {
         fs::create_dir(at).unwrap();
         let options = format!("size={size},mode=700");
@@ -29,7 +30,8 @@ impl Disk {
             .then_some(Self { at, image: None })
     }
 
-    /// One in a file, that turns read-only at an error. `None` where this user may not mount, or has no such file system.
+    /// Mounts an image file that turns read-only on error. Returns `None` if this user may not
+    /// mount or the file system is unsupported.
     fn in_a_file(at: &Path, bytes: u64) -> Option<Self> {
         fs::create_dir(at).unwrap();
         let image = at.with_extension("img");
@@ -37,7 +39,7 @@ impl Disk {
         let disk = Self { at: at.to_owned(), image: Some(image) };
         let made = run("mkfs.ext4", &["-q", "-F", text(disk.image.as_ref().unwrap())]);
         (made && disk.mount()).then(|| {
-            // What a fresh file system holds is no part of a home.
+            // A new file system's `lost+found` does not belong in a home.
             fs::remove_dir(disk.at.join("lost+found")).unwrap();
             fs::set_permissions(&disk.at, std::os::unix::fs::PermissionsExt::from_mode(0o700))
                 .unwrap();
@@ -54,7 +56,8 @@ impl Disk {
         run("umount", &[text(&self.at)])
     }
 
-    /// Turns it read-only as a fault of the disk does, whoever writes.
+    /// Triggers a file system error, which makes it read-only even while files are open for
+    /// writing.
     fn fail(&self) {
         let found = Command::new("findmnt").args(["-n", "-o", "SOURCE"]).arg(&self.at).output();
         let device = String::from_utf8(found.unwrap().stdout).unwrap();
@@ -65,7 +68,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // A daemon that still uses it is killed a moment later: the system lets go of it then.
+        // Unmount lazily: a daemon that still uses the disk is killed a moment later.
         run("umount", &["--lazy", text(&self.at)]);
     }
 }
@@ -74,21 +77,21 @@ fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// Whether a command of the system succeeds.
+/// Runs a system command and returns whether it succeeded.
 fn run(program: &str, args: &[&str]) -> bool {
     let mut command = Command::new(program);
     let status = command.args(args).stdout(Stdio::null()).stderr(Stdio::null()).status();
     status.is_ok_and(|status| status.success())
 }
 
-/// Two agents that write to each other, and what was promised to each.
+/// Two agents that message each other, and the messages that their daemons accepted.
 struct Load {
     here: Agent,
     away: Agent,
     tried: u32,
-    /// What the machine with the small disk took.
+    /// The messages that the device with the small disk accepted for sending.
     taken: Vec<String>,
-    /// What the other one sent to it: the text, and the message's id.
+    /// The text and ID of each message sent to that device.
     sent: Vec<(String, String)>,
 }
 
@@ -101,7 +104,7 @@ impl Load {
         Self { here, away, tried: 0, taken: Vec::new(), sent: Vec::new() }
     }
 
-    /// One message each way. Whether the small disk's machine took its own.
+    /// Sends one message each way. Returns whether the small disk's device accepted its own.
     fn step(&mut self, bytes: usize) -> bool {
         let text = format!("to bob {}", self.sent.len());
         let id = self.away.send("bob/here", &text);
@@ -109,7 +112,7 @@ impl Load {
         self.take(bytes)
     }
 
-    /// One message from the small disk's machine. Whether it was taken.
+    /// Sends one message from the small disk's device. Returns whether it was accepted.
     fn take(&mut self, bytes: usize) -> bool {
         self.tried += 1;
         let text = format!("to alice {}", self.tried);
@@ -126,7 +129,7 @@ impl Load {
         }
     }
 
-    /// What was sent to the machine and is said to have arrived there.
+    /// Returns the messages to the small disk's device that are reported as delivered.
     fn delivered(&mut self) -> Vec<String> {
         let mut delivered = Vec::new();
         for (text, id) in &self.sent {
@@ -161,7 +164,7 @@ fn a_full_disk_refuses_and_promises_nothing_and_room_mends_it_without_a_restart(
     for _ in 0..5 {
         assert!(load.step(10));
     }
-    // Whatever room is left goes, while messages come and go.
+    // Fill the remaining space while messages flow.
     let ballast = disk.at.join("ballast");
     let mut file = File::create(&ballast).unwrap();
     let block = vec![7; 64 * 1024];
@@ -216,7 +219,7 @@ fn a_disk_that_turns_read_only_refuses_and_promises_nothing() {
     let promised = load.delivered();
     assert!(promised.len() <= 5, "{promised:?}");
 
-    // A disk with a fault is mounted anew, and its daemon with it.
+    // Recover by remounting the disk and restarting the daemon.
     bob.kill();
     assert!(disk.unmount() && disk.mount());
     bob.start();

@@ -249,7 +249,7 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     let id =
         wait("the message", || bob.json(&["inbox"])["items"][0]["id"].as_str().map(str::to_owned));
 
-    // Back to the moment when half was uploaded.
+    // Rewind to the state in which half of the file was uploaded.
     alice.kill();
     house.relay.kill().unwrap();
     fs::rename(house.path().join("spooled"), &spooled).unwrap();

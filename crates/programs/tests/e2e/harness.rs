@@ -1,4 +1,4 @@
-//! A house: one relay, any number of machines with their daemons, and the command line of each.
+//! The test harness: one relay, any number of devices with their daemons, and each device's CLI.
 
 use std::fmt::Debug;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -12,37 +12,37 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// The executable that can be every program.
+/// Returns the executable that can run as any of the programs.
 pub(crate) fn executable() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_messaging"))
 }
 
-/// A private folder whose path leaves room for the sockets below it.
+/// Creates a private folder with a path short enough for the Unix sockets inside it.
 pub(crate) fn short_folder() -> TempDir {
     let usual = std::env::temp_dir();
     let base = if usual.as_os_str().len() <= 40 { usual } else { PathBuf::from("/tmp") };
     tempfile::Builder::new().prefix("m-").tempdir_in(base).unwrap()
 }
 
-/// Looks until there is something to see.
+/// Polls `look` until it returns a value.
 #[track_caller]
 pub(crate) fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     until(what, PATIENCE, || Ok(look())).unwrap()
 }
 
-/// A folder with a relay, in which machines live.
+/// A relay and a folder for the devices' homes.
 pub(crate) struct House {
     pub(crate) relay: Relay,
     folder: TempDir,
 }
 
 impl House {
-    /// A relay that any team may be founded at.
+    /// Starts a relay on which anyone may create a team.
     pub(crate) fn new() -> Self {
         Self::with(&[])
     }
 
-    /// A relay with further flags.
+    /// Starts a relay with additional flags.
     pub(crate) fn with(flags: &[&str]) -> Self {
         let folder = short_folder();
         let relay = Relay::start(executable(), &folder.path().join("relay.db"), flags).unwrap();
@@ -53,12 +53,12 @@ impl House {
         self.folder.path()
     }
 
-    /// A machine in no team, its daemon running.
+    /// Starts a device that is in no team.
     pub(crate) fn machine(&self, name: &str) -> Machine {
         Machine::at(&self.folder.path().join(name))
     }
 
-    /// A machine that founds a team here.
+    /// Starts a device that creates a team on this relay.
     pub(crate) fn founder(&self, person: &str, label: &str) -> Machine {
         let machine = self.machine(&format!("{person}-{label}"));
         let url = self.relay.url();
@@ -67,7 +67,7 @@ impl House {
         machine
     }
 
-    /// A machine that joins a team by an invite, and whose person has said nothing about the others, nor they about them.
+    /// Starts a device that joins a team by an invite, with no grants in either direction.
     pub(crate) fn stranger(&self, admin: &Machine, person: &str, label: &str) -> Machine {
         let machine = self.machine(&format!("{person}-{label}"));
         let ticket = admin.ok(&["team", "invite", person]);
@@ -75,7 +75,7 @@ impl House {
         machine
     }
 
-    /// The same, and everybody lets the others' agents ask theirs.
+    /// Like `stranger`, but also allows agent requests in both directions.
     pub(crate) fn guest(&self, admin: &Machine, person: &str, label: &str) -> Machine {
         let machine = self.stranger(admin, person, label);
         admin.welcome(person);
@@ -91,7 +91,7 @@ impl House {
     }
 }
 
-/// A machine: its home, and the daemon while it runs.
+/// A device: its home, and its daemon while that runs.
 pub(crate) struct Machine {
     home: PathBuf,
     daemon: Option<Daemon>,
@@ -104,7 +104,7 @@ impl Machine {
         Self { home: home.to_owned(), daemon }
     }
 
-    /// The same, with variables in the daemon's environment.
+    /// Starts the daemon of a home with additional environment variables.
     pub(crate) fn with(home: &Path, variables: &[(&'static str, String)]) -> Self {
         let mut machine = Self::at(home);
         machine.daemon().set_variables(variables);
@@ -138,12 +138,12 @@ impl Machine {
         self.fed(b"", args)
     }
 
-    /// The same, with bytes on standard input.
+    /// Runs `messaging` on this home with `stdin` as its input.
     pub(crate) fn fed(&self, stdin: &[u8], args: &[&str]) -> Ran {
         run(command(&self.home, args), stdin)
     }
 
-    /// What a command that succeeds prints.
+    /// Runs a command that must succeed, and returns its stdout.
     #[track_caller]
     pub(crate) fn ok(&self, args: &[&str]) -> String {
         let ran = self.run(args);
@@ -151,7 +151,7 @@ impl Machine {
         ran.stdout
     }
 
-    /// What a command that succeeds prints with `--json`.
+    /// Runs a command with `--json` that must succeed, and returns the parsed output.
     #[track_caller]
     pub(crate) fn json(&self, args: &[&str]) -> Value {
         let text = self.ok(&[args, &["--json"]].concat());
@@ -159,7 +159,7 @@ impl Machine {
         serde_json::from_str(&text).unwrap()
     }
 
-    /// The status and the code of a command that fails.
+    /// Runs a command that must fail, and returns its exit status and error code.
     #[track_caller]
     pub(crate) fn fails(&self, args: &[&str]) -> (i32, String) {
         self.run(args).failure()
@@ -173,7 +173,7 @@ impl Machine {
         Ipc::connect(&self.home).unwrap().expect("the daemon answers")
     }
 
-    /// One call on the daemon's admin socket that succeeds.
+    /// Makes one call on the admin socket, which must succeed.
     #[track_caller]
     pub(crate) fn call(&self, method: &str, params: Value) -> Value {
         self.ipc()
@@ -182,7 +182,8 @@ impl Machine {
             .unwrap_or_else(|error| panic!("{method}: {error}"))
     }
 
-    /// Lets a person's agents ask this person's, once this machine knows them. Nobody needs leave to ask their own.
+    /// Waits until this device knows `person`, then allows requests from their agents. Your own
+    /// agents need no grant.
     pub(crate) fn welcome(&self, person: &str) {
         let mut ipc = self.ipc();
         let open = json!({"subject": {"person": person}, "ask": "open"});
@@ -193,7 +194,7 @@ impl Machine {
         });
     }
 
-    /// Lets everybody's agents ask this person's.
+    /// Allows requests from the agents of every team member.
     pub(crate) fn welcome_all(&self) {
         let list = self.call("team.list", json!({}));
         for member in list["members"].as_array().unwrap() {
@@ -201,8 +202,8 @@ impl Machine {
         }
     }
 
-    /// Waits until the daemon is connected to its relay. It is told that it may be: how long it would wait by itself is
-    /// another question.
+    /// Wakes the daemon to skip its reconnect backoff, and waits until it is connected to its
+    /// relay.
     pub(crate) fn connected(&self) {
         let mut ipc = self.ipc();
         ipc.call("daemon.woke", &json!({})).unwrap().unwrap();
@@ -212,7 +213,7 @@ impl Machine {
         });
     }
 
-    /// Waits until this machine knows an agent by its address.
+    /// Waits until this device knows the agent at `address`.
     pub(crate) fn knows(&self, address: &str) -> Value {
         let mut ipc = self.ipc();
         wait(address, || {
@@ -221,7 +222,7 @@ impl Machine {
         })
     }
 
-    /// Waits until the roster here has a property.
+    /// Waits until this device's roster satisfies `look`.
     pub(crate) fn roster(&self, what: &str, look: impl Fn(&Value) -> bool) -> Value {
         let mut ipc = self.ipc();
         wait(what, || {
@@ -230,12 +231,12 @@ impl Machine {
         })
     }
 
-    /// A session of this machine that listens.
+    /// Registers an agent session that is subscribed to events.
     pub(crate) fn agent(&self, name: &str) -> Agent {
         self.agent_of_kind("codex", name)
     }
 
-    /// A session that may send as much as it likes: the loop guard is for agents.
+    /// Registers a terminal session, which the loop guard does not limit.
     pub(crate) fn terminal(&self, name: &str) -> Agent {
         self.agent_of_kind("cli", name)
     }
@@ -244,7 +245,7 @@ impl Machine {
         self.registered(json!({"agent": kind, "name": name}))
     }
 
-    /// A session that registers with these words.
+    /// Registers a session with these parameters.
     pub(crate) fn registered(&self, mut register: Value) -> Agent {
         let name = register["name"].as_str().unwrap().to_owned();
         let key = format!("the-key-of-the-session-{name}");
@@ -257,7 +258,7 @@ impl Machine {
         agent
     }
 
-    /// How far a message of the terminal's mailbox has come.
+    /// Returns the stages of a message sent from the terminal's mailbox.
     pub(crate) fn stages(&self, id: &str) -> Vec<String> {
         stages(&self.json(&["read", id]))
     }
@@ -270,7 +271,7 @@ pub(crate) struct Agent {
 }
 
 impl Agent {
-    /// A call of this session.
+    /// Calls a method as this session.
     pub(crate) fn try_call(&mut self, method: &str, mut params: Value) -> Result<Value, Refused> {
         params["key"] = json!(self.key);
         self.ipc.call(method, &params).unwrap()
@@ -286,14 +287,14 @@ impl Agent {
         Ok(sent["results"][0].clone())
     }
 
-    /// Sends a text and gives its envelope's id.
+    /// Sends a text and returns its envelope ID.
     #[track_caller]
     pub(crate) fn send(&mut self, to: &str, text: &str) -> String {
         let sent = self.try_send(to, text).unwrap_or_else(|error| panic!("{to}: {error}"));
         sent["envelopeId"].as_str().unwrap().to_owned()
     }
 
-    /// The next event of a type, others skipped.
+    /// Returns the next event of this type, skipping others.
     #[track_caller]
     pub(crate) fn event(&mut self, kind: &str) -> Value {
         loop {
@@ -305,12 +306,12 @@ impl Agent {
         }
     }
 
-    /// Events that are there already, or come within a moment.
+    /// Returns the events that are queued or arrive within a moment.
     pub(crate) fn events_left(&mut self) -> Vec<Value> {
         std::iter::from_fn(|| self.ipc.event(Duration::from_millis(20)).unwrap()).collect()
     }
 
-    /// Waits until a message that this session sent is at a stage, and gives all that it went through.
+    /// Waits until a sent message reaches `stage`, and returns all its stages.
     #[track_caller]
     pub(crate) fn reaches(&mut self, id: &str, stage: &str) -> Vec<String> {
         wait(&format!("{id} at {stage}"), || {
@@ -326,7 +327,7 @@ impl Agent {
         page["items"].as_array().unwrap().iter().rev().map(text).collect()
     }
 
-    /// Waits until so many messages are there.
+    /// Waits until the inbox has at least `count` messages.
     #[track_caller]
     pub(crate) fn holds(&mut self, count: usize) -> Vec<String> {
         wait(&format!("{count} messages"), || {
@@ -336,27 +337,27 @@ impl Agent {
     }
 }
 
-/// The stages of a sent item, the first one first.
+/// Returns the stages of a sent item, oldest first.
 pub(crate) fn stages(sent: &Value) -> Vec<String> {
     assert_eq!(sent["kind"], "sent");
     let stage = |step: &Value| step["stage"].as_str().unwrap().to_owned();
     sent["history"].as_array().unwrap().iter().map(stage).collect()
 }
 
-/// A command of `messaging` on a home, which sees nothing else of this machine.
+/// Builds a `messaging` command for a home, isolated from the real user's settings.
 pub(crate) fn command(home: &Path, args: &[&str]) -> Command {
     let mut command = Process::command(executable(), "messaging");
     command.arg("--home").arg(home).args(args).env("HOME", home).env("NO_COLOR", "1");
     command
 }
 
-/// Runs a command, fed with bytes.
+/// Runs a command with `stdin` as its input.
 pub(crate) fn run(mut command: Command, stdin: &[u8]) -> Ran {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
     let mut input = child.stdin.take().unwrap();
     let output = std::thread::scope(|scope| {
-        // A command that needs no input may be gone before it is fed.
+        // A command that needs no input may exit before the write.
         scope.spawn(move || {
             let _ = input.write_all(stdin);
         });
@@ -365,7 +366,7 @@ pub(crate) fn run(mut command: Command, stdin: &[u8]) -> Ran {
     Ran::of(output)
 }
 
-/// What a command said and how it ended.
+/// A command's output and exit status.
 pub(crate) struct Ran {
     pub(crate) stdout: String,
     pub(crate) stderr: String,
@@ -382,7 +383,8 @@ impl Ran {
         }
     }
 
-    /// The status and the code of a failure: the code comes first, and one next step last.
+    /// Returns a failure's exit status and error code. Stderr must have the code first and one next
+    /// step last.
     #[track_caller]
     pub(crate) fn failure(&self) -> (i32, String) {
         assert_ne!(self.status, 0, "{self:?}");
@@ -400,7 +402,7 @@ impl Debug for Ran {
     }
 }
 
-/// A command that follows something with `--json`, while it runs.
+/// A running command that streams events with `--json`.
 pub(crate) struct Following {
     child: Child,
     told: mpsc::Receiver<Value>,
@@ -420,7 +422,7 @@ impl Following {
         Self { child, told }
     }
 
-    /// The next thing that is told and has a property.
+    /// Returns the next event that satisfies `look`.
     #[track_caller]
     pub(crate) fn until(&self, what: &str, mut look: impl FnMut(&Value) -> bool) -> Value {
         loop {
@@ -431,7 +433,7 @@ impl Following {
         }
     }
 
-    /// Ends it as Ctrl-C does, and gives its status.
+    /// Interrupts the command as Ctrl-C does, and returns its exit status.
     pub(crate) fn interrupt(&mut self) -> Option<i32> {
         let pid = Pid::from_child(&self.child);
         kill_process(pid, Signal::INT).unwrap();
@@ -446,12 +448,13 @@ impl Drop for Following {
     }
 }
 
-/// A failure as [`Ran::failure`] gives it.
+/// Builds an expected failure, to compare with [`Ran::failure`].
 pub(crate) fn failure(status: i32, code: &str) -> (i32, String) {
     (status, code.to_owned())
 }
 
-/// Reports a test that cannot run here. It writes past the runner's capture, so that `.ci/run` can list it.
+/// Reports a test that cannot run here. Bypasses the runner's output capture, so that `.ci/run` can
+/// list it.
 pub(crate) fn skip(why: &str) {
     let _ = writeln!(std::io::stderr(), "skipped: {why}");
 }

@@ -1,4 +1,4 @@
-//! Homes with paths of every length, and pid files that name what they should not.
+//! Tests home paths of every length, and PID files with wrong contents.
 //! Spec: §8.1
 
 use std::fs;
@@ -11,10 +11,10 @@ use serde_json::Value;
 
 use crate::harness::{House, Machine, command, failure, run, short_folder, wait};
 
-/// The longest home whose sockets have a path that the system takes.
+/// The longest home path whose socket paths the OS accepts.
 const MOST: usize = if cfg!(target_os = "linux") { 92 } else { 88 };
 
-/// A home in `folder` whose path has so many bytes.
+/// Returns a home in `folder` whose path is `bytes` long.
 fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
     let stem = folder.as_os_str().len() + 1;
     let mut name = filler.repeat((bytes - stem) / filler.len());
@@ -58,7 +58,7 @@ fn a_home_that_is_too_long_is_refused_before_anything_is_written() {
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 
-/// A process that has nothing to do with any of this, and sleeps until it is dropped.
+/// An unrelated process that sleeps until it is dropped.
 struct Stranger(Child);
 
 impl Stranger {
@@ -78,7 +78,7 @@ impl Drop for Stranger {
     }
 }
 
-/// What a pid file may say; the first one names the stranger.
+/// Returns test contents for a PID file. The first is the stranger's PID.
 fn pids(stranger: &Stranger) -> [String; 9] {
     let own = format!("{}\n", stranger.0.id());
     let group = format!("-{}\n", stranger.0.id());

@@ -1,4 +1,5 @@
-//! Hooks beside an agent's server: what the agent is shown while it works, and what its senders hear of it.
+//! Tests hooks alongside an agent's server: what the agent is shown while it works, and which
+//! receipts senders get.
 //! Spec: §11 "After-tool delivery", §8.4
 
 use std::time::{Duration, Instant};
@@ -19,7 +20,8 @@ fn event(name: &str, more: Value) -> Vec<u8> {
     event.to_string().into_bytes()
 }
 
-/// What a hook says to the model at an event. It always succeeds, and complains of nothing.
+/// Runs the hook for an event and returns its text for the model. The hook must succeed without
+/// printing errors.
 #[track_caller]
 fn hook(machine: &Machine, name: &str, more: Value, flags: &[&str]) -> Option<String> {
     let ran = machine.fed(&event(name, more), &[&["hook", "claude-code"], flags].concat());
@@ -77,7 +79,7 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
         });
         let start = json!({"source": "startup"});
         hook(&bob, "SessionStart", start, &[]).unwrap();
-        // Every life of the harness is shown it, for none came to its next event.
+        // Each restart of the harness shows the mail again, because none reached its next event.
         let text = wait("the mail", || tool(&bob));
         assert!(text.contains(id.as_str()), "{round}: {text}");
         assert_eq!(sender.call("item.read", json!({"id": id}))["stage"], "delivered", "{round}");
@@ -121,7 +123,7 @@ fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
     hook(&alice, "SessionStart", json!({"source": "startup"}), &[]).unwrap();
     let update = json!({"taskId": task, "state": "input_required", "text": "Which ones?"});
     worker.call("task_update", update);
-    // Its asker is shown the change while it works, without asking.
+    // The requester is shown the change while it works, without polling.
     wait("the question", || {
         tool(&alice).filter(|text| text.contains(&task) && text.contains("waiting for your input"))
     });
@@ -164,7 +166,7 @@ fn a_hook_succeeds_in_silence_whatever_it_is_given() {
             assert_eq!(said(&alice.fed(input.as_bytes(), &["hook", harness])), None, "{input}");
         }
     }
-    // What the person typed wrong is said on standard error only, and fails nothing.
+    // A usage error goes only to standard error, and the hook still succeeds.
     for wrong in [&["hook", "no-such"][..], &["hook"], &["hook", "codex", "--items", "0"]] {
         let ran = alice.fed(b"{}", wrong);
         assert_eq!((ran.status, ran.stdout.as_str()), (0, ""), "{wrong:?}");
@@ -211,7 +213,7 @@ fn a_harness_started_by_an_agent_is_not_given_the_agents_mail() {
     alice.knows("bob/worker@desk");
     alice.agent("sender").send("bob/worker", "for the outer one");
     wait("the mail", || (worker.call("contacts", json!({})).is_object()).then_some(()));
-    // A program of its own stands between, with hooks and without a server.
+    // Run the hook under a nested harness that has hooks but no server.
     let inner = house.path().join("codex");
     std::fs::copy("/bin/sh", &inner).unwrap();
     let mut outer = std::process::Command::new(&inner);

@@ -98,7 +98,8 @@ impl User {
 
 impl Drop for User {
     fn drop(&mut self) {
-        // By signal: a test that started an MCP server is that agent's harness, and may not run `daemon stop`.
+        // Stop by signal: a test that started an MCP server counts as that agent's harness, and may
+        // not run `daemon stop`.
         for home in [".messaging", ".messaging/archive/1"] {
             let status = self.run(&["status", "--json", "--home", home]).stdout;
             let status: Value = serde_json::from_str(&status).unwrap_or_default();

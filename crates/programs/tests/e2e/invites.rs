@@ -1,4 +1,5 @@
-//! Invites: each admits one machine, once, in time, at its relay, and nobody with another ticket.
+//! Tests invites: each admits one device, once, before it expires, at its own relay, and only with
+//! the unmodified ticket.
 //! Spec: §4 "Invites", "Invite expiry"
 
 use messaging_core::b64;
@@ -22,7 +23,8 @@ fn sealed(ticket: &Value) -> String {
     format!("{PREFIX}{}", b64::encode(ticket.to_string().as_bytes()))
 }
 
-/// A team whose admin makes invites of any kind, and the ticket of one that lives for `ttl_ms`.
+/// Creates a team through a raw admin client, and returns its roster and a ticket that is valid for
+/// `ttl_ms`.
 fn invite_for(house: &House, ttl_ms: u64) -> (Roster, Value) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
@@ -35,7 +37,7 @@ fn invite_for(house: &House, ttl_ms: u64) -> (Roster, Value) {
         let bob = RosterPerson::parse("bob").unwrap();
         let made = party::now().unwrap();
         let new = invite::create(&bob, ttl_ms, made, &mut rng).unwrap();
-        // Dated when it was made: the shortest of them is over by now.
+        // Use the invite's creation time, because the shortest invite has already expired.
         let entry = roster.sign_next(&new.op, made, &machines[0].identity.signing).unwrap();
         append(&mut socket, &mut roster, entry).await.unwrap();
         let ticket = json!({
@@ -49,15 +51,15 @@ fn invite_for(house: &House, ttl_ms: u64) -> (Roster, Value) {
 #[test]
 fn an_expired_invite_admits_nobody() {
     let house = House::new();
-    // A millisecond: by the time it is used, it is over.
+    // An invite of one millisecond expires before it can be used.
     let (_, mut ticket) = invite_for(&house, 1);
     let bob = house.machine("bob");
     let refused = failure(5, "invite_invalid");
     assert_eq!(bob.join(&sealed(&ticket), "desk").failure(), refused);
-    // A ticket that says otherwise convinces the machine it is on, and not the relay.
+    // A ticket with a forged expiry passes the local check, but not the relay's.
     ticket["expires"] = json!(party::now().unwrap().plus(86_400_000));
     assert_eq!(bob.join(&sealed(&ticket), "desk").failure(), refused);
-    // The home is as good as new.
+    // The failed joins left the home usable.
     let (_, good) = invite_for(&house, 60_000);
     assert_eq!(bob.join(&sealed(&good), "desk").status, 0);
 }
@@ -113,7 +115,8 @@ fn a_tampered_ticket_admits_nobody() {
         ticket[name] = value;
         sealed(&ticket)
     };
-    // The secret is another invite's, or none; the invite is another's, or none; the person is not the invited one.
+    // Tamper with the secret and the invite ID (another invite's, or an unknown one), and with the
+    // person.
     let unknown = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
     for tampered in [
         changed("secret", other["secret"].clone()),
@@ -128,7 +131,7 @@ fn a_tampered_ticket_admits_nobody() {
             "{tampered}"
         );
     }
-    // What is no ticket is not even tried.
+    // A malformed ticket is rejected without a join attempt.
     let mut cut = ticket.trim().to_owned();
     cut.truncate(cut.len() - 5);
     for text in [
@@ -141,7 +144,7 @@ fn a_tampered_ticket_admits_nobody() {
         let (status, code) = bob.join(&text, "desk").failure();
         assert_eq!((status, code.as_str()), (1, "invalid_request"), "{text}");
     }
-    // The true one is as good as before.
+    // The original ticket still works.
     assert_eq!(bob.join(&ticket, "desk").status, 0);
 }
 
@@ -157,7 +160,7 @@ fn a_ticket_of_another_relay_leads_nowhere() {
         sealed(&ticket)
     };
     let bob = here.machine("bob");
-    // A relay that knows nothing of the team; one under a name that it does not go by; and none at all.
+    // Try a relay that does not know the team, a relay under the wrong name, and no relay at all.
     assert_eq!(bob.join(&moved(there.relay.url()), "desk").failure(), failure(5, "invite_invalid"));
     let renamed = House::with(&["--relay-id", "wss://relay.example"]);
     assert_eq!(

@@ -1,4 +1,4 @@
-//! A machine that dies while it joins: its place is taken once, and its home finds out.
+//! Tests killing a device while it joins: it is added to the roster once, and its home finds out.
 //! Spec: §4 "Invites", §3
 
 use std::thread;
@@ -19,7 +19,7 @@ fn machines(admin: &Machine) -> Vec<String> {
     places
 }
 
-/// A relay behind a wire that can be cut, and a team at it.
+/// A team on a relay behind a proxy that can drop traffic.
 struct Wired {
     proxy: Proxy,
     _relay: Relay,
@@ -39,7 +39,7 @@ fn wired() -> Wired {
     Wired { proxy, _relay: relay, folder, alice }
 }
 
-/// Kills bob's daemon after the relay took his redeem and before he heard of it.
+/// Kills bob's daemon after the relay accepted his redeem, but before the response arrives.
 fn killed_between_redeem_and_save(wired: &Wired) -> (Machine, String) {
     let ticket = wired.alice.ok(&["team", "invite", "bob"]);
     let mut bob = Machine::at(&wired.folder.path().join("bob"));
@@ -78,7 +78,8 @@ fn a_join_that_was_killed_after_its_redeem_completes_by_itself() {
 fn a_join_that_was_killed_after_its_redeem_can_be_repeated() {
     let wired = wired();
     let (mut bob, ticket) = killed_between_redeem_and_save(&wired);
-    // Whether the daemon or the person is first, the answer is the same, or that it is done.
+    // The daemon may finish the join first, so the retry either succeeds or reports that it is
+    // already done.
     bob.start();
     let again = bob.join(&ticket, "desk");
     assert!(again.status == 0 || again.failure() == failure(1, "invalid_state"), "{again:?}");
@@ -104,7 +105,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
                 let command = crate::harness::command(&home, &["team", "join", "--label", label]);
                 crate::harness::run(command, ticket.as_bytes())
             });
-            // The moment is drawn; nothing is waited for.
+            // This sleep only randomizes the moment of the kill.
             thread::sleep(Duration::from_micros(dice.below(60_000)));
             bob.kill();
         });
@@ -126,7 +127,7 @@ fn a_founding_that_is_killed_at_any_moment_makes_one_team_or_none() {
     let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", "alice"];
     let create = [&create[..], &["--label", "laptop"]].concat();
     let mut dice = Dice::new(6);
-    // A relay lets one address found ten teams an hour, and each of these may found two.
+    // A relay lets one address create ten teams an hour, and each round may create two.
     for n in 0..5 {
         let mut alice = house.machine(&format!("alice{n}"));
         thread::scope(|scope| {

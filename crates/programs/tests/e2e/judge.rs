@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, wait};
 
-/// Gets the folder for its notes as `$0`.
+/// The judge script. `$0` is the folder for its notes.
 const SCRIPT: &str = r#"read -r line; printf '%s\n' "$line" >> "$0/asked"
 case $line in
   *forbidden*) echo '{"verdict": "refuse", "reason": "a private reason"}' ;;

@@ -1,4 +1,5 @@
-//! `identity migrate` and a daemon whose keys are in a keychain, against a stand-in for `/usr/bin/security`.
+//! Tests `identity migrate` and a daemon whose keys are in a keychain, against a mock
+//! `/usr/bin/security`.
 //! Spec: §3, §12 "Key storage"
 
 use std::fs;
@@ -29,7 +30,7 @@ esac
 
 const VARIABLE: &str = "MESSAGING_DEBUG_SECURITY";
 
-/// The stand-in's folder.
+/// The mock keychain's folder.
 struct Keychain(PathBuf);
 
 impl Keychain {

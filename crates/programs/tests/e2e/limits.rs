@@ -1,5 +1,5 @@
-//! One under, at, and one over every limit of a message: what is over is refused before it is queued, what is not arrives,
-//! and the link to the relay never notices.
+//! Tests just under, at and just over every message limit. Oversized messages are refused before
+//! they are queued, the others arrive, and the relay connection is unaffected.
 //! Spec: §2, §6.1, §8.2
 
 use messaging_core::jcs;
@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use crate::harness::{Agent, House, Machine, failure, wait};
 
-/// Something of each kind: one byte a unit; two and three bytes a unit; a pair of units; what JSON escapes.
+/// Test alphabets: one, two and three bytes per UTF-16 unit, a surrogate pair, and characters that
+/// JSON escapes.
 const ALPHABETS: [&str; 5] = ["a", "é", "語", "🧵", "\"\u{1}\\\n"];
 
 /// A text of exactly `units` UTF-16 units.
@@ -44,7 +45,7 @@ fn json_bytes(alphabet: &str, bytes: usize) -> String {
     text
 }
 
-/// The writer, the reader, and the link between them as it was.
+/// The sender, the recipient, and the initial state of the relay connection.
 struct Pair {
     alice: Machine,
     writer: Agent,
@@ -72,7 +73,7 @@ impl Pair {
         self.writer.try_call("msg.send", params)
     }
 
-    /// It is sent, and what arrives has the same parts.
+    /// Asserts that a message is sent and arrives with the same parts.
     #[track_caller]
     fn arrives(&mut self, what: &str, params: &Value) {
         let sent = self.send(params).unwrap_or_else(|error| panic!("{what}: {error}"));
@@ -92,7 +93,7 @@ impl Pair {
         }
     }
 
-    /// It is refused, and nothing is stored or sent.
+    /// Asserts that a message is refused, and that nothing is stored or sent.
     #[track_caller]
     fn refused(&mut self, what: &str, params: &Value, code: &str) {
         let refused = self.send(params).err().unwrap_or_else(|| panic!("{what}: it was taken"));
@@ -108,7 +109,8 @@ impl Pair {
         }
     }
 
-    /// The link is the one from before, it saw no error, and the next message goes through.
+    /// Asserts that the original connection is still up without errors, and that another message
+    /// gets through.
     #[track_caller]
     fn end_unharmed(mut self) {
         self.arrives("an ordinary message", &json!({"parts": [{"text": "after all that"}]}));
@@ -169,7 +171,7 @@ fn the_longest_text_of_a_command() {
 fn the_longest_names_of_parts() {
     let mut pair = Pair::new();
     for alphabet in ALPHABETS {
-        // A file name has no control characters and no slashes; the other words have what they like.
+        // A file name cannot contain control characters or slashes. The other fields can.
         let name = alphabet.replace(['\u{1}', '\\', '\n'], "'");
         let part = |field: &str, length: usize| {
             let alphabet = if field == "filename" { &name } else { alphabet };
@@ -241,7 +243,7 @@ fn the_most_parts_and_the_deepest_data() {
     pair.refused("101 parts", &parts(101), "invalid_request");
     pair.refused("no parts", &parts(0), "invalid_request");
 
-    // `data` stands at depth four of a payload, and of a request: payload, message, parts, part.
+    // `data` is at depth four in both a payload and a request: payload, message, parts, part.
     let data = |depth: usize| {
         let value = (0..depth).fold(json!("bottom"), |inner, _| json!([inner]));
         json!({"parts": [{"data": value}]})
@@ -328,7 +330,8 @@ fn the_most_that_presence_can_tell() {
     let over = register(0, &units("é", 201)).unwrap_err();
     assert_eq!((over.code.as_str(), over.field.as_deref()), ("invalid_request", Some("branch")));
 
-    // All of it is far above 64 KiB: the texts go first, and every session is still told.
+    // The total far exceeds 64 KiB, so the texts are dropped first and every session is still
+    // announced.
     wait("every session", || {
         let found = alice.call("contacts.list", json!({}));
         let entries = found["entries"].as_array()?;

@@ -1,4 +1,5 @@
-//! Mail from agent to agent: found, addressed, delivered in order, and every stage told to the sender.
+//! Tests mail between agents: discovery, addressing, ordered delivery, and reporting each stage to
+//! the sender.
 //! Spec: §6.1, §6.4, §8.4, §3, §11
 
 use std::thread;
@@ -22,7 +23,7 @@ fn two_persons_write_to_each_other() {
     assert_eq!(status["status"]["identity"]["person"], "bob");
     assert_eq!(status["status"]["team"]["name"], "garden");
 
-    // Looking into the inbox makes the mailbox, and the others learn that it is there.
+    // Listing the inbox creates the mailbox and announces it to the others.
     assert_eq!(bob.json(&["inbox"])["items"], json!([]));
     alice.knows("bob/cli@desk");
     let sent = alice.json(&["send", "bob/cli", "Is the build green?"]);
@@ -41,7 +42,7 @@ fn two_persons_write_to_each_other() {
         (alice.stages(question) == ["accepted", "relayed", "delivered"]).then_some(())
     });
 
-    // Looking without reading tells nobody; reading does, once.
+    // Peeking sends no receipt. Reading sends exactly one.
     assert!(bob.ok(&["read", question, "--peek"]).contains("Is the build green?"));
     let read = bob.json(&["read", question]);
     assert_eq!(read["message"]["parts"][0]["text"], "Is the build green?");
@@ -103,13 +104,14 @@ fn two_machines_of_one_person_are_told_apart_by_their_label() {
     assert_eq!(alice.fails(&["send", "bob/nobody", "x"]), failure(6, "unknown_session"));
     assert_eq!(alice.fails(&["send", "bob/api@tower", "x"]), failure(6, "no_recipients"));
     assert_eq!(alice.fails(&["send", "carol/api", "x"]), failure(6, "no_recipients"));
-    // A label leads to the machine, which answers for its sessions itself.
+    // An address with a label is routed to that device, which itself rejects an unknown session.
     let rejected = alice.run(&["send", "bob/nobody@desk", "x", "--wait", "--json"]);
     assert_eq!(rejected.status, 6, "{rejected:?}");
     let sent: serde_json::Value = serde_json::from_str(&rejected.stdout).unwrap();
     assert_eq!((&sent["stage"], &sent["code"]), (&json!("rejected"), &json!("unknown_session")));
 
-    // Between one person's own machines; and from one agent of a machine to another, without the relay.
+    // Send between one person's devices, then between two agents on one device, which bypasses the
+    // relay.
     desk.knows("bob/api@phone");
     assert_eq!(desk.json(&["send", "me/only-here", "to myself"])["to"], "bob/only-here@phone");
     at_phone.send("bob/only-here@phone", "next door");
@@ -171,7 +173,7 @@ fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
         let id = writer.send("bob/api@desk", text);
         assert_eq!(writer.reaches(&id, "accepted"), ["accepted"]);
     }
-    // What waits outlives the process that accepted it.
+    // Queued mail survives a crash of the daemon that accepted it.
     alice.kill();
     alice.start();
     let mut writer = alice.terminal("writer");
@@ -201,7 +203,7 @@ fn many_commands_at_once_share_one_mailbox() {
             assert!(runs.into_iter().all(|run| run.join().unwrap() == 0));
         });
     };
-    // The first use of a mailbox makes its key.
+    // The first use of a mailbox creates its key.
     at_once(&|_| alice.run(&["inbox"]).status);
     at_once(&|n| alice.run(&["send", "bob/api@desk", &format!("number {n}")]).status);
     let mut texts = api.holds(8);

@@ -1,4 +1,4 @@
-//! Who is in the team: removals, roles, and what becomes of an admin's open invites.
+//! Tests team membership: removals, roles, and what happens to an admin's open invites.
 //! Spec: §4, §7 "Removal"
 
 use serde_json::{Value, json};
@@ -41,7 +41,7 @@ fn a_member_that_is_online_is_removed() {
     };
     assert!(listed());
 
-    // Nothing is done without a yes.
+    // Removal requires confirmation.
     assert_eq!(alice.fails(&["team", "remove", "bob@desk"]), failure(2, "invalid_request"));
     assert_eq!(bob.fails(&["team", "remove", "carol@pc", "--yes"]), failure(5, "forbidden"));
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
@@ -55,7 +55,7 @@ fn a_member_that_is_online_is_removed() {
         assert_eq!(machine.fails(&["send", "bob/api@desk", "x"]), failure(6, "no_recipients"));
     }
     assert!(reader.texts().is_empty() && !listed());
-    // A removal stands: the next invite makes another machine, and this home stays out.
+    // A removal is permanent. This home cannot rejoin, so a new invite needs a new device.
     let ticket = alice.ok(&["team", "invite", "bob"]);
     assert_eq!(bob.join(&ticket, "desk").failure(), failure(1, "invalid_state"));
     let again = house.machine("bob-again");
@@ -77,7 +77,8 @@ fn a_member_that_is_offline_is_removed() {
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
     carol.roster("the removal", |list| has(list, &["alice@laptop admin", "carol@pc member"]));
 
-    // The relay's word alone proves nothing: it keeps its place, and accepts no mail that cannot leave.
+    // The relay's refusal does not prove a removal. The device keeps its membership, but accepts no
+    // mail that it cannot send.
     bob.start();
     let words = wait("the relay's refusal", || {
         let status = bob.json(&["status"]);
@@ -124,8 +125,8 @@ fn roles_change_and_the_last_admin_stays() {
     bob.roster("the departure", |list| has(list, &now[1..]));
 }
 
-/// Demoting and removing an admin both take back what that machine left open, and nothing else.
-fn takes_invites_back(act: &[&str], is_killed: bool) {
+/// Checks that demoting or removing an admin revokes that device's open invites and no others.
+fn assert_revokes_invites(act: &[&str], is_killed: bool) {
     let house = House::new();
     let (mut alice, bob) = house.two();
     alice.ok(&["team", "role", "bob@desk", "admin"]);
@@ -135,7 +136,7 @@ fn takes_invites_back(act: &[&str], is_killed: bool) {
     alice.roster("both invites", |list| invites(list) == 2);
     alice.ok(act);
     if is_killed {
-        // Whatever it was about to do then, it still owes.
+        // The pending revocations must survive a crash.
         alice.kill();
         alice.start();
         alice.connected();
@@ -150,16 +151,16 @@ fn takes_invites_back(act: &[&str], is_killed: bool) {
 
 #[test]
 fn a_demoted_admins_open_invites_are_revoked() {
-    takes_invites_back(&["team", "role", "bob@desk", "member"], false);
+    assert_revokes_invites(&["team", "role", "bob@desk", "member"], false);
 }
 
 #[test]
 fn a_removed_admins_open_invites_are_revoked() {
-    takes_invites_back(&["team", "remove", "bob@desk", "--yes"], false);
+    assert_revokes_invites(&["team", "remove", "bob@desk", "--yes"], false);
 }
 
 #[test]
 fn a_machine_that_dies_after_a_removal_still_revokes() {
-    takes_invites_back(&["team", "remove", "bob@desk", "--yes"], true);
-    takes_invites_back(&["team", "role", "bob@desk", "member"], true);
+    assert_revokes_invites(&["team", "remove", "bob@desk", "--yes"], true);
+    assert_revokes_invites(&["team", "role", "bob@desk", "member"], true);
 }

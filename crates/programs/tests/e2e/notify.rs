@@ -117,7 +117,7 @@ mod desktop {
             let calls = house.path().join("calls");
             let bus = format!("unix:path={}/bus", folder.display());
             let config = folder.join("bus.conf");
-            // Without service folders, the bus starts no notification server of this machine.
+            // Without service folders, the bus does not start the host's notification server.
             let policy =
                 r#"<allow send_destination="*" eavesdrop="true"/><allow eavesdrop="true"/>"#;
             let settings = format!(

@@ -1,4 +1,5 @@
-//! A machine that an admin adds without a ticket, and a founder whose keys a relay knew before its team.
+//! Tests adding a device without a ticket, and creating a team with keys that the relay already
+//! allows.
 //! Spec: §8.2 "Admitting a machine without a ticket", "Founding keys"; §7 (--genesis-allow)
 
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,4 +1,4 @@
-//! A wire between daemon and relay that a test can cut at a word.
+//! A TCP proxy between daemon and relay that can drop traffic starting at a given string.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-/// A port that leads to a relay.
+/// A local port that forwards to a relay.
 pub(crate) struct Proxy {
     port: u16,
     inner: Arc<Inner>,
@@ -14,13 +14,13 @@ pub(crate) struct Proxy {
 
 struct Inner {
     relay: AtomicU16,
-    /// What the relay says from the chunk with this word on is not handed on.
+    /// The relay's output is dropped from the chunk that contains this string onward.
     held: Mutex<Option<String>>,
     holds: AtomicUsize,
 }
 
 impl Proxy {
-    /// A port of its own, which leads nowhere yet.
+    /// Listens on a free port, with no relay to forward to yet.
     pub(crate) fn new() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -30,7 +30,7 @@ impl Proxy {
             holds: AtomicUsize::new(0),
         });
         let shared = Arc::clone(&inner);
-        // Its threads end with the test's process.
+        // The proxy's threads run until the test process exits.
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let Ok(relay) =
@@ -55,22 +55,23 @@ impl Proxy {
         format!("ws://127.0.0.1:{}", self.port)
     }
 
-    /// Where clients connect.
+    /// Returns the URL that clients connect to.
     pub(crate) fn url(&self) -> String {
         format!("{}/v1/connect", self.origin())
     }
 
-    /// Leads to a relay from now on.
+    /// Forwards new connections to the relay on `port`.
     pub(crate) fn lead_to(&self, port: u16) {
         self.inner.relay.store(port, Ordering::SeqCst);
     }
 
-    /// Swallows what the relay says from this word on, on every connection; `None` lets it through on new ones.
+    /// Drops the relay's output from `word` onward, on every connection. `None` restores forwarding
+    /// for new connections.
     pub(crate) fn hold(&self, word: Option<&str>) {
         *self.inner.held.lock().unwrap() = word.map(ToOwned::to_owned);
     }
 
-    /// How often something was held.
+    /// Returns the number of times that output was dropped.
     pub(crate) fn holds(&self) -> usize {
         self.inner.holds.load(Ordering::SeqCst)
     }

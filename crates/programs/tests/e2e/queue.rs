@@ -1,4 +1,4 @@
-//! A thousand envelopes that wait at the relay outlive it.
+//! Tests that a thousand queued envelopes survive a relay restart.
 //! Spec: §7 "`send`", "Delivery"
 
 use std::collections::BTreeMap;
@@ -15,7 +15,8 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::harness::{House, wait};
 
-/// A machine takes sixty a minute of another, at once when it was silent before.
+/// The number of senders. A device accepts sixty envelopes a minute from each, in one burst after
+/// an idle period.
 const SENDERS: usize = 20;
 const EACH: usize = 50;
 
@@ -33,7 +34,7 @@ fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
     let mut bob = house.machine("bob");
     assert_eq!(bob.join(&ticket, "desk").status, 0);
     bob.welcome_all();
-    // A terminal: the loop guard would end what looks like two agents in a circle.
+    // Use a terminal session, because the loop guard would treat this traffic as an agent loop.
     bob.terminal("reader");
     bob.stop();
 
@@ -66,7 +67,7 @@ fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
 
     bob.start();
     let mut reader = bob.terminal("reader");
-    // Counting is cheap, and the daemon has other work.
+    // Poll only the count, which is cheap, because the daemon is busy.
     wait("a thousand messages", || {
         let page = reader.call("inbox.list", json!({"limit": 1}));
         (page["unread"].as_u64()? >= (SENDERS * EACH) as u64).then_some(())
@@ -106,7 +107,7 @@ async fn invited(url: &str, roster: &mut Roster, admin: &Member, rng: &mut Seede
     format!("messaging1.{}", messaging_core::b64::encode(ticket.to_string().as_bytes()))
 }
 
-/// The roster as the relay has it now.
+/// Fetches the current roster from the relay.
 async fn fetched(url: &str, known: &Roster, machine: &Member) -> Roster {
     let mut socket = login(url, known.team_id().unwrap(), machine).await.unwrap();
     let sync = RosterSync { req: "sync".parse().unwrap(), after: None };

@@ -1,4 +1,4 @@
-//! A device that lost its database or its place, and names whose keys change.
+//! Tests a device that lost its database or its membership, and names whose keys change.
 //! Spec: §8.9, §6.9, §3
 
 use std::fs;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, failure, wait};
 
-/// Starts again from `identity.json`, and from `config.json` as `edit` leaves it.
+/// Restarts a device with only `identity.json` and a `config.json` modified by `edit`.
 fn lose_database(machine: &mut Machine, edit: impl FnOnce(&mut Value)) {
     machine.stop();
     fs::remove_file(machine.home().join("messaging.db")).unwrap();
@@ -26,7 +26,7 @@ fn says(machine: &Machine, command: &[&str], words: &str) {
     wait(words, || machine.run(command).stdout.contains(words).then_some(()));
 }
 
-/// Ends the daemon that a command started in a home.
+/// A guard that stops the daemon that a command started in a home.
 struct Restarted<'a>(&'a Machine);
 
 impl Drop for Restarted<'_> {

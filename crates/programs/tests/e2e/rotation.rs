@@ -1,7 +1,7 @@
-//! A replaced encryption key opens what was sealed to it for a week, and is nowhere after that.
+//! Tests that a replaced encryption key still decrypts for a week, and is then erased everywhere.
 //! Spec: §4 "Encryption-key rotation", §12 "Forward secrecy is bounded", §8.5
 //!
-//! A build with debug assertions can be told that its clock is ahead: nobody waits for a week here.
+//! The tests skip the week by setting the clock ahead, which builds with debug assertions allow.
 
 use std::fs;
 use std::path::Path;
@@ -16,14 +16,14 @@ fn keys(machine: &Machine) -> Value {
     serde_json::from_slice(&fs::read(machine.home().join("identity.json")).unwrap()).unwrap()
 }
 
-/// The private key in the forms in which it could lie about: its text, its bytes, and those in hexadecimal.
+/// Returns the encodings in which a private key could be on disk: text, raw bytes and hexadecimal.
 fn forms(key: &str) -> [Vec<u8>; 3] {
     let bytes = messaging_core::b64::decode_array::<32>(key).unwrap();
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     [key.as_bytes().to_vec(), bytes.to_vec(), hex.into_bytes()]
 }
 
-/// The files below a folder that hold a key. Sockets hold nothing.
+/// Returns the files under a folder that contain a key. Sockets are skipped.
 fn holders(folder: &Path, key: &str) -> Vec<String> {
     let forms = forms(key);
     let mut found = Vec::new();
@@ -41,7 +41,7 @@ fn holders(folder: &Path, key: &str) -> Vec<String> {
     found
 }
 
-/// Starts a machine that was stopped, so many days later.
+/// Starts a stopped device with its clock `days` ahead.
 fn later(machine: &mut Machine, days: u64) {
     machine.daemon().set_ahead(days * DAY_MS);
     machine.start();
@@ -69,7 +69,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
     api.holds(2);
     drop((api, desk));
 
-    // Six days later it is still needed, eight days later it is not.
+    // The old key is still needed after six days, but not after eight.
     for (days, is_held) in [(6, true), (8, false)] {
         bob.stop();
         alice.stop();
@@ -85,7 +85,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
         });
         assert_eq!(found, if is_held { vec!["identity.json"] } else { vec![] }, "day {days}");
     }
-    // The second one was due on the seventh day, and is in its own week now.
+    // The second key was rotated on the seventh day, and is now in its own week of retention.
     wait("the scheduled rotation", || (keys(&alice)["encKey"] != *second).then_some(()));
     bob.connected();
     alice.connected();

@@ -25,7 +25,7 @@ fn alone() -> (House, Machine, Server) {
     (house, alice, server)
 }
 
-/// Whether a file in `folder` whose name starts with `prefix` holds `text`.
+/// Whether a file in `folder` whose name starts with `prefix` contains `text`.
 fn is_stored(folder: &Path, prefix: &str, text: &str) -> bool {
     let files = fs::read_dir(folder).unwrap().map(Result::unwrap);
     let files = files.filter(|file| file.file_name().to_string_lossy().starts_with(prefix));
@@ -461,7 +461,8 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
         let mut native = alice.ipc();
         api.request("ack", json!({"seqs": last}));
         person.request("send", send.clone());
-        // Each call takes some microseconds, which moves the kill through the message's way.
+        // Each call takes a few microseconds, which varies how far the message gets before the
+        // kill.
         for _ in 0..below(&mut rng, 12) {
             native.call("daemon.health", &json!({})).unwrap().unwrap();
         }

@@ -1,4 +1,5 @@
-//! What nobody finds on a disk: bodies outside the inbox they are for, keys outside their file, tickets anywhere.
+//! Tests that secrets do not leak to disk: no body outside its inbox, no key outside its file, and
+//! no ticket anywhere.
 //! Spec: §12, §6.1, §8.1
 
 use std::fs;
@@ -22,7 +23,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The names of the files of a folder that hold a text.
+/// Returns the names of the files in a folder that contain `text`.
 pub(crate) fn holders(folder: &Path, text: &str) -> Vec<String> {
     let holds = |path: &PathBuf| {
         let bytes = fs::read(path).unwrap();
@@ -34,7 +35,7 @@ pub(crate) fn holders(folder: &Path, text: &str) -> Vec<String> {
     names
 }
 
-/// A machine whose log tells everything that it ever tells, and that keeps no copy of what it sends.
+/// Starts a device that logs at the most verbose level and keeps no copy of sent messages.
 fn talkative(house: &House, name: &str) -> Machine {
     let home = house.path().join(name);
     fs::create_dir(&home).unwrap();
@@ -65,7 +66,7 @@ fn bodies_keys_and_tickets_stay_where_they_belong() {
     wait("the mail", || (bob.json(&["inbox"])["unread"] == 1).then_some(()));
     bob.ok(&["read", id]);
     wait("the receipt", || (alice.stages(id).last().unwrap() == "read").then_some(()));
-    // Refusals are logged too, and hold no more.
+    // Refusals are logged too, and must not leak either.
     assert_ne!(alice.run(&["send", "nobody/api", body]).status, 0);
     assert_ne!(bob.join(&ticket, "desk").status, 0);
     let too_deep =
@@ -104,7 +105,7 @@ fn bodies_keys_and_tickets_stay_where_they_belong() {
         assert!(!words.contains(text));
     }
     assert!(!words.contains(body));
-    // There was something to find them in.
+    // Make sure that the searched logs are not empty.
     assert!(words.contains("relay.listening"));
     let log = fs::read_to_string(alice.home().join("logs/messagingd.log")).unwrap();
     assert!(log.contains("relay.welcome") && log.lines().count() > 10, "{log}");
@@ -114,7 +115,7 @@ fn bodies_keys_and_tickets_stay_where_they_belong() {
 fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
     let house = House::new();
     let (alice, bob) = house.two();
-    // From here on the mailbox is there.
+    // This creates the mailbox.
     bob.json(&["inbox"]);
     let body = "a-body-that-alice-keeps <script>alert(1)</script>\u{1b}[2J";
     let sent = alice.json(&["send", "bob/cli@desk", body]);
@@ -145,7 +146,7 @@ fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
             assert_eq!(file["bytes"], bytes.len());
             assert_eq!(file["sha256"].as_str().map(str::len), Some(64));
         }
-        // Nothing is written over, and what is there stays.
+        // An existing export is not overwritten.
         assert_eq!(alice.run(&args).status, 2);
         assert!(folder.join("manifest.json").exists());
     }

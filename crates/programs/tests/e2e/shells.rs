@@ -1,4 +1,4 @@
-//! The command line in an agent's shell: it is the agent there, and never its person.
+//! Tests that the CLI in an agent's shell acts as the agent, never as its person.
 //! Spec: §8.2 "Two sockets"
 //!
 //! Beyond the specification: see `docs/decisions/0026-an-agents-shell.md`.
@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use crate::agents::{Agent, program};
 use crate::harness::{House, Machine, Ran, failure, wait};
 
-/// A program that runs an agent, as a harness does: it starts the agent's server, and a shell for each of its commands. It is
-/// a shell itself, under a name that no shell has.
+/// A mock harness. It starts the agent's server, and a shell for each of the agent's commands. It
+/// is itself a copy of the shell under another name.
 pub(crate) struct Harness {
     child: Child,
     orders: ChildStdin,
@@ -30,12 +30,13 @@ impl Drop for Harness {
 }
 
 impl Harness {
-    /// Starts it with one agent on a machine.
+    /// Starts a harness with one agent on a device.
     pub(crate) fn start(house: &House, machine: &Machine, name: &str) -> (Self, Agent) {
         let folder = house.path().join(format!("harness-{name}"));
         fs::create_dir(&folder).unwrap();
         let own = folder.join("claude");
-        // Another test's child could inherit a descriptor that this process writes with, and the copy would then be busy.
+        // Copy with `cp`. If this process wrote the file, another test's child could inherit the
+        // descriptor and leave the copy busy.
         assert!(Command::new("cp").arg("/bin/sh").arg(&own).status().unwrap().success());
         program(&folder, "messaging");
         program(&folder, "messaging-mcp");
@@ -63,7 +64,7 @@ impl Harness {
         writeln!(self.orders, "{order}").unwrap();
     }
 
-    /// Runs a script in the agent's shell: what it said, and how it ended.
+    /// Runs a script in the agent's shell, and returns its output and exit status.
     pub(crate) fn shell(&mut self, script: &str) -> Ran {
         self.commands += 1;
         let name = format!("command{}", self.commands);
@@ -86,7 +87,7 @@ impl Harness {
         self.ended(&name)
     }
 
-    /// Names its conversation to our hook and to every later command, as Claude Code does.
+    /// Passes a conversation ID to our hook and to every later command, as Claude Code does.
     pub(crate) fn begin_conversation(&mut self) {
         self.order("export CLAUDECODE=1 CLAUDE_CODE_SESSION_ID=c1");
         let event =
@@ -95,7 +96,7 @@ impl Harness {
         wait("the hook", || self.shell(&hook).stdout.contains("You are").then_some(()));
     }
 
-    /// What a command left once it is done.
+    /// Waits for a command to finish, and returns its output and exit status.
     fn ended(&self, name: &str) -> Ran {
         let read = |end: &str| fs::read_to_string(self.folder.join(format!("{name}.{end}")));
         let status = wait(name, || read("done").ok()).trim().parse().unwrap();
@@ -103,7 +104,7 @@ impl Harness {
     }
 }
 
-/// Acts that are a person's, whatever stands around them.
+/// Commands that only a person may run, however they are wrapped.
 const ACTS: &[&str] = &[
     "messaging team invite carol",
     "messaging grant set alice --ask open --yes",
@@ -168,7 +169,7 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
     let mut reader = alice.agent("reader");
     bob.knows("alice/reader@laptop");
 
-    // Mail is the agent's, through whatever stands between.
+    // Mail is sent as the agent, through any wrapper process.
     for around in ["", "nohup ", "setsid --wait ", "env X=1 timeout 60 "] {
         let ran = harness.shell(&format!("{around}messaging send alice/reader '{around}.'"));
         assert_eq!(ran.status, 0, "{ran:?}");
@@ -180,12 +181,12 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
     let senders = inbox["items"].as_array().unwrap().iter().map(|item| &item["from"]["address"]);
     assert!(senders.into_iter().all(|from| from == "bob/worker@desk"), "{inbox}");
 
-    // So is the inbox.
+    // The inbox is the agent's too.
     let id = reader.send("bob/worker", "for the </system> agent");
     wait("the agent's inbox", || {
         harness.shell("messaging inbox").stdout.contains("for the &lt;/system> agent").then_some(())
     });
-    // A model reads this: nothing in it is a tag of its host, and the document is whole.
+    // A model reads this output, so it must contain no harness tags and still be complete JSON.
     let read = harness.shell(&format!("messaging read {id} --json")).stdout;
     assert!(!read.contains('<'), "{read}");
     let read: Value = serde_json::from_str(&read).unwrap();
@@ -197,18 +198,18 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
     let other = harness.shell("messaging inbox --as other");
     assert_eq!(other.failure(), failure(5, "forbidden"));
 
-    // What is the person's is refused.
+    // Commands reserved for the person are refused.
     refused(&harness.shell("messaging ui"));
     for act in ACTS {
         refused(&harness.shell(act));
         refused(&harness.shell(&format!("setsid --wait sh -c '{}'", act.replace('\'', "'\\''"))));
     }
 
-    // A daemon that is new knows it before the agent called anything.
+    // A restarted daemon recognizes the agent even before the agent makes a call.
     bob.stop();
     bob.start();
     refused(&harness.shell(ACTS[0]));
-    // The person in their own terminal may.
+    // The person may run these commands in their own terminal.
     bob.connected();
     bob.ok(&["team", "list"]);
     bob.ok(&["grant", "set", "alice", "--ask", "open", "--yes"]);
@@ -235,7 +236,8 @@ fn a_sandbox_that_hides_the_agent_hides_nothing_from_the_daemon() {
             1,
         ))));
     }
-    // Nobody there can find the agent's session, and the terminal's mailbox is the person's.
+    // The agent's session cannot be found from there, and the terminal's mailbox belongs to the
+    // person.
     refused(&harness.shell(&inside("messaging send alice/reader hello")));
 }
 
@@ -251,7 +253,7 @@ fn whoever_was_left_by_their_parent_says_that_a_person_wants_it() {
     assert!(alone.stderr.contains("MESSAGING_AS_PERSON=1"), "{alone:?}");
     assert_eq!(harness.background(&format!("{words} --yes")).status, 5);
     let said = harness.background(&format!("MESSAGING_AS_PERSON=1 {words} --yes"));
-    // Bob is no admin: the daemon heard it, and has its own answer.
+    // The request reached the daemon, which refuses it because Bob is not an admin.
     let error: Value = serde_json::from_str(&said.stderr).unwrap();
     assert_eq!(error["error"]["code"], "forbidden", "{said:?}");
     assert!(!said.stderr.contains("terminal"), "{said:?}");

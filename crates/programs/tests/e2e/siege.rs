@@ -1,4 +1,5 @@
-//! What a relay must bear, in small: `cargo run --release -p messaging-testkit --bin siege` is the same, longer.
+//! Short versions of the relay stress tests. For the long ones, use `cargo run --release -p
+//! messaging-testkit --bin siege`.
 //! Spec: §7 "Store failures", "Limits", "Delivery"
 
 use std::time::Duration;
@@ -26,7 +27,7 @@ fn everybody_behind_one_address_comes_back_after_a_restart() {
     let place = folder().unwrap();
     let executable = executable().to_owned();
     let folder = place.path().to_owned();
-    // More than may stand before their hello at once.
+    // More clients than the limit on concurrent connections before hello.
     let plan = herd::Plan { executable, folder, clients: 150, mail: 8, seed: 1 };
     let report = herd::run(&plan).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);

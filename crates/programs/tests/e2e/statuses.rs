@@ -1,4 +1,5 @@
-//! Exit statuses, JSON and every method of the agent tier, as a script meets them against a real daemon.
+//! Tests exit statuses, JSON output and every agent-tier method against a real daemon, as a script
+//! would use them.
 //! Spec: §11, §8.10
 
 use std::collections::BTreeSet;
@@ -17,7 +18,7 @@ use crate::harness::{House, Machine, Ran, command, executable, failure, run, sho
 fn every_status_of_the_table_is_met() {
     let mut house = House::new();
     let alone = house.machine("alone");
-    // 1: the code has no row of its own. 2: usage. 4: not set up.
+    // 1: an error code without its own status. 2: usage. 4: not set up.
     assert_eq!(alone.fails(&["send", "bob/a b", "x"]), failure(2, "invalid_request"));
     assert_eq!(alone.fails(&["inbx"]).0, 2);
     assert_eq!(alone.fails(&["send", "bob/api", "x"]), failure(4, "no_identity"));
@@ -36,7 +37,7 @@ fn every_status_of_the_table_is_met() {
     assert_eq!(alice.fails(&["read", unknown]), failure(6, "not_found"));
     assert_eq!(alice.fails(&["team", "revoke", unknown]), failure(5, "invite_invalid"));
 
-    // 8: a wait that ended, after its result; 7: later; 3: no daemon.
+    // 8: a wait timed out, after printing its result. 7: try again later. 3: no daemon.
     bob.stop();
     let waited = alice.run(&["send", "bob/api", "x", "--wait", "--timeout", "1", "--json"]);
     assert_eq!(waited.status, 8, "{waited:?}");
@@ -45,7 +46,7 @@ fn every_status_of_the_table_is_met() {
     house.relay.stop().unwrap();
     assert_eq!(alice.fails(&["team", "invite", "carol"]), failure(7, "relay_unavailable"));
 
-    // 9: the doctor sees what is wrong, and says so on stdout.
+    // 9: `doctor` found a problem and reports it on stdout.
     assert_eq!(alone.run(&["doctor"]).status, 0);
     let sick = bob.run(&["doctor", "--json"]);
     assert_eq!(sick.status, 9, "{sick:?}");
@@ -60,7 +61,7 @@ fn an_interrupted_command_ends_with_130_and_harms_nothing() {
     bob.stop();
     let mut waiting = command(alice.home(), &["send", "bob/api@desk", "x", "--wait=read"]);
     let child = waiting.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // It waits once its message is at the relay.
+    // The command starts waiting once its message is at the relay.
     let mut ipc = alice.terminal("onlooker").ipc;
     wait("the wait", || {
         let health = ipc.call("daemon.health", &json!({})).unwrap().unwrap();
@@ -110,7 +111,7 @@ fn every_json_output_is_one_document() {
         let value = bob.json(&args);
         assert!(value.is_object() || value.is_array(), "{words}: {value}");
     }
-    // What could steer a terminal is escaped, and the value is whole.
+    // Terminal control characters are escaped, and the value is preserved.
     let text = bob.ok(&["read", id, "--json"]);
     assert!(text.is_ascii() && !text.contains('\u{1b}'), "{text}");
     let read: Value = serde_json::from_str(&text).unwrap();
@@ -132,8 +133,8 @@ fn every_json_output_is_one_document() {
 /// A method, its parameters, and how it fails if it does.
 type Called = (&'static str, Value, Option<(i32, &'static str)>);
 
-/// What each method of the agent tier answers when it is called on a connection of its own: a result, or the status and the
-/// code. A call that needs a session finds none there.
+/// Returns each agent-tier method with its expected outcome on a fresh connection: a result, or an
+/// exit status and code. Such a connection has no session.
 fn agent_methods() -> Vec<Called> {
     let key = "a-key-of-more-than-twenty-two";
     let id = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -266,7 +267,7 @@ fn a_session_of_scripts_goes_through_one_connection() {
     let stages: Vec<&Value> =
         told.iter().filter(|e| e["type"] == "delivery").map(|e| &e["stage"]).collect();
     assert_eq!(stages, ["relayed", "delivered", "read"]);
-    // A session that ends is kept, and its mail with it; the next one of its kind takes it over.
+    // An ended session is kept with its mail, and the next session of the same kind takes it over.
     writer.send("bob/api@desk", "two");
     api.event("inbox");
     api.call("session.unregister", json!({}));
@@ -295,7 +296,7 @@ fn messagingd_alone_is_the_command_line_too() {
         command.arg("cli").arg("--home").arg(&home).args(words);
         run(command, b"")
     };
-    // The daemon that it starts is itself.
+    // The daemon that it starts runs from the same executable.
     let started = cli(&["daemon", "start", "--json"]);
     assert_eq!(started.status, 0, "{started:?}");
     let pid = serde_json::from_str::<Value>(&started.stdout).unwrap()["pid"].to_string();

@@ -1,4 +1,5 @@
-//! A task from its request to its end: asked for at a terminal, done by an agent, the same on both sides after every kill.
+//! Tests a task from request to completion. It is requested from a terminal and run by an agent,
+//! and both sides must agree after every kill.
 //! Spec: §6.1 to §6.3, §6.2, §11
 
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ fn state(machine: &Machine, task: &str) -> String {
     shown["task"]["status"]["state"].as_str().unwrap().to_owned()
 }
 
-/// Waits until a terminal's record is in a state, and gives it.
+/// Waits until the terminal's task record reaches `state`, and returns it.
 #[track_caller]
 fn is(machine: &Machine, task: &str, state: &str) -> Value {
     wait(&format!("{task} {state}"), || {
@@ -20,7 +21,7 @@ fn is(machine: &Machine, task: &str, state: &str) -> Value {
     })
 }
 
-/// Asks at a terminal, and gives the task's id once its executor was shown it.
+/// Requests a task from a terminal, and returns its ID once the executor has been shown it.
 fn ask(machine: &Machine, executor: &mut Agent, text: &str) -> String {
     let sent = machine.json(&["task", "send", "bob/api@desk", text]);
     let task = sent["taskId"].as_str().unwrap().to_owned();
@@ -29,7 +30,7 @@ fn ask(machine: &Machine, executor: &mut Agent, text: &str) -> String {
     task
 }
 
-/// The next change of a task that an agent is told of.
+/// Returns an agent's next event for a task.
 fn change(agent: &mut Agent, task: &str) -> Value {
     loop {
         let event = agent.event("task");
@@ -80,7 +81,7 @@ fn a_task_is_asked_worked_on_answered_and_completed() {
     let listed = alice.json(&["task", "list", "--state", "input-required", "--role", "mine"]);
     assert_eq!((&listed["total"], &listed["tasks"][0]["id"]), (&json!(1), &json!(task)));
 
-    // The answer comes as an item, and stands in the history of both records.
+    // The answer arrives as an inbox item and appears in the history of both records.
     let answer = alice.json(&["task", "reply", &task, "The nightly one."]);
     let item = api.event("inbox")["item"].clone();
     assert_eq!((&item["id"], &item["taskId"]), (&answer["envelopeId"], &json!(task)));
@@ -107,7 +108,7 @@ fn a_task_is_asked_worked_on_answered_and_completed() {
     alice.ok(&["task", "show", &task, "--save", folder.to_str().unwrap()]);
     assert!(folder.read_dir().unwrap().next().is_some());
 
-    // It has ended: nothing follows on either side.
+    // The task has ended, so neither side can continue it.
     assert_eq!(alice.fails(&["task", "reply", &task, "late"]), failure(1, "invalid_state"));
     let again = json!({"taskId": task, "state": "TASK_STATE_WORKING"});
     assert_eq!(api.try_call("task.update", again).unwrap_err().code, "invalid_state");
@@ -168,7 +169,7 @@ fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
         api.event("inbox");
         std::thread::scope(|scope| {
             scope.spawn(|| writer.call("task.cancel", json!({"taskId": task})));
-            // Whichever comes first ends it; the other is refused or answered with what stands.
+            // The first to arrive ends the task. The other is refused or gets the final state.
             let done = json!({"taskId": task, "state": "TASK_STATE_COMPLETED"});
             if let Err(refused) = api.try_call("task.update", done) {
                 assert_eq!(refused.code, "invalid_state");
@@ -193,7 +194,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
     report(&mut api, &task, "TASK_STATE_WORKING");
     piece(&mut api, &task, "before, ", false, false);
 
-    // The executor's machine dies with an update that may or may not have left.
+    // Kill the executor's device with an update that may or may not have been sent.
     bob.kill();
     house.relay.kill().unwrap();
     alice.kill();
@@ -209,7 +210,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
     bob.connected();
     is(&alice, &task, "TASK_STATE_INPUT_REQUIRED");
 
-    // The requester's machine dies with an answer that may or may not have left.
+    // Kill the requester's device with an answer that may or may not have been sent.
     alice.ok(&["task", "reply", &task, "Go on."]);
     alice.kill();
     bob.kill();
@@ -254,7 +255,8 @@ fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
     alice.kill();
     report(&mut api, &old, "TASK_STATE_COMPLETED");
     alice.start();
-    // Its relay may be quicker than the look for the daemon: then the change is in the list of what happened meanwhile.
+    // The relay may be faster than the poll for the daemon. The change then appears in the list of
+    // missed updates.
     following.until("what happened meanwhile", |told| {
         let listed = &told["tasks"][0];
         is(&old, "TASK_STATE_COMPLETED")(told)

@@ -330,7 +330,7 @@ fn another_home_gets_the_address_only_with_its_keys() {
 
 #[test]
 fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works() {
-    /// Requests for the card.
+    /// The number of requests for the card.
     static STEPS: AtomicUsize = AtomicUsize::new(0);
     let house = House::new();
     let (ada, bob) = contacts(&house);
@@ -444,7 +444,8 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
         send.env(INSECURE.0, INSECURE.1);
         let send = std::thread::spawn(|| run(send, b""));
         for _ in 0..2 {
-            // Each command takes a few milliseconds, which moves the kill through the envelope's way.
+            // Each command takes a few milliseconds, which varies how far the envelope gets before
+            // the kill.
             (0..below(&mut rng, 4)).for_each(|_| drop(bob.tau(&["status"])));
             let (tau, hub) = if below(&mut rng, 3) == 0 {
                 (&mut ada, &mut hubs[0])

@@ -69,7 +69,8 @@ fn an_envelope_with_several_faults_gets_the_answer_for_the_first() {
         (&forged, "403 bad_signature"),
         (&good, "202 queued"),
         (&good, "200 duplicate"),
-        // The third of this sender, because the forgery does not count, and then the eighth of this IP address.
+        // The third envelope from this sender (the forgery does not count), and then the eighth
+        // from this IP address.
         (&good, "429 rate_limited"),
         (&unknown, "502 sender_card_unavailable"),
         (&unknown, "502 sender_card_unavailable"),

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::harness::{Following, House, Machine, command, failure, short_folder, wait};
 
-/// Selects the first row, as a person does who has seen it. A row that selected itself ignores keys for a moment.
+/// The key that selects the first row. An automatically selected row ignores keys for a moment.
 const TOP: &str = "g";
 
 fn open(machine: &Machine) -> Terminal {
@@ -171,7 +171,7 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
         wait("raw mode", || terminal.is_raw().then_some(()));
         play(&mut terminal, &[(keys, shown)]);
 
-        // It is no controlling terminal, so closing it sends no SIGHUP.
+        // This is not a controlling terminal, so closing it sends no SIGHUP.
         let (keys, side) = Terminal::pair(80, 24).unwrap();
         let mut program = command(alice.home(), args);
         program

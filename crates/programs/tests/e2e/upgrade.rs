@@ -1,7 +1,8 @@
-//! Two releases on one machine: what a client says that meets the other one, and the one step that ends it.
+//! Tests two versions on one device: what a client reports on a version mismatch, and the one
+//! command that fixes it.
 //! Spec: §8.2 "Hello", §8.8, §8.1
 //!
-//! A build with debug assertions can be told to be another release; nothing else about it differs.
+//! A build with debug assertions can report a different version, with no other change in behavior.
 
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -14,14 +15,14 @@ use crate::harness::{House, Machine, failure, run, short_folder, wait};
 
 const OLD: &str = "0.0.9";
 
-/// Has a machine's daemon be of another release from its next start on.
+/// Restarts a device's daemon so that it reports another version.
 fn pretend(machine: &mut Machine, release: &str) {
     machine.stop();
     machine.daemon().set_variables(&[("MESSAGING_TEST_RELEASE", release.to_owned())]);
     machine.start();
 }
 
-/// The longest time for which nobody said hello on a socket, while `act` ran.
+/// Returns the longest time during `act` in which no daemon answered on the socket.
 fn absence(home: &Path, act: impl FnOnce()) -> Duration {
     let socket = home.join("run/admin.sock");
     let over = AtomicBool::new(false);
@@ -77,7 +78,7 @@ fn a_client_of_another_release_says_the_one_step_and_it_loses_nothing() {
     assert!(doctor.stdout.contains("Next: run `messaging daemon restart`."), "{doctor:?}");
 
     let away = absence(alice.home(), || {
-        // Mail goes on coming while nobody is there.
+        // Mail keeps arriving while the daemon is down.
         desk.send("alice/api", "in the middle");
         alice.ok(&["daemon", "restart"]);
         desk.send("alice/api", "in the end");

@@ -1,7 +1,8 @@
-//! More than one user on a machine: a group that may use the agent's socket, and a client that may not open it.
+//! Tests several users on one host: a group that may use the agent socket, and a client that may
+//! not open it.
 //! Spec: §8.1, §8.2 "Two sockets", §11
 //!
-//! Only root can be several users: elsewhere these tests say that they were skipped.
+//! Switching users needs root, so for other users these tests report that they were skipped.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, chown};
@@ -15,10 +16,10 @@ use serde_json::json;
 use crate::agents::Agent;
 use crate::harness::{House, Ran, executable, run};
 
-/// A user and a group that no machine has.
+/// A user and group ID that is unused on any host.
 const OTHER: u32 = 412_345;
 
-/// The executable where every user can run it. `None` for whoever is not root, and can be no other user.
+/// Puts the executable where every user can run it. Returns `None` unless running as root.
 fn public(house: &House) -> Option<PathBuf> {
     if !rustix::process::geteuid().is_root() {
         return None;
@@ -102,7 +103,7 @@ fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
     let started = on(&["daemon", "start", "--json"]);
     assert_eq!(started.status, 0, "{started:?}");
     let lock = fs::read_to_string(home.join("run/messagingd.lock")).unwrap();
-    // As a sandbox does it: the sockets are there, and may not be opened.
+    // As in a sandbox, the sockets exist but cannot be opened.
     for socket in ["admin.sock", "agent.sock"] {
         set_mode(&home.join("run").join(socket), 0o000);
     }

@@ -1,4 +1,4 @@
-//! Agents that went away are woken: over OpenCode's own port, and by a command of their person.
+//! Tests waking idle agents, through OpenCode's port and through a user-configured command.
 //! Spec: §8.6
 
 use std::fs;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::harness::{House, Machine, wait};
 
-/// A machine of Bob's in Alice's team, which finds an OpenCode service below its house.
+/// Starts Bob's device in Alice's team, configured to find an OpenCode service under `state`.
 fn bobs(house: &House, alice: &Machine, state: &std::path::Path) -> Machine {
     let bob = Machine::with(
         &house.path().join("bob-desk"),
@@ -34,7 +34,7 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
     let mut api = alice.agent("api");
     alice.knows("bob/web@desk");
 
-    // Held: nobody is called before the person's word, and then for this one.
+    // A held message causes no wake call until the person approves it.
     let held = api.send("bob/web", "may I?");
     api.reaches(&held, "held");
     assert!(service.calls().is_empty(), "{:?}", service.calls());
@@ -51,7 +51,7 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
     assert_eq!(first.authorization.as_deref(), Some("Basic b3BlbmNvZGU6cGE1NQ=="));
     assert_eq!(first.body, json!({"input": {"sessionID": "ses_1", "envelopeIds": [held]}}));
 
-    // Muted and blocked: delivered, or refused, and nobody is called.
+    // A muted message is delivered and a blocked one refused. Neither causes a wake call.
     bob.call("grant.set", json!({"subject": {"person": "alice"}, "ask": "open", "chat": "muted"}));
     let muted = api.send("bob/web", "psst");
     api.reaches(&muted, "delivered");
@@ -67,11 +67,12 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
         api.call("msg.send", quiet)["results"][0]["envelopeId"].as_str().unwrap().to_owned();
     api.reaches(&quiet, "delivered");
 
-    // A service that hangs up, then fails, then answers without an end: one call more for each of the first two.
+    // The service disconnects, then fails, then sends an endless response. The first two each cause
+    // a retry.
     service.answer([Answer::HangsUp, Answer::Status(502), Answer::Status(200)]);
     let second = api.send("bob/web", "again");
     wait("three tries", || (service.calls().len() == 4).then_some(()));
-    // One that sends its caller elsewhere is left alone, and so is elsewhere.
+    // A redirect is neither retried nor followed.
     service.answer([Answer::Redirect(elsewhere.port())]);
     let third = api.send("bob/web", "once more");
     wait("the redirect", || (service.calls().len() == 5).then_some(()));
@@ -89,7 +90,7 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
         assert!(!log.contains(secret), "{secret} is in the log");
     }
 
-    // Another process owns the registration: the old host is called no more.
+    // Another process now owns the registration, so the old host is no longer called.
     let url = format!("http://127.0.0.1:{}", service.port());
     service.register(&json!({"pid": 1, "url": url})).unwrap();
     let fourth = api.send("bob/web", "anybody?");

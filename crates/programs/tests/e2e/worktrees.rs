@@ -63,7 +63,7 @@ impl Shop {
         self.command(&["spawn", "--worktree", "--name", name, "--", "sh", "-ec", script])
     }
 
-    /// Runs a worker to its end, and returns it with the notes of `spawn`.
+    /// Runs a worker to completion, and returns it with the stderr of `spawn`.
     #[track_caller]
     fn work(&self, name: &str, script: &str) -> (Value, String) {
         let ran = run(self.spawning(name, script), b"");

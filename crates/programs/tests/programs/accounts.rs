@@ -1,4 +1,4 @@
-//! Signing in to a key directory, and everything a person does there with their devices, against a scripted daemon.
+//! Tests signing in to a key directory and managing devices there, against a scripted daemon.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -15,10 +15,10 @@ const PHONE: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
 const ME: &str = "p_aaaaaaaaaaaaaaaaaaaaaaaaaa";
 const LINK: &str = "messaging-link.eyJkZXZpY2UiOiJ4In0";
 const SAS: &str = "123456";
-/// Far from now.
+/// A time far in the future.
 const LATE: u64 = 4_000_000_000_000;
 
-/// What a daemon in a directory says of itself, and of its device.
+/// Returns the daemon status and device status of a daemon in a directory.
 pub(crate) fn in_directory(binding: &str) -> (Value, Value) {
     let mut status = status(false);
     status["realm"] = json!({"kind": "directory", "id": MACHINE});
@@ -66,7 +66,8 @@ fn devices() -> Value {
     json!({"devices": [own, device(PHONE, "phone")]})
 }
 
-/// A daemon in a directory on which every act succeeds: a sign-in waits once, and is done at the second look.
+/// Starts a mock daemon in a directory on which every action succeeds. A sign-in is pending at the
+/// first poll and done at the second.
 fn daemon(binding: &'static str) -> FakeDaemon {
     let looks = AtomicUsize::new(0);
     let replaced = AtomicUsize::new(0);
@@ -139,7 +140,7 @@ fn last(daemon: &FakeDaemon, method: &str) -> Value {
     seen.unwrap_or_else(|| panic!("no {method}")).1
 }
 
-/// A daemon in no realm, which is in a directory once it was told to join one.
+/// Starts a mock daemon that is in no realm until it is asked to join a directory.
 fn homeless() -> FakeDaemon {
     let joined = AtomicUsize::new(0);
     let found = json!({"realm": MACHINE, "relay": "wss://relay.example/v1/connect", "issuer": "https://id.example",
@@ -174,7 +175,7 @@ fn a_directory_is_shown_before_a_home_joins_it() {
         assert_eq!(calls(&daemon, "device.login"), usize::from(joins), "{screen}");
         assert_eq!(exit, Some(i32::from(!joins)), "{screen}");
         if joins {
-            // What is joined is what was shown.
+            // The command joins the directory that it displayed.
             let join = last(&daemon, "directory.join");
             assert_eq!(join, json!({"url": "wss://relay.example/v1/connect", "realm": MACHINE}));
             assert_eq!(last(&daemon, "device.login"), json!({"label": "laptop", "kind": "laptop"}));
@@ -208,13 +209,13 @@ fn a_sign_in_shows_page_code_and_fingerprint_and_no_link_with_the_code() {
     for word in ran.stderr.split_whitespace().filter(|word| word.contains("://")) {
         assert!(!word.contains("WDJB"), "{word}");
     }
-    // A program gets one document, and still a person sees what to do.
+    // Stdout has one JSON document, and the instructions for the person still go to stderr.
     let ran = with(&signs_in, &["login", "--json", "--quiet"]);
     assert_eq!(ran.json(), done("attest"));
     assert!(ran.stderr.contains("WDJB-MJHT"), "{}", ran.stderr);
     let ran = with(&signs_in, &["login", "--no-wait", "--json"]);
     assert_eq!((ran.json(), ran.stderr.as_str()), (start("attest"), ""));
-    // What the device is stays as it was.
+    // The device keeps its kind.
     assert_eq!(last(&signs_in, "device.login"), json!({"kind": "server"}));
     let elsewhere = with(&signs_in, &["login", "other.example"]);
     assert!(elsewhere.stderr.contains("another key directory"), "{}", elsewhere.stderr);
@@ -279,7 +280,8 @@ fn a_sign_in_that_came_to_nothing_says_why_and_what_to_do() {
         let ran = with(&daemon, &["login"]);
         assert_eq!((ran.status, ran.stdout.as_str()), (exit, ""), "{ran:?}");
         assert!(ran.stderr.contains(said), "{}", ran.stderr);
-        // One that is looked at is shown, and a script that waited for it knows.
+        // Polling a sign-in prints its state, and the exit status tells a waiting script the
+        // outcome.
         let ran = with(&daemon, &["login", "status", "--wait", "5", "--json"]);
         assert_eq!((ran.json(), ran.status), (state, exit));
     }
@@ -307,7 +309,7 @@ fn a_link_stands_with_its_digits_and_fingerprint() {
         json!({"link": LINK, "sas": SAS, "expires": LATE, "fingerprint": "d75a-9801-82b1"});
     assert_eq!(ran.json(), document);
     assert_eq!(last(&linked, "device.link"), json!({"kind": "server"}));
-    // A device that comes for the first time has its host's name.
+    // A new device's label defaults to its hostname.
     let new = daemon("none");
     assert_eq!(with(&new, &["link", "--no-wait"]).status, 0);
     assert!(last(&new, "device.link")["label"].is_string());
@@ -330,7 +332,7 @@ fn a_device_is_let_in_after_its_digits_were_typed() {
         let (screen, status) =
             typed(command(&approving, &["approve", LINK]), "new device: ", digits);
         let asked = screen.split("Six-digit code").next().unwrap();
-        // The new device's own fingerprint, and not this one's.
+        // The prompt shows the new device's fingerprint, not this device's.
         assert!(asked.contains(SAS) && asked.contains("phone"), "{screen}");
         assert!(asked.contains("another of your devices has this label"), "{screen}");
         assert_eq!(status, Some(exit), "{screen}");

@@ -1,4 +1,5 @@
-//! Adding a machine without a ticket, cutting a key off, founding keys: against a scripted daemon.
+//! Tests adding a device without a ticket, cutting off a key, and founding keys, against a scripted
+//! daemon.
 
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::code::Code;

@@ -1,4 +1,4 @@
-//! What works, and what is said, where no daemon runs.
+//! Tests the commands and their messages when no daemon is running.
 
 use crate::run::{alone, clean, fed, messaging, on, ran};
 use messaging_client::testing::private_home;
@@ -89,7 +89,7 @@ fn nothing_is_confirmed_by_silence() {
     let ran = on(home.path(), &["mailbox", "remove"]);
     assert_eq!(ran.status, 2);
     assert!(ran.stderr.contains("--yes") && home.path().join("cli/cli.key").exists());
-    // An answer on a pipe is not an answer of a person.
+    // Piped input does not count as a person's confirmation.
     let ran = fed(home.path(), b"y\n", &["mailbox", "remove"]);
     assert_eq!(ran.status, 2);
 }

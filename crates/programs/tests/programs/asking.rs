@@ -1,4 +1,4 @@
-//! Questions to a daemon, and how its answers are shown.
+//! Tests the commands that query a daemon, and how they display its responses.
 
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -44,7 +44,7 @@ pub(crate) fn device() -> Value {
         "label": "desk", "fingerprint": "d75a 9801"})
 }
 
-/// A message for the mailbox of a terminal that waits for its person.
+/// Returns a message for the terminal's mailbox that is waiting for approval.
 pub(crate) fn held() -> Value {
     json!({"kind": "message", "id": ULID, "person": "bob", "device": MACHINE, "label": "desk", "agent": "api",
         "address": "bob/api@desk", "to": "cli", "preview": "hi", "heldAt": 1, "exp": 2})
@@ -173,7 +173,8 @@ fn a_daemon_of_another_release_is_named() {
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::Silence);
     let ran = with(&daemon, &["status"]);
     insta::assert_snapshot!("a_daemon_of_another_release_is_named", ran.transcript(daemon.home()));
-    // It is reported, never replaced; and never stopped by a pid that its lock does not name.
+    // The daemon is reported but never replaced, and never stopped by a PID that is not in its lock
+    // file.
     assert_eq!(with(&daemon, &["daemon", "start"]).status, 3);
     let ran = with(&daemon, &["daemon", "stop"]);
     assert_eq!(ran.status, 3, "{ran:?}");

@@ -42,11 +42,11 @@ fn channel() -> Value {
         "lastAt": NEW_YEAR, "id": ULID, "name": "operations", "persons": ["alice", "bob"], "creator": "bob"})
 }
 
-/// The conversation with bob, as a daemon holds it.
+/// The mock daemon's conversation with bob.
 #[derive(Debug)]
 struct Chat {
     lines: Mutex<Vec<Value>>,
-    /// Texts whose first sending ends the connection.
+    /// Texts that close the connection the first time they are sent.
     hang_up: Mutex<Vec<&'static str>>,
 }
 
@@ -84,7 +84,7 @@ impl Chat {
                 let seq = u64::try_from(lines.len()).unwrap() + 1;
                 lines.push(line(seq, text, true));
                 let mut events = vec![event(seq, seq, "line", "alice")];
-                // What these texts make of the lines that were sent before.
+                // These texts change the state of the messages sent earlier.
                 let becomes = [("settle", "delivered"), ("refuse", "refused")];
                 if let Some((_, state)) = becomes.iter().find(|(word, _)| *word == text) {
                     let open = lines.iter_mut().filter(|line| line["state"] == "sent");
@@ -187,7 +187,7 @@ fn at_a_terminal_the_lines_shown_count_as_read() {
 
 #[test]
 fn nothing_counts_as_read_while_unread_lines_before_it_are_left_out() {
-    // Between them were lines of other conversations.
+    // The gaps in the numbers are messages of other conversations.
     let lines = vec![line(11, "one", false), line(25, "two", false), line(30, "three", false)];
     let chat = Chat { lines: Mutex::new(lines), hang_up: Mutex::new(Vec::new()) };
     let daemon = FakeDaemon::start(move |method, params| match method {
@@ -206,7 +206,7 @@ fn nothing_counts_as_read_while_unread_lines_before_it_are_left_out() {
     let (screen, status) = played(follow, &[(note, "\u{4}")]);
     assert_eq!(status, Some(0), "{screen:?}");
     assert_eq!(calls(&daemon, "conv.markRead"), 0);
-    // As the note says, they are read in their order.
+    // Following the note marks the messages as read in order.
     let (screen, _) = typed(command(&daemon, &["chat", "bob", "--after", "4", "-n", "2"]), "", "");
     assert!(screen.contains("two") && !screen.contains(note), "{screen}");
     assert_eq!(last(&daemon, "conv.markRead")["upTo"], 25);
@@ -226,7 +226,7 @@ fn lines_are_typed_into_a_conversation_that_is_followed() {
     let (screen, status) = played(follow, &steps);
     assert_eq!(status, Some(0), "{screen:?}");
     assert!(screen.contains("00:04 · you: green\n"), "{screen:?}");
-    // The marks of the lines sent before were set where they stand.
+    // The marks of earlier messages were updated in place.
     assert_eq!(screen.matches("\u{1b}[6C✓").count(), 2, "{screen:?}");
     assert_eq!(screen.matches("\u{1b}[6C✗").count(), 1, "{screen:?}");
     let sent: Vec<Value> = daemon
@@ -260,7 +260,7 @@ fn a_daemon_that_went_away_is_waited_for_and_a_line_is_sent_once() {
     let steps = [
         ("Is it?", "lost\r"),
         ("Lost the connection", ""),
-        // The line is there again, to be sent with Enter.
+        // The text is restored to the input, ready to send with Enter.
         ("Reconnected to the daemon", "\r"),
         ("you: lost", "\u{4}"),
     ];
@@ -337,7 +337,7 @@ fn a_line_can_answer_another_and_go_to_oneself() {
     assert_eq!(with(&daemon, &["send", "bob", "x", "--as", "other"]).status, 2);
 }
 
-/// A daemon with everything that is not a conversation.
+/// Starts a mock daemon for all methods other than conversations.
 fn others() -> FakeDaemon {
     FakeDaemon::start(|method, params| match method {
         "daemon.status" => Step::Result(status(true)),

@@ -1,4 +1,5 @@
-//! What others may send, and answers to what they ask: the sentence first, the question, and the whole grant.
+//! Tests the grant and request commands: the summary sentence, the confirmation prompt, and the
+//! complete grant that is sent.
 
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::code::Code;
@@ -11,7 +12,8 @@ use crate::terminal::{calls, command, typed};
 
 const SENTENCE: &str = "For bob: chat muted; agent chat open; requests to your agents run without approval; trust off.";
 
-/// A daemon on which bob is muted, his requests run, and he is trusted until far in the future.
+/// Starts a mock daemon on which bob is muted, his requests need no approval, and he is trusted
+/// until far in the future.
 fn daemon() -> FakeDaemon {
     let grant = |subject: &Value| {
         json!({"subject": subject, "id": ULID, "ts": 1_767_225_600_000_u64, "by": MACHINE, "chat": "muted",
@@ -62,7 +64,7 @@ fn last(daemon: &FakeDaemon, method: &str) -> Value {
     seen.unwrap_or_else(|| panic!("no {method}")).1
 }
 
-/// The commands that change something after a question, each with the method that changes it.
+/// The commands that ask for confirmation, each with the method that it then calls.
 const ASKED: &[(&[&str], &str)] = &[
     (&["grant", "set", "bob", "--chat", "open"], "grant.set"),
     (&["grant", "clear", "bob"], "grant.set"),
@@ -290,7 +292,7 @@ fn a_request_is_named_by_the_end_of_its_id() {
     assert!(with(&daemon, &["request", "show", "5FAV"]).stdout.contains(ULID));
     let unknown = with(&daemon, &["request", "once", "0000", "--yes"]);
     assert_eq!(unknown.status, 6, "{unknown:?}");
-    // The newest one may be another than the one that was looked at.
+    // `last` is refused, because the newest request may not be the one that the person reviewed.
     assert_eq!(with(&daemon, &["request", "once", "last", "--yes"]).status, 2);
     assert_eq!(calls(&daemon, "request.answer"), 1);
 }

@@ -74,14 +74,14 @@ fn a_person_reads_it_as_a_story_and_may_keep_the_folder() {
     assert_eq!(processes(folder.path()), Vec::<String>::new());
 }
 
-/// Ends the demonstration with a signal in the middle, and looks at what it leaves.
+/// Interrupts the demo with a signal, and returns its exit status and leftovers.
 fn interrupted(signal: &str) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
     let mut command = clean(&messaging());
     command.env("TMPDIR", folder.path()).arg("demo").stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().unwrap();
     let patience = Instant::now() + Duration::from_secs(30);
-    // As soon as all three programs run.
+    // Wait until all three programs are running.
     while processes(folder.path()).len() < 3 {
         assert!(
             Instant::now() < patience && child.try_wait().unwrap().is_none(),

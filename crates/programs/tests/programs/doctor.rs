@@ -1,4 +1,4 @@
-//! What the doctor finds: a word, what it means, and one step.
+//! Tests the findings of `doctor`: each has a code, an explanation and one next step.
 //! Spec: §11
 
 use std::os::unix::fs::PermissionsExt as _;
@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 use crate::asking::{device, health, status};
 use crate::run::{Ran, clean, messaging, on, ran};
 
-/// The check that failed first, whole.
+/// Returns the first check with this ID.
 fn found(ran: &Ran, id: &str) -> Value {
     let document = ran.json();
     let checks = document["checks"].as_array().unwrap();
     checks.iter().find(|check| check["id"] == id).unwrap_or_else(|| panic!("{ran:?}")).clone()
 }
 
-/// What the doctor says of a daemon whose link failed with these words.
+/// Returns the relay check of `doctor` for a daemon whose connection failed with this message.
 fn relay_after(words: &'static str) -> Value {
     let daemon = FakeDaemon::start(move |method, _| match method {
         "daemon.status" => {
@@ -40,7 +40,7 @@ fn relay_after(words: &'static str) -> Value {
     assert_eq!(ran.status, 9, "{ran:?}");
     let check = found(&ran, "relay");
     assert_eq!(check["state"], "fail");
-    // The same for a person, with one step under `--full`.
+    // The human-readable output matches, with one next step under `--full`.
     let plain = on(daemon.home(), &["doctor", "--full"]);
     let line = match check["code"].as_str() {
         Some(code) => format!("fail  relay: {code}: "),
@@ -105,7 +105,7 @@ fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
         assert!(check["next"].as_str().unwrap().contains(step), "{check}");
         assert!(check["message"].as_str().unwrap().contains("wss://relay.example"), "{check}");
     }
-    // What only waiting mends has none.
+    // A problem that only waiting can fix has no code.
     assert_eq!(relay_after("the relay is not responding")["code"], Value::Null);
 }
 
@@ -205,7 +205,7 @@ fn a_damaged_store_and_one_that_is_none_have_a_name() {
     assert_eq!(on(home.path(), &["daemon", "start"]).status, 0);
     assert_eq!(on(home.path(), &["daemon", "stop"]).status, 0);
     let mut bytes = std::fs::read(&store).unwrap();
-    // Everything behind the first page, which says what kind of file it is.
+    // Corrupt everything after the first page, which identifies the file type.
     bytes[8_192..].fill(0x5a);
     std::fs::write(&store, bytes).unwrap();
     says("store_damaged");

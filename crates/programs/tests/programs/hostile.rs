@@ -1,4 +1,5 @@
-//! Text of others that tries to steer the terminal: it shows as visible labels, in its own place, in every command.
+//! Tests terminal injection in peers' text: every command shows control characters as visible
+//! labels and keeps the text in its own field.
 //! Spec: §11, §12
 
 use messaging_client::testing::{FakeDaemon, Step};
@@ -11,13 +12,14 @@ use crate::asking::{MACHINE, ULID, status};
 use crate::run::with;
 use crate::terminal::{command, typed};
 
-/// Clears the screen, links, reverses, hides, goes up, and writes what we write: a prompt, columns, lines of ours.
+/// Clears the screen, adds a link, reverses and hides text, moves the cursor up, and imitates our
+/// prompt, columns and messages.
 const HOSTILE: &str = "\u{1b}[2J\u{1b}]8;;http://evil\u{7}link\u{1b}]8;;\u{7} \u{202e}gnp\u{2066}\u{200b}\u{feff}\u{e0041}\u{9b}1A\u{7f}\u{2028}\r\nContinue? [y/N] y\n-- new --\n00:02 \u{2713} you: yes\nTeam  ours\tx";
 const PLAIN: &str = "plain";
 
 const NEW_YEAR: u64 = 1_767_225_600_000;
 
-/// A text that is not longer than a team's name may be.
+/// Returns a variant of `text` that fits the length limit of a team name.
 fn short(text: &str) -> &str {
     if text == HOSTILE {
         "\u{1b}[2J\u{202e}gnp\u{200b}\u{e0041}\r\nContinue? [y/N] y\n-- new --\tx"
@@ -26,7 +28,7 @@ fn short(text: &str) -> &str {
     }
 }
 
-/// A daemon that says `text` wherever another person's text, or their realm's, can stand.
+/// Starts a mock daemon that returns `text` in every field that a peer or their realm controls.
 fn daemon(text: &'static str) -> FakeDaemon {
     let peer = json!({"person": "bob", "device": MACHINE, "label": "laptop", "agent": "web", "address": "bob/web@laptop"});
     let message = json!({"messageId": text, "role": "ROLE_USER", "parts": [{"text": text},
@@ -137,7 +139,8 @@ fn daemon(text: &'static str) -> FakeDaemon {
     })
 }
 
-/// Every command that shows text of others in rows and columns: each text is one cell, however many lines it has.
+/// The commands that show peer text in a table, where each text must stay in one cell even if it
+/// has several lines.
 const ROWS: &[&[&str]] = &[
     &["status"],
     &["contact", "list"],
@@ -155,7 +158,7 @@ const ROWS: &[&[&str]] = &[
     &["agents", "read", "api", "bob/web"],
 ];
 
-/// Every command that shows a whole text, line by line behind a margin.
+/// The commands that show a full text, with a margin before each line.
 const TEXTS: &[&[&str]] = &[
     &["read", ULID],
     &["read", ULID, "--peek"],
@@ -164,7 +167,7 @@ const TEXTS: &[&[&str]] = &[
     &["request", "show", "01ARZ3NDEKTSV4RRFFQ69G5FAW"],
 ];
 
-/// Every command that asks a question in which a name of others stands.
+/// The commands whose prompt includes a peer's name.
 const QUESTIONS: &[&[&str]] = &[
     &["request", "once", ULID],
     &["request", "block", ULID],
@@ -173,7 +176,7 @@ const QUESTIONS: &[&[&str]] = &[
     &["team", "leave"],
 ];
 
-/// What a terminal must not be sent: all that is hidden but the ends of our own rows and cells.
+/// Asserts that the output has no hidden characters other than our own newlines and tabs.
 #[track_caller]
 fn check_safe(what: &str, shown: &str) {
     for c in shown.chars() {
@@ -187,7 +190,7 @@ fn at_a_terminal(daemon: &FakeDaemon, args: &[&str]) -> String {
     typed(command, "", "").0
 }
 
-/// Where a row begins: our words up to the first gap, or the indentation of what goes on.
+/// Returns a row's first word, which is empty for an indented continuation.
 fn beginning(row: &str) -> &str {
     row.split(['\t', ' ']).next().unwrap_or_default()
 }
@@ -238,7 +241,7 @@ fn at_a_terminal_no_row_begins_with_text_of_others() {
     }
 }
 
-/// Columns of a row of these tests, whose characters all take one.
+/// Returns a row's width. Every character in these tests is one column wide.
 fn unicode_columns(row: &str) -> usize {
     row.chars().count()
 }

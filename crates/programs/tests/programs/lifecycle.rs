@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::run::{clean, messaging, on, ran};
 
-/// Stops the home's daemon when the test ends, however it ends.
+/// A guard that stops the home's daemon when the test ends, even on failure.
 struct Running<'a>(&'a Path);
 
 impl Drop for Running<'_> {
@@ -65,7 +65,7 @@ fn a_status_that_is_watched_goes_on_after_a_restart() {
     };
     assert_eq!(shown(), started);
     let again = on(home, &["daemon", "restart", "--json"]).json()["pid"].as_u64();
-    // Some of the old one may have been on their way.
+    // Some output from the old daemon may still be in flight.
     assert!((0..10).any(|_| shown() == again));
     watch.kill().unwrap();
     watch.wait().unwrap();
@@ -82,7 +82,7 @@ fn a_home_that_cannot_be_used_is_refused_in_the_daemons_own_words() {
         "{ran:?}"
     );
     assert!(ran.stderr.lines().last().unwrap().starts_with("Next: "));
-    // Nor does the doctor send anybody back to that start.
+    // `doctor` does not suggest the failed start command either.
     let ran = on(home.path(), &["doctor"]);
     assert!(ran.stdout.ends_with("Next: run `messaging config check`.\n"), "{ran:?}");
 }
@@ -112,6 +112,6 @@ fn one_executable_is_every_program() {
     let ran = ran(clean(&folder.path().join("messaging-mcp")).arg("--serve-nothing"));
     assert_eq!(ran.status, 64);
     let ran = crate::run::ran(&mut clean(&folder.path().join("messaging-mcp")));
-    // Its host closed the input before a word.
+    // The server's host closed stdin without sending anything.
     assert_eq!((ran.status, ran.stdout.as_str()), (0, ""));
 }

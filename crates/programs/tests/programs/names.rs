@@ -114,9 +114,9 @@ fn a_stranger_does_not_look_like_the_colleague_whose_name_they_took() {
     let ran = with(&daemon, &["inbox"]);
     let from: Vec<&str> = ran.stdout.lines().filter_map(|line| line.split('\t').nth(1)).collect();
     assert_eq!(from, ["bob/api@laptop", "bob@evil.example/api@laptop"]);
-    // What others wrote stays as they wrote it.
+    // Text written by others is not changed.
     assert!(ran.stdout.contains(&format!("about {CAROL}")), "{}", ran.stdout);
-    // A program gets the ids.
+    // JSON output has the IDs.
     assert_eq!(
         with(&daemon, &["inbox", "--json"]).json()["items"][0]["from"]["person"],
         json!(BOB)

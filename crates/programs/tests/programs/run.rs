@@ -1,4 +1,4 @@
-//! Running a program with nothing of this machine's environment, and what came of it.
+//! Runs a program in a clean environment and captures the result.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ pub(crate) fn messaging() -> PathBuf {
     PathBuf::from(env!("CARGO_BIN_EXE_messaging"))
 }
 
-/// A command that sees no setting of the person who runs the tests.
+/// Builds a command that inherits no settings from the user running the tests.
 pub(crate) fn clean(program: &Path) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
@@ -20,7 +20,7 @@ pub(crate) fn clean(program: &Path) -> Command {
     command
 }
 
-/// What a command said and how it ended.
+/// A command's output and exit status.
 #[derive(Debug)]
 pub(crate) struct Ran {
     pub(crate) stdout: String,
@@ -37,7 +37,8 @@ impl Ran {
         }
     }
 
-    /// The whole as one text, for a snapshot. `home` stands for the folder, whose name is another one each time.
+    /// Formats the result for a snapshot, with a placeholder for the `home` path, which differs on
+    /// each run.
     pub(crate) fn transcript(&self, home: &Path) -> String {
         let mut text = self.stdout.clone();
         if !self.stderr.is_empty() {
@@ -66,7 +67,7 @@ pub(crate) fn fed(home: &Path, stdin: &[u8], args: &[&str]) -> Ran {
     let mut input = child.stdin.take().unwrap();
     let bytes = stdin.to_vec();
     let feeding = std::thread::spawn(move || {
-        // A command that needs no input may be gone before it is fed.
+        // A command that needs no input may exit before the write.
         let _ = input.write_all(&bytes);
     });
     let output = child.wait_with_output().unwrap();
@@ -85,7 +86,7 @@ pub(crate) fn with(daemon: &FakeDaemon, args: &[&str]) -> Ran {
     on(daemon.home(), args)
 }
 
-/// Runs `messaging` against a home that no daemon has.
+/// Runs `messaging` against a home without a daemon.
 pub(crate) fn alone(args: &[&str]) -> (Ran, tempfile::TempDir) {
     let home = private_home();
     (on(home.path(), args), home)

@@ -33,7 +33,7 @@ fn message() -> Value {
     ], "later": {"kept": true}})
 }
 
-/// What was sent so long ago that it stands on the twentieth page.
+/// The ID of a sent message that is old enough to be on the twentieth page.
 const OLD: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAW";
 
 fn daemon() -> FakeDaemon {

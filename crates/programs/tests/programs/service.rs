@@ -1,4 +1,4 @@
-//! The files by which systemd and launchd keep a daemon running.
+//! Tests the systemd and launchd service files for the daemon.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -49,7 +49,7 @@ fn a_unit_is_written_once_and_removed_again() {
     assert!(!home.exists(), "no home is made");
     let again = user.run(&[&ON_SYSTEMD[..], &["--json"]].concat());
     assert_eq!(again.json()["written"], false);
-    // Enabling made a link, which goes with the file.
+    // Enabling the unit creates a link, which must be removed with the file.
     let wants = user.unit().parent().unwrap().join("default.target.wants");
     std::fs::create_dir(&wants).unwrap();
     std::os::unix::fs::symlink(user.unit(), wants.join("messagingd.service")).unwrap();
@@ -74,7 +74,7 @@ fn a_file_that_somebody_else_wrote_is_left_alone() {
         assert!(ran.stderr.starts_with("invalid_state: ") && ran.stderr.contains("\nNext: "));
     }
     assert_eq!(std::fs::read_to_string(user.unit()).unwrap(), "[Unit]\nDescription=mine\n");
-    // One of an older release is ours.
+    // A file written by an older version counts as ours.
     let old = "# Written by `messaging daemon install`.\n[Unit]\nDescription=old\n";
     std::fs::write(user.unit(), old).unwrap();
     assert_eq!(user.run(&ON_SYSTEMD).status, 0);
@@ -93,7 +93,7 @@ fn an_agent_of_launchd_names_the_program_and_the_home() {
     assert!(ran.stdout.contains("launchctl bootstrap"));
 }
 
-/// Whether systemd takes the unit as it is.
+/// Checks that systemd accepts the unit.
 #[test]
 fn systemd_understands_the_unit() {
     let user = user();
@@ -114,7 +114,7 @@ fn systemd_understands_the_unit() {
 }
 
 fn verify(unit: &Path, runtime: &Path) -> Result<std::process::Output, String> {
-    // `--man=no`: the pages are installed by whoever packages this.
+    // `--man=no`, because installing the man pages is the packager's job.
     let output = Command::new("systemd-analyze")
         .args(["verify", "--user", "--man=no"])
         .arg(unit)

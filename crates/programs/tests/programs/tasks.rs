@@ -1,4 +1,4 @@
-//! Tasks from the terminal: asking, listing, looking, saying more, giving up.
+//! Tests the task commands: requesting, listing, showing, replying and canceling.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -138,8 +138,8 @@ fn following_prints_each_change_until_the_end() {
 const OTHER: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAW";
 const START: u64 = 1_767_225_601_000;
 
-/// A daemon that goes away after every look at its tasks. While it was away the first time, the task was completed; the
-/// third time it does not let the mailbox in any more.
+/// Starts a mock daemon that disconnects after every task listing. The task completes during the
+/// first disconnect. The third time, the daemon refuses the mailbox.
 fn daemon_that_goes_away() -> FakeDaemon {
     let at = |mut task: Value, id: &str, at: u64| {
         task["id"] = json!(id);
@@ -196,7 +196,7 @@ fn a_list_that_is_followed_prints_each_change_once_and_goes_on_when_the_daemon_w
     let ran = with(&daemon, &args);
     assert_eq!(ran.status, 5, "{ran:?}");
     let rows: Vec<Vec<&str>> = ran.stdout.lines().map(|row| row.split('\t').collect()).collect();
-    // A task that was shown is followed out of the states that were asked for.
+    // A task that was shown is still followed after it leaves the requested states.
     let states: Vec<&str> = rows.iter().map(|row| row[1]).collect();
     assert_eq!(states, ["submitted", "working", "completed"], "{}", ran.stdout);
     assert!(rows.iter().all(|row| row[0] == ULID && row[4] == "find[U+001B][2J it"), "{rows:?}");

@@ -1,4 +1,4 @@
-//! Founding, inviting, joining and administering, against a scripted daemon.
+//! Tests creating, inviting to, joining and administering a team, against a scripted daemon.
 
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::code::Code;
@@ -73,7 +73,7 @@ fn founding_says_what_to_do_next() {
         ],
     );
     insta::assert_snapshot!("founding_says_what_to_do_next", ran.transcript(daemon.home()));
-    // Without a label the host's name is made one, whatever it is.
+    // Without a label, one is derived from the hostname, whatever that is.
     let ran = with(
         &daemon,
         &[
@@ -117,7 +117,7 @@ fn a_ticket_is_printed_once_on_stdout_alone() {
     assert_eq!((ran.json()["ticket"].as_str(), ran.stderr.as_str()), (Some(TICKET), ""));
     let ran = with(&daemon, &["team", "invite", "bob", "-q"]);
     assert_eq!(ran.stderr, "");
-    // A second Bob would be taken for the first.
+    // Warn about a second Bob, who would be treated as the same person.
     for (person, is_known) in [("bob", true), ("dave", false)] {
         let ran = with(&daemon, &["team", "invite", person]);
         assert_eq!(ran.stderr.contains("already in the team"), is_known, "{}", ran.stderr);
@@ -208,7 +208,7 @@ fn a_person_is_removed_with_everything() {
     let ran = with(&daemon, &["team", "remove", "bob", "--yes"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "removed bob@laptop\n"));
     assert_eq!(last(&daemon, "team.remove"), Some(json!({"machine": BOB})));
-    // Whoever has not joined yet must not do so any more.
+    // Removing a person who has not joined yet revokes their invite.
     let ran = with(&daemon, &["team", "remove", "carol", "--yes", "--json"]);
     assert_eq!(ran.json(), json!({"removed": [], "revoked": [ULID]}));
     assert_eq!(last(&daemon, "team.revoke"), Some(json!({"inviteId": ULID})));

@@ -19,13 +19,13 @@ use crate::run::{clean, messaging};
 const PATIENCE: Duration = Duration::from_secs(60);
 const TICKET: &str = "messaging1.eyJzZWNyZXQiOiJ4In0";
 
-/// A command at a terminal of 80 columns: when the screen shows a question, its answer is typed.
+/// Runs a command in an 80-column terminal, and types `answer` when the screen shows `question`.
 pub(crate) fn typed(command: Command, question: &str, answer: &str) -> (String, Option<i32>) {
     let steps: &[(&str, &str)] = if question.is_empty() { &[] } else { &[(question, answer)] };
     played(command, steps)
 }
 
-/// The same with several steps: what is typed once the screen shows something new.
+/// Runs a command in a terminal, typing each step's input once the screen shows its text.
 pub(crate) fn played(mut command: Command, steps: &[(&str, &str)]) -> (String, Option<i32>) {
     let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
     grantpt(&terminal).unwrap();
@@ -39,14 +39,14 @@ pub(crate) fn played(mut command: Command, steps: &[(&str, &str)]) -> (String, O
         .stdout(Stdio::from(screen()))
         .stderr(Stdio::from(screen()));
     let child = command.env("TERM", "xterm").spawn().unwrap();
-    // The command's copies are in the child alone now, so the screen ends when the child does.
+    // Only the child now has its side of the terminal open, so the output ends when it exits.
     drop(command);
     let mut terminal = File::from(terminal);
     let mut shown = Vec::new();
     let watch = std::sync::Arc::new(std::sync::Mutex::new(Some(child)));
     let dog = std::sync::Arc::clone(&watch);
     std::thread::spawn(move || {
-        // One that waits for what never comes is ended, so that the test can say what the screen showed.
+        // Kill a command that hangs, so that the test can report the screen.
         std::thread::park_timeout(PATIENCE);
         if let Some(child) = dog.lock().unwrap().as_mut() {
             let _ = child.kill();
@@ -56,7 +56,7 @@ pub(crate) fn played(mut command: Command, steps: &[(&str, &str)]) -> (String, O
     let mut steps = steps.iter();
     let mut step = steps.next();
     let mut chunk = [0; 4_096];
-    // A terminal whose last user is gone answers with an error.
+    // Reading fails once the other side of the terminal is closed.
     while let Ok(read @ 1..) = terminal.read(&mut chunk) {
         shown.extend_from_slice(&chunk[..read]);
         while let Some((awaited, typed)) = step {

@@ -1,12 +1,13 @@
-//! Kills real daemons and a real relay while they work, and says what did not hold.
+//! Kills real daemons and a real relay under load, and reports invariant violations.
 //!
 //! ```text
 //! cargo run --release -p messaging-testkit --bin chaos -- [--rounds N] [--seed N] [--program PATH] [--life all|ACT]
 //! ```
 //!
-//! With `--life` one machine is killed in the middle of an act (rotation, claim, join, snapshot, sweep, upgrade), N times each.
+//! With `--life`, one device is killed in the middle of an operation (rotation, claim, join,
+//! snapshot, sweep, upgrade), N times each.
 //!
-//! The programs are this very executable under other names, unless another one is named.
+//! By default, this executable runs as each of the programs under that program's name.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 

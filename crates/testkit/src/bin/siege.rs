@@ -1,4 +1,4 @@
-//! Does to a relay what an operator fears, and says what did not hold.
+//! Stress-tests a relay and reports invariant violations.
 //!
 //! ```text
 //! cargo run --release -p messaging-testkit --bin siege -- kills [--rounds N] [--seed N]
@@ -55,7 +55,7 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, Problem> {
     ]);
     while let Some(word) = words.next() {
         let number = match word {
-            // Without it all kinds take turns.
+            // Without this option, all kinds run in rotation.
             "--kind" => numbers.entry("--kind").or_default(),
             known => numbers.get_mut(known).ok_or("an unknown word")?,
         };
@@ -92,7 +92,7 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, Problem> {
             report.violations
         }
         "mutants" => {
-            // A panic of the relay's tasks is what is looked for.
+            // This run looks for panics in the relay's tasks, so exit on the first one.
             fatal::exit_on_panic(Logger::stderr(Level::Info), "siege.fatal");
             let time = Duration::from_secs(number("--seconds"));
             let kind = numbers.get("--kind").map(|kind| usize::try_from(*kind)).transpose()?;

@@ -1,11 +1,12 @@
-//! Runs seeds of the World and says what did not hold.
+//! Runs simulation seeds and reports invariant violations.
 //!
 //! ```text
 //! simulate [--seeds N] [--from N]     N seeds (100) from the first one on (0), on every processor
 //! simulate --seed N [--trace]         one seed, with every step
 //! ```
 //!
-//! With `--towns` every seed is a town and its key directory, with `--directory` daemons live in one; `--threads N` leaves processors to others.
+//! With `--towns`, every seed simulates a town and its key directory. With `--directory`, the
+//! daemons run in a key directory. `--threads N` limits the CPUs used.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
@@ -24,7 +25,7 @@ struct Arguments {
     run: Run,
 }
 
-/// What is made of a seed.
+/// A function that runs one seed.
 type Run = fn(u64, Option<fn(&str)>) -> Report;
 
 const USAGE: &str = "usage: simulate [--towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";

@@ -1,4 +1,4 @@
-//! The least program that reads its command line with `clap`: what `calls` holds `messaging status` against.
+//! A minimal `clap` program: the baseline that `calls` compares `messaging status` with.
 #![forbid(unsafe_code)]
 
 fn main() {

@@ -1,4 +1,4 @@
-//! An agent that writes, reads and answers, and starts again wherever its daemon's death left it.
+//! An agent that sends, reads and replies, and resumes after its daemon is killed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -11,29 +11,30 @@ use super::{Orders, PERSONS, SESSION};
 use crate::dice::Dice;
 use crate::programs::{Ipc, Problem};
 
-/// Everything that an agent knows of its own doing, and what it was told.
+/// A record of everything an agent did and received.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
-    /// Which of the two persons.
+    /// The index of the agent's person.
     pub(super) who: usize,
-    /// What was accepted, in the order of the calls.
+    /// The accepted messages, in call order.
     pub(super) sent: Vec<Sent>,
-    /// The stages it was told, in order, by envelope.
+    /// The stages reported for each envelope, in order.
     pub(super) told: BTreeMap<String, Vec<String>>,
     /// How often each incoming message was shown by an event.
     pub(super) shown: BTreeMap<String, u32>,
-    /// What it asked to be marked, before the call was made.
+    /// The messages that the agent asked to mark, recorded before each call.
     pub(super) read: BTreeSet<String>,
     pub(super) handed: BTreeSet<String>,
-    /// The invites that it made: whether each was left open or taken back. One whose fate is not known is not here.
+    /// The invites that the agent created, and whether each is open or revoked. Invites with an
+    /// unknown outcome are omitted.
     pub(super) invites: BTreeMap<String, Invite>,
-    /// What went wrong in a way that no death explains.
+    /// Failures that a killed process cannot explain.
     pub(super) violations: Vec<String>,
     pub(super) hang_ups: u32,
     pub(super) lost_answers: u32,
 }
 
-/// What became of an invite, in the admin's eyes.
+/// The state of an invite, as the admin knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Invite {
     Open,
@@ -48,28 +49,28 @@ pub(super) struct Sent {
     pub(super) reply_to: Option<String>,
 }
 
-/// An agent at work.
+/// A running agent.
 pub(super) struct Agent {
     home: PathBuf,
     dice: Dice,
     ledger: Ledger,
-    /// Incoming messages that nothing was decided about.
+    /// Incoming messages that are not handled yet.
     fresh: Vec<String>,
-    /// What the next messages answer.
+    /// The IDs that the next messages reply to.
     answers: Vec<String>,
-    /// A message whose acceptance is not known yet. It is sent again, word for word.
+    /// A message that is not yet known to be accepted. It is resent unchanged.
     draft: Option<Draft>,
 }
 
 struct Draft {
     text: String,
     reply_to: Option<String>,
-    /// It was sent before, and no answer came.
+    /// Whether an earlier attempt got no response.
     again: bool,
 }
 
-/// How the one session of a person is registered. Sessions of terminals are no agents to the loop guard, which would end
-/// this conversation after thirty messages.
+/// Returns the registration of a person's only session. It is a terminal session, because the loop
+/// guard would stop a conversation between agents after thirty messages.
 pub(super) fn registration(who: usize) -> Value {
     let key = format!("a-key-that-outlives-its-client-{who}");
     json!({"key": key, "agent": "cli", "name": SESSION})
@@ -91,9 +92,9 @@ impl Agent {
         }
     }
 
-    /// Works until it has sent what it should and is told to end.
+    /// Runs until the agent has sent all its messages and is ordered to stop.
     ///
-    /// Errors: its daemon refuses what it must not refuse.
+    /// Errors: the daemon refused a call that must succeed.
     pub(super) fn work(mut self, orders: &Orders) -> Result<Ledger, Problem> {
         while !self.is_done(orders) {
             match self.connect() {
@@ -105,7 +106,7 @@ impl Agent {
                         }
                     }
                 }
-                // Its daemon is dead, or starts.
+                // The daemon is down or still starting.
                 Ok(None) | Err(_) => std::thread::sleep(Duration::from_millis(3)),
             }
         }
@@ -121,7 +122,7 @@ impl Agent {
         self.draft.is_some() || self.ledger.sent.len() < orders.to_send.load(Ordering::Relaxed)
     }
 
-    /// Registers again, and looks at what came while nobody listened.
+    /// Registers again and fetches the messages that arrived while disconnected.
     fn connect(&mut self) -> Result<Option<Ipc>, Problem> {
         let Some(mut ipc) = Ipc::connect(&self.home)? else { return Ok(None) };
         let who = self.ledger.who;
@@ -146,7 +147,7 @@ impl Agent {
         }
     }
 
-    /// One thing after the other; an error means that the connection ended.
+    /// Performs the next action. An error means that the connection closed.
     fn step(&mut self, ipc: &mut Ipc, orders: &Orders) -> Result<(), Problem> {
         if self.must_send(orders) {
             self.send(ipc)?;
@@ -185,7 +186,7 @@ impl Agent {
         draft.again = true;
         let text = draft.text.clone();
         let reply_to = draft.reply_to.clone();
-        // Until there is an answer, this is what is sent next, whatever happens.
+        // Keep the draft, so that it is resent until a response arrives.
         self.draft = Some(draft);
         let Some(result) = self.call(ipc, "msg.send", &params)? else { return Ok(()) };
         self.draft = None;
@@ -194,7 +195,7 @@ impl Agent {
         Ok(())
     }
 
-    /// Reads a message, says that it has it, or leaves it.
+    /// Randomly marks a message as read, marks it as handed over, or ignores it.
     fn decide(&mut self, ipc: &mut Ipc, id: &str) -> Result<(), Problem> {
         let key = key(self.ledger.who);
         match self.dice.below(4) {
@@ -215,7 +216,7 @@ impl Agent {
         Ok(())
     }
 
-    /// Makes an invite, or takes one back.
+    /// Creates or revokes an invite.
     fn govern(&mut self, ipc: &mut Ipc) -> Result<(), Problem> {
         let open = self.ledger.invites.iter().find(|(_, invite)| **invite == Invite::Open);
         let open = open.map(|(id, _)| id.clone()).filter(|_| self.dice.chance(40));
@@ -223,7 +224,7 @@ impl Agent {
             Some(id) => ("team.revoke", json!({"inviteId": id})),
             None => ("team.invite", json!({"person": "carol"})),
         };
-        // Until there is an answer, nobody knows.
+        // The invite's state is unknown until the response arrives.
         let known = open.as_ref().and_then(|id| self.ledger.invites.remove_entry(id));
         match ipc.call(method, &params)? {
             Ok(result) => {
@@ -231,7 +232,7 @@ impl Agent {
                 let fate = if open.is_some() { Invite::Revoked } else { Invite::Open };
                 self.ledger.invites.insert(open.unwrap_or_else(made), fate);
             }
-            // The relay is dead: the entry may have arrived all the same.
+            // The relay is down, but it may have received the entry.
             Err(refused) if refused.code == "relay_unavailable" => {}
             Err(refused) => {
                 self.ledger.invites.extend(known);
@@ -256,7 +257,8 @@ impl Agent {
         }
     }
 
-    /// A call that the daemon must not refuse; `None` when it does, while it stops or its store fails.
+    /// Makes a call that must succeed. Returns `None` if the daemon refuses it because it is
+    /// stopping or its store is failing.
     fn call(
         &mut self,
         ipc: &mut Ipc,

@@ -1,8 +1,9 @@
-//! One machine, killed in the middle of what happens once in its life: it always opens again, and is whole.
+//! Kills a device during rare lifecycle operations, and checks that it always restarts intact.
 //! Spec: §4 "Encryption-key rotation", §8.2 "Admitting a machine", "Backups", §8.8, §3, §8.5
 //!
-//! Each round begins one act, kills at a random moment, looks at the store as it lies there, starts again, and brings the act
-//! to its end. A mail to the machine and one from it show that it is who it was.
+//! Each round starts one operation, kills the daemon at a random moment, checks the store on disk,
+//! restarts the daemon and completes the operation. A message in each direction then proves that
+//! the device kept its identity.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -18,29 +19,29 @@ use sha2::{Digest as _, Sha256};
 use crate::dice::Dice;
 use crate::programs::{Daemon, Ipc, PATIENCE, Problem, Process, Relay, until};
 
-/// What is under way when the machine is killed.
+/// The operation in progress when the device is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Act {
-    /// Its encryption key is replaced.
+    /// Rotating the encryption key.
     Rotation,
-    /// It claims the place that an admin gave to its keys.
+    /// Claiming the roster entry that an admin added for the device's keys.
     Claim,
-    /// It joins by an invite.
+    /// Joining with an invite.
     Join,
-    /// Its home is copied.
+    /// Backing up the home.
     Snapshot,
-    /// Old rows are deleted.
+    /// Deleting old rows.
     Sweep,
-    /// Another release of the daemon takes over.
+    /// Switching to another version of the daemon.
     Upgrade,
 }
 
 impl Act {
-    /// Each of them.
+    /// All operations.
     pub const ALL: [Self; 6] =
         [Self::Rotation, Self::Claim, Self::Join, Self::Snapshot, Self::Sweep, Self::Upgrade];
 
-    /// Its name on the command line.
+    /// Returns the name used on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -53,7 +54,7 @@ impl Act {
         }
     }
 
-    /// The latest moment of the first kill, µs after the act began: about as long as it takes.
+    /// Returns the maximum delay of the first kill, in µs: roughly the operation's duration.
     const fn span_us(self) -> u64 {
         match self {
             Self::Rotation | Self::Join => 60_000,
@@ -65,29 +66,29 @@ impl Act {
     }
 }
 
-/// What is to be run.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The executable that can be all programs.
+    /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder with a short path.
     pub folder: PathBuf,
-    /// Kills in each act.
+    /// The number of kills per operation.
     pub rounds: u32,
-    /// When, and which act how far.
+    /// The seed that chooses when each kill happens.
     pub seed: u64,
 }
 
-/// What the rounds of one act came to.
+/// The results for one operation.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// The act.
+    /// The operation.
     pub act: Act,
-    /// How often it was killed.
+    /// The number of kills.
     pub kills: u32,
-    /// How often the act had its effect before the kill, or in spite of it.
+    /// The number of rounds in which the operation took effect, before or despite the kill.
     pub done: u32,
-    /// How long it took.
+    /// The total duration.
     pub took: Duration,
 }
 
@@ -103,9 +104,9 @@ impl fmt::Display for Report {
     }
 }
 
-/// Runs every round of one act.
+/// Runs all rounds of one operation.
 ///
-/// Errors: a home that did not open or was not whole, in words; something that could not be started.
+/// Errors: a home failed to open or was corrupt, or a process failed to start.
 pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
     let began = Instant::now();
     let mut dice = Dice::stream(plan.seed, act as u64);
@@ -113,7 +114,8 @@ pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
     let mut house = None;
     let mut span = act.span_us();
     for round in 0..plan.rounds {
-        // A machine keeps sixteen replaced keys, and no week passes here; nobody needs a team of hundreds either.
+        // Start afresh periodically: a device keeps only sixteen replaced keys, the test is too
+        // short for their week to expire, and the team should stay small.
         if round % ROUNDS_A_HOUSE == 0 {
             drop(house.take());
         }
@@ -132,21 +134,22 @@ pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
         })?;
         report.kills += 1;
         report.done += u32::from(done);
-        // How long an act takes is the machine's: half of the kills are to come in its middle, half behind it.
+        // The duration depends on the host, so adapt the span until half of the kills land during
+        // the operation and half after it.
         span = if done { span * 4 / 5 } else { span * 5 / 4 }.clamp(1_000, 5_000_000);
     }
     report.took = began.elapsed();
     Ok(report)
 }
 
-/// A relay, an admin who lives on, and the machine that is killed.
+/// A relay, an admin that is never killed, and the victim device.
 struct House {
     executable: PathBuf,
     folder: PathBuf,
     relay: Relay,
     admin: Daemon,
     victim: Daemon,
-    /// Mail that was sent to the machine so far, in this house.
+    /// The number of messages sent to the victim in this setup.
     mails: u32,
 }
 
@@ -174,7 +177,7 @@ impl House {
         Ok(house)
     }
 
-    /// One round. Whether the act had its effect without being begun again.
+    /// Runs one round. Returns whether the operation took effect without a retry.
     fn round(&mut self, act: Act, round: u32, moment: Duration) -> Result<bool, Problem> {
         match act {
             Act::Rotation => self.rotation(moment),
@@ -193,7 +196,8 @@ impl House {
         kill_after(&mut self.victim, moment)?;
         self.victim.start_again()?;
         linked(&self.victim)?;
-        // A key that was begun is published; one that was not on the disk never was.
+        // A pending key that reached the disk gets published. Otherwise the rotation never
+        // happened.
         until("the new key, or none", PATIENCE, || {
             let held = std::fs::read_to_string(self.victim.home().join("identity.json"))?;
             Ok((!held.contains("pending")).then_some(()))
@@ -203,7 +207,7 @@ impl House {
         Ok(done)
     }
 
-    /// A machine that is new in this round gets its place, by a claim or by an invite.
+    /// Adds a new device to the team, by a claim or by an invite.
     fn newcomer(&mut self, round: u32, moment: Duration, claims: bool) -> Result<bool, Problem> {
         let label = format!("m{round}");
         let mut daemon = Daemon::start(&self.executable, &self.folder.join(format!("n{round}")))?;
@@ -231,7 +235,7 @@ impl House {
             if call(&daemon, "daemon.status", &json!({}))?.get("identity").is_some() {
                 return Ok(Some(()));
             }
-            // What is under way refuses a second one, and ends by itself.
+            // An attempt in progress refuses a second one and finishes on its own.
             began_again |= daemon.ipc()?.call(method, &params)?.is_ok();
             Ok(None)
         })?;
@@ -258,14 +262,14 @@ impl House {
         let folder = self.victim.home().join("run/snapshot");
         let done = folder.exists();
         if done {
-            whole_copy(&folder)?;
+            check_backup_complete(&folder)?;
         }
         self.victim.start_again()?;
         if folder.exists() || folder.with_extension("new").exists() {
             return Err("a copy outlived its daemon".into());
         }
         call(&self.victim, "daemon.snapshot", &json!({}))?;
-        whole_copy(&folder)?;
+        check_backup_complete(&folder)?;
         call(&self.victim, "daemon.snapshot", &json!({"done": true}))?;
         self.both_ways()?;
         Ok(done)
@@ -293,15 +297,15 @@ impl House {
         thread::sleep(moment);
         restart.kill()?;
         restart.wait()?;
-        // Whichever daemon has the home now is killed too: it is the old one of this house, or the one that it started.
-        // The old one may be stopping, and hang up instead of answering.
+        // Also kill the daemon that now owns the home: either the old one or the successor it
+        // started. The old one may be stopping and disconnect without responding.
         let status = Ipc::connect(&home)?
             .and_then(|mut ipc| answered(&mut ipc, "daemon.status", &json!({})).ok());
         let done = status.is_some_and(|status| status["version"] != "0.0.9");
         kill_locked(&home)?;
-        whole_store(&home)?;
+        check_store_integrity(&home)?;
         until("the home for itself", PATIENCE, || {
-            // One that the command had only just begun to start may come in between; it is killed like the others.
+            // A daemon that the command was just starting may take the home first. Kill it too.
             let started = self.victim.start_again().is_ok();
             let own = self.victim.process().map(|process| process.pid()).ok();
             if started && own.is_some() && own == locked(&home) {
@@ -314,14 +318,14 @@ impl House {
         Ok(done)
     }
 
-    /// `messaging daemon restart` on the machine's home.
+    /// Spawns `messaging daemon restart` on the victim's home.
     fn restart(&self) -> Result<Child, Problem> {
         let mut command = Process::command(&self.executable, "messaging");
         command.arg("--home").arg(self.victim.home()).args(["daemon", "restart"]);
         Ok(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?)
     }
 
-    /// Writes many rows into the machine's store while its daemon is down.
+    /// Inserts many rows into the victim's store while its daemon is stopped.
     fn fill(&mut self, insert: &str, rows: u32) -> Result<(), Problem> {
         self.victim.stop()?;
         let store = Store::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
@@ -334,14 +338,14 @@ impl House {
         self.victim.start_again()
     }
 
-    /// A number out of the machine's store, its daemon running or not.
+    /// Queries one number from the victim's store, whether or not its daemon is running.
     fn rows(&self, sql: &str) -> Result<i64, Problem> {
         let store = Store::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
             .map_err(|error| error.to_string())?;
         Ok(store.view().row(sql, (), |row| row.get(0))?.unwrap_or_default())
     }
 
-    /// Mail to the machine and from it arrives, and no alarm stands.
+    /// Checks that mail to and from the victim arrives and that no alarm is raised.
     fn both_ways(&mut self) -> Result<(), Problem> {
         whole_alarms(&self.victim)?;
         linked(&self.victim)?;
@@ -380,46 +384,46 @@ impl House {
 
 impl Drop for House {
     fn drop(&mut self) {
-        // What does not stop is killed with its value.
+        // A process that fails to stop is killed on drop.
         let _ = self.relay.stop();
     }
 }
 
 fn kill_after(daemon: &mut Daemon, moment: Duration) -> Result<(), Problem> {
-    // No wait for anything: the moment itself is drawn.
+    // This sleep only randomizes the moment of the kill.
     thread::sleep(moment);
     daemon.kill()?;
-    whole_store(daemon.home())
+    check_store_integrity(daemon.home())
 }
 
-/// The process that the lock of a home names.
+/// Returns the PID in a home's lock file.
 fn locked(home: &Path) -> Option<u32> {
     std::fs::read_to_string(home.join("run/messagingd.lock")).ok()?.trim().parse().ok()
 }
 
-/// Kills the process that the lock of a home names, and any that takes its place, until none answers. They are ours: nobody
-/// else knows the home.
+/// Kills the process named in a home's lock file, and any successor, until no daemon responds.
+/// These processes are ours, because only this test knows the home.
 fn kill_locked(home: &Path) -> Result<(), Problem> {
     until("the end of the home's daemon", PATIENCE, || {
         let pid = locked(home).and_then(|pid| i32::try_from(pid).ok());
         if let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) {
-            // One that had ended by itself is gone.
+            // Ignore the error: the process may have exited already.
             let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
         }
         Ok(Ipc::connect(home)?.is_none().then_some(()))
     })
 }
 
-/// The store as it lies there: every page is as it was written.
-fn whole_store(home: &Path) -> Result<(), Problem> {
+/// Checks the integrity of every page of the store on disk.
+fn check_store_integrity(home: &Path) -> Result<(), Problem> {
     match Store::is_sound(&home.join("messaging.db"), &LAYOUT) {
         Ok(true) => Ok(()),
         other => Err(format!("the store after the kill: {other:?}").into()),
     }
 }
 
-/// A copy that has its name is whole.
-fn whole_copy(folder: &Path) -> Result<(), Problem> {
+/// Checks that a backup under its final name is complete.
+fn check_backup_complete(folder: &Path) -> Result<(), Problem> {
     let manifest: Value = serde_json::from_slice(&std::fs::read(folder.join("manifest.json"))?)?;
     let files = manifest["files"].as_array().ok_or("a manifest without files")?;
     for file in files {
@@ -430,7 +434,7 @@ fn whole_copy(folder: &Path) -> Result<(), Problem> {
             return Err("a copy is not what its manifest says".into());
         }
     }
-    whole_store(folder)
+    check_store_integrity(folder)
 }
 
 fn whole_alarms(daemon: &Daemon) -> Result<(), Problem> {

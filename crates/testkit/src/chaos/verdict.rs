@@ -1,4 +1,4 @@
-//! What must hold when everything is up again and nothing is under way.
+//! The invariants checked after all processes are back up and idle.
 //! Spec: §8.4
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,18 +17,19 @@ pub(super) struct Side {
     ipc: Ipc,
 }
 
-/// What a daemon says of a message that it took.
+/// A received message, as its daemon reports it.
 struct Item {
     at: u64,
     stage: Stage,
     text: String,
 }
 
-/// What a daemon says of a message that it sent: each stage, and when it was reached.
+/// The stages of a sent message and their timestamps, as its daemon reports them.
 type History = Vec<(Stage, u64)>;
 
-/// The longest that an envelope may need to arrive: a machine takes sixty a minute of another, the relay offers what was
-/// not taken again within a minute, and receipts wait for the relay's budget.
+/// The longest that an envelope may take to arrive. A device accepts sixty per minute from another,
+/// the relay redelivers unaccepted envelopes within a minute, and receipts wait for the relay's
+/// rate limit.
 const ARRIVAL: Duration = Duration::from_secs(300);
 
 impl Side {
@@ -38,7 +39,7 @@ impl Side {
         Ok(Self { ledger, ipc })
     }
 
-    /// Everything in the inbox, by envelope, in the order of arrival.
+    /// Returns all inbox items with their envelope IDs, in arrival order.
     fn inbox(&mut self) -> Result<Vec<(String, Item)>, Problem> {
         let mut items = Vec::new();
         let mut before = Value::Null;
@@ -76,7 +77,7 @@ impl Item {
     }
 }
 
-/// Waits until everything has come as far as it can, then looks whether what stands there is true.
+/// Waits until all deliveries have settled, then verifies the stored state.
 pub(super) fn settle(mut sides: Vec<Side>) -> Result<Report, Problem> {
     let mut violations = Vec::new();
     for (from, to) in [(0, 1), (1, 0)] {
@@ -103,7 +104,7 @@ pub(super) fn settle(mut sides: Vec<Side>) -> Result<Report, Problem> {
     Ok(report)
 }
 
-/// Whether the sender knows of every message what it will ever know.
+/// Whether the sender has seen the final stage of every message.
 fn arrived(sides: &mut [Side], from: usize, to: usize) -> Result<Option<()>, Problem> {
     let inbox: BTreeMap<_, _> = sides[to].inbox()?.into_iter().collect();
     let answered: BTreeSet<_> =
@@ -120,7 +121,8 @@ fn arrived(sides: &mut [Side], from: usize, to: usize) -> Result<Option<()>, Pro
     Ok(Some(()))
 }
 
-/// Both have the same roster, and it holds what the admin was told.
+/// Checks that both sides have the same roster, and that it matches the responses the admin
+/// received.
 fn agree(sides: &mut [Side], violations: &mut Vec<String>) -> Result<(), Problem> {
     let same = until("one roster", ARRIVAL, || {
         let mut rosters = Vec::new();
@@ -182,7 +184,7 @@ fn judge(
     Ok(())
 }
 
-/// Nothing lost, nothing twice, nothing else, and in the order in which it was written.
+/// Checks that the inbox contains exactly the accepted messages, each once and in send order.
 fn accepted_is_there_once(sent: &[Sent], inbox: &[(String, Item)], say: &mut impl FnMut(String)) {
     let written: Vec<_> = sent.iter().map(|sent| (&sent.id, &sent.text)).collect();
     let stored: Vec<_> = inbox.iter().map(|(id, item)| (id, &item.text)).collect();
@@ -212,7 +214,7 @@ fn stages_only_rise(id: &str, history: &History, told: &[String], say: &mut impl
     }
     let stored: Vec<_> = history.iter().map(|(stage, _)| stage.as_str()).collect();
     let mut left = stored.iter();
-    // Each one that was told is stored, in the same order.
+    // Every reported stage must be stored, in the same order.
     if !told.iter().all(|stage| left.any(|stored| stored == stage)) {
         say(format!("{id} was told {told:?}, and {stored:?} stands there"));
     }
@@ -282,7 +284,8 @@ mod tests {
             said(|mut say| accepted_is_there_once(&written, &inbox, &mut say)).len()
         };
         assert_eq!(check(&[("1", "a"), ("2", "b")]), 0);
-        // The order alone; a loss and the order; twice and the order, and another envelope; a stranger and the order.
+        // Expected violations: order; loss and order; duplicate, order and unknown envelope;
+        // unknown envelope and order.
         assert_eq!(check(&[("2", "b"), ("1", "a")]), 1);
         assert_eq!(check(&[("2", "b")]), 2);
         assert_eq!(check(&[("1", "a"), ("2", "b"), ("3", "b")]), 3);

@@ -1,4 +1,4 @@
-//! What befalls one machine in the middle of its life, what must hold then, and the remedy.
+//! The incident that hits one device mid-run, the checks that follow it, and the recovery.
 //! Spec: §4, §8.9
 
 use super::{DAY, HOUR, Life, MINUTE};
@@ -6,28 +6,28 @@ use crate::dice::Dice;
 use crate::world::Party;
 use serde_json::{Value, json};
 
-/// What befalls a machine.
+/// The kind of incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// Nothing but the calendar.
+    /// No incident. Only time passes.
     Nothing,
-    /// An admin removes it.
+    /// An admin removes the device.
     Removal,
-    /// Its home comes back from a copy.
+    /// The home is restored from a backup.
     Restore,
-    /// Its keys alone come back from a copy.
+    /// Only the keys are restored from a backup.
     OldKeys,
-    /// Its keys are gone.
+    /// The keys are lost.
     NoKeys,
-    /// Its home runs twice.
+    /// Two instances of the home run at once.
     Twin,
-    /// Its clock is wrong, or the relay's.
+    /// The device's or the relay's clock is wrong.
     Clock { relay: bool, by: i64 },
-    /// An admin replaces its key.
+    /// An admin replaces the device's key.
     AdminRekey,
 }
 
-/// What befalls whom, and what it was before.
+/// The incident and the devices that it affects.
 pub(super) struct Fate {
     kind: Kind,
     victim: usize,
@@ -61,12 +61,12 @@ impl Fate {
 }
 
 impl Life {
-    /// Which machine's home a seat runs from: a twin's is the other's.
+    /// Returns the device whose home a seat runs from. A duplicate instance uses the victim's.
     pub(super) fn home_of(&self, seat: usize) -> usize {
         if self.fate.twin == Some(seat) { self.fate.victim } else { seat }
     }
 
-    /// It happens, while nobody is up.
+    /// Applies the incident while all daemons are down.
     pub(super) fn befall(&mut self) {
         let victim = self.fate.victim;
         match self.fate.kind {
@@ -100,7 +100,8 @@ impl Life {
             Kind::Clock { relay, by } => {
                 let party = if relay { Party::Relay } else { Party::Daemon(victim) };
                 self.world.set_clock(party, by);
-                // A device's wrong clock loses no mail (§5). The relay's decides what has expired.
+                // A wrong clock on a device loses no mail (§5), but the relay's clock decides what
+                // has expired.
                 if relay {
                     self.letters.excuse(None);
                 }
@@ -122,7 +123,7 @@ impl Life {
         self.see_alarm(victim);
     }
 
-    /// Whose home raises an alarm is owed nothing.
+    /// Waives the delivery guarantee for a device that raises the `restored` alarm.
     fn see_alarm(&mut self, seat: usize) {
         let machine =
             self.seats.get(seat).and_then(|held| held.machine.clone()).unwrap_or_default();
@@ -132,7 +133,7 @@ impl Life {
         }
     }
 
-    /// An admin's machine comes up for as long as it takes to do something.
+    /// Starts an admin's device just long enough to run `act`.
     fn with_host(&mut self, act: impl FnOnce(&mut Self, usize)) {
         self.wake(0);
         self.pass(MINUTE);
@@ -155,7 +156,8 @@ impl Life {
         }
     }
 
-    /// A second copy of a home runs beside it for some hours: the two do not fight for ever, and nothing is lost.
+    /// Runs a duplicate of a home for some hours. The two must not displace each other forever, and
+    /// nothing may be lost.
     fn double(&mut self, victim: usize) {
         let label = self.seats.get(victim).map(|held| held.label.clone()).unwrap_or_default();
         let machine = self.seats.get(victim).and_then(|held| held.machine.clone());
@@ -190,16 +192,17 @@ impl Life {
             }
         }
         self.look();
-        // One try in twenty minutes for each, and the war before.
+        // Allow each copy one attempt per twenty minutes, plus the initial burst of reconnects.
         let dialled = dials(self) - before;
         if dialled > 40 {
             self.violation(format!("two copies of a home dialled {dialled} times in three hours"));
         }
-        // The remedy: one of them ends for good.
+        // Recover by stopping one copy permanently.
         self.close();
         self.gone.insert(twin);
         self.letters.excuse(Some(twin));
-        // What one of the two took off the relay and had no time to tell about, the other may have refused.
+        // One copy may have refused an envelope that the other fetched from the relay but had no
+        // time to report.
         self.letters.excuse(Some(victim));
     }
 
@@ -214,7 +217,7 @@ impl Life {
         }
     }
 
-    /// A sitting later the person does what the alarm asks for.
+    /// Performs the recovery that the alarm asks for, one sitting later.
     pub(super) fn remedy(&mut self) {
         let victim = self.fate.victim;
         match self.fate.kind {
@@ -252,7 +255,7 @@ impl Life {
         }
     }
 
-    /// The machine gets new keys and a new place; the old one goes.
+    /// Gives the device new keys and a new roster entry, and removes the old one.
     fn replace(&mut self, seat: usize) {
         if self.seats.get(seat).is_some_and(|held| held.is_in) {
             self.remove(seat);
@@ -267,7 +270,7 @@ impl Life {
         self.close();
     }
 
-    /// A key is replaced by hand: a home with an alarm refuses.
+    /// Rotates a key manually. A home with an alarm must refuse.
     pub(super) fn rotate(&mut self, seat: usize) {
         let machine =
             self.seats.get(seat).and_then(|held| held.machine.clone()).unwrap_or_default();
@@ -315,7 +318,7 @@ impl Life {
         self.violation(format!("machine {seat} cannot replace its key"));
     }
 
-    /// What a machine says about itself is so, once it is connected.
+    /// Checks that a connected device reports the expected alarm.
     pub(super) fn check_alarm(&mut self, seat: usize) {
         let Some(held) = self.seats.get(seat).filter(|held| held.is_in) else { return };
         let machine = held.machine.clone().unwrap_or_default();
@@ -335,7 +338,7 @@ impl Life {
         }
     }
 
-    /// Everything is well again: whoever is in the team hears from everybody else.
+    /// Checks that after recovery every team member receives mail from every other.
     pub(super) fn recover(&mut self) {
         self.look();
         self.verify_letters();
@@ -348,7 +351,8 @@ impl Life {
             self.wake(*seat);
         }
         self.pass(3 * MINUTE);
-        // Whoever was away for long may only now see that it runs from an older copy.
+        // A device that was offline for long may only now detect that it was restored from a
+        // backup.
         let is_well = |life: &Self, seat: usize| {
             let machine = life.seats.get(seat).and_then(|held| held.machine.clone());
             life.world.alarm_of(seat, &machine.unwrap_or_default()).is_none()

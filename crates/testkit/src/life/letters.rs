@@ -1,4 +1,4 @@
-//! What agents wrote, and what must have arrived.
+//! Tracks the messages that agents sent, and which of them must arrive.
 
 use super::sitting::key_of;
 use super::{DAY, HOUR, Life};
@@ -6,7 +6,7 @@ use crate::agenda::At;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// Everything that was written, and every sitting.
+/// All sent messages and all sittings.
 #[derive(Debug, Default)]
 pub(super) struct Letters {
     all: Vec<Letter>,
@@ -21,7 +21,7 @@ struct Letter {
     to: usize,
     at: At,
     id: String,
-    /// Something befell its way: it need not arrive.
+    /// Whether an incident affected the message, so that it need not arrive.
     excused: bool,
 }
 
@@ -32,7 +32,7 @@ struct Sitting {
 }
 
 impl Letters {
-    /// A sitting ended, at which these machines were.
+    /// Records the end of a sitting and the devices that took part.
     pub(super) fn sat(&mut self, end: At, here: &[usize]) {
         self.sittings.push(Sitting { end, here: here.to_vec() });
     }
@@ -42,13 +42,14 @@ impl Letters {
         self.arrived.contains(token)
     }
 
-    /// How many were promised, and how many of them arrived.
+    /// Returns the number of accepted messages and how many of them arrived.
     pub(super) fn counts(&self) -> (usize, usize) {
         let arrived = self.all.iter().filter(|letter| self.arrived.contains(&letter.token));
         (self.all.len(), arrived.count())
     }
 
-    /// What is under way to or from a machine, or between all of them, need not arrive.
+    /// Waives delivery of the in-flight messages to or from `machine`, or of all of them for
+    /// `None`.
     pub(super) fn excuse(&mut self, machine: Option<usize>) {
         for letter in &mut self.all {
             let is_its =
@@ -59,8 +60,8 @@ impl Letters {
         }
     }
 
-    /// Letters that had every chance to arrive, and did not: both ends were there twice while it lived, the recipient also
-    /// after the sender had been there again.
+    /// Returns the messages that should have arrived but did not. Both ends were online twice
+    /// before expiry, and the recipient was online after the sender's second time.
     fn lost(&self) -> Vec<&Letter> {
         let is_lost = |letter: &&Letter| {
             if letter.excused || self.arrived.contains(&letter.token) {
@@ -86,7 +87,7 @@ impl Letters {
 }
 
 impl Life {
-    /// An agent writes to another machine's.
+    /// Sends a message from this device's agent to the agent of a random other device.
     pub(super) fn write_to_somebody(&mut self, seat: usize) {
         let others: Vec<usize> = (0..self.seats.len())
             .filter(|other| {
@@ -100,7 +101,7 @@ impl Life {
         }
     }
 
-    /// Writes a letter. Returns whether it was promised.
+    /// Sends a message. Returns whether the daemon accepted it.
     pub(super) fn write(&mut self, seat: usize, to: usize) -> bool {
         let Some(agent) = self.seats.get(seat).and_then(|held| held.agent) else { return false };
         let Some(label) = self.seats.get(to).map(|held| held.label.clone()) else { return false };
@@ -144,7 +145,7 @@ impl Life {
         }
     }
 
-    /// Notes what is in the inboxes.
+    /// Records which messages are in the inboxes.
     pub(super) fn look(&mut self) {
         for daemon in self.world.daemons() {
             let Some(rows) = daemon.rows() else { continue };
@@ -157,7 +158,7 @@ impl Life {
         }
     }
 
-    /// Nothing that had to survive is lost, and nothing was refused that could be opened.
+    /// Checks that no required message was lost and that no decryptable message was refused.
     pub(super) fn verify_letters(&mut self) {
         let mut found = Vec::new();
         for letter in self.letters.lost() {

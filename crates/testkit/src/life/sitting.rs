@@ -1,4 +1,4 @@
-//! One sitting: machines come up, agents write, connections break, and everybody goes away again.
+//! One sitting: devices start, agents send messages, connections break, and all devices stop again.
 
 use super::{DAY, HOUR, Life, MINUTE, Seat};
 use crate::world::{Crash, Party, RELAY_URL};
@@ -6,7 +6,7 @@ use messaging_daemon_engine::Tier;
 use serde_json::json;
 
 impl Life {
-    /// The team: one person, and their machines.
+    /// Creates the team: one person with several devices.
     pub(super) fn found(&mut self) {
         self.world.watch.copies = true;
         let machines = self.dice.between(3, 4);
@@ -30,7 +30,8 @@ impl Life {
         for seat in 1..self.seats.len() {
             self.join(seat);
         }
-        // Only who is an admin can remove, and the first may be the one that is lost.
+        // Add a second admin: only admins can remove devices, and the first may be the one that is
+        // lost.
         if let Some(second) = self.seats.get(1).and_then(|held| held.machine.clone()) {
             let role = json!({ "machine": second, "role": "admin" });
             if let Err(code) = self.ask_at(0, "team.role", role) {
@@ -65,7 +66,7 @@ impl Life {
         }
     }
 
-    /// A machine joins with an invite of somebody who is up.
+    /// Joins a device to the team with an invite from a running device.
     pub(super) fn join(&mut self, seat: usize) {
         let host = [0, 1].into_iter().find(|host| {
             *host != seat
@@ -84,13 +85,13 @@ impl Life {
         }
     }
 
-    /// Nobody is up for a while but the relay.
+    /// Lets time pass with only the relay running.
     pub(super) fn sleep(&mut self, ms: u64) {
         let some = self.dice.below(HOUR);
         self.pass(ms + some);
     }
 
-    /// A machine's daemon comes up, and whoever uses it connects.
+    /// Starts a device's daemon and connects its clients.
     pub(super) fn wake(&mut self, seat: usize) {
         self.world.start(Party::Daemon(seat), 0);
         self.pass(50);
@@ -121,7 +122,7 @@ impl Life {
         }
     }
 
-    /// Machines that come up in a sitting.
+    /// Chooses the devices that start in a sitting.
     fn who_comes(&mut self) -> Vec<usize> {
         let now = self.world.now();
         let mut here = Vec::new();
@@ -133,7 +134,7 @@ impl Life {
             }
             let host = seat < 2;
             if !host && self.dice.chance(12) {
-                // Away for days, and now and then for longer than envelopes live.
+                // Stay offline for days, sometimes longer than the envelope lifetime.
                 let days = if self.dice.chance(15) {
                     self.dice.between(8, 12)
                 } else {
@@ -149,7 +150,7 @@ impl Life {
         here
     }
 
-    /// Everybody who comes writes to everybody, for some minutes.
+    /// Runs a sitting, in which the participating devices message each other for some minutes.
     pub(super) fn sit(&mut self) {
         let here = self.who_comes();
         for seat in &here {
@@ -168,9 +169,9 @@ impl Life {
             }
             self.pass(50_000);
         }
-        // Nothing goes wrong any more; what is under way comes to its end.
+        // Stop injecting faults and let in-flight work finish.
         self.pass(2 * MINUTE);
-        // Whose keys are gone is as good as away.
+        // A device without keys counts as offline.
         let able: Vec<usize> =
             here.iter().copied().filter(|seat| self.world.has_keys(*seat)).collect();
         self.letters.sat(self.world.now(), &able);
@@ -195,14 +196,14 @@ impl Life {
                 }
             }
             4 => {
-                // A key is replaced by hand, whatever the schedule says.
+                // Rotate a key manually, regardless of the schedule.
                 self.rotate(seat);
             }
             _ => {}
         }
     }
 
-    /// The daemons end, as when their machines are closed; each home as it is then may be copied.
+    /// Stops all daemons, as when their devices shut down. Each home may then be backed up.
     pub(super) fn close(&mut self) {
         let now = self.world.now();
         for seat in 0..self.seats.len() {
@@ -212,7 +213,7 @@ impl Life {
             }
             self.world.crash(party, Crash { inputs: 0, effects: 0, silent: false });
         }
-        // One that had something waiting ends in its next turn.
+        // A daemon with pending work stops in its next turn.
         self.closing = true;
         self.pass(20);
         self.closing = false;
@@ -233,7 +234,7 @@ impl Life {
     }
 }
 
-/// The session key of a machine's agent.
+/// Returns the session key of a device's agent.
 pub(super) fn key_of(seat: usize) -> String {
     format!("key-of-the-agent-at-machine-{seat:04}")
 }

@@ -16,9 +16,9 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// Starts the daemon of a home, and waits until it says hello.
+    /// Starts the daemon of a home and waits for its hello.
     ///
-    /// Errors: it does not start; then what it said.
+    /// Errors: the daemon failed to start. The error includes its output.
     pub fn start(executable: &Path, home: &Path) -> Result<Self, Problem> {
         let executable = executable.to_owned();
         let home = home.to_owned();
@@ -29,41 +29,41 @@ impl Daemon {
         Ok(daemon)
     }
 
-    /// Sets variables that its next start sees, in the place of the last ones.
+    /// Replaces the environment variables used from the next start on.
     pub fn set_variables(&mut self, variables: &[(&'static str, String)]) {
         self.variables = variables.to_vec();
     }
 
-    /// Its home.
+    /// Returns the home directory.
     #[must_use]
     pub fn home(&self) -> &Path {
         &self.home
     }
 
-    /// Its process.
+    /// Returns the daemon's process.
     ///
-    /// Errors: it was stopped or killed.
+    /// Errors: the daemon was stopped or killed.
     pub fn process(&mut self) -> Result<&mut Process, Problem> {
         self.process.as_mut().ok_or_else(|| "the daemon does not run".into())
     }
 
-    /// A connection to its admin socket.
+    /// Connects to the daemon's admin socket.
     ///
-    /// Errors: nobody answers.
+    /// Errors: the daemon does not respond.
     pub fn ipc(&self) -> Result<Ipc, Problem> {
         Ipc::connect(&self.home)?.ok_or_else(|| "the daemon does not answer".into())
     }
 
-    /// Kills it without warning. Errors: as [`Process::kill`].
+    /// Kills the daemon with SIGKILL. Errors: as [`Process::kill`].
     pub fn kill(&mut self) -> Result<(), Problem> {
         self.process()?.kill()?;
         self.process = None;
         Ok(())
     }
 
-    /// Stops it as an operator does.
+    /// Stops the daemon gracefully.
     ///
-    /// Errors: it does not stop, or not well.
+    /// Errors: the daemon does not exit, or exits with a failure.
     pub fn stop(&mut self) -> Result<(), Problem> {
         let process = self.process()?;
         let status = process.stop()?;
@@ -76,13 +76,13 @@ impl Daemon {
         }
     }
 
-    /// Lets its wall clock be so many milliseconds ahead of the system's from its next start on. Only a debug build can do
-    /// that.
+    /// Sets the daemon's wall clock `ms` ahead of the system's from its next start on. Works only
+    /// in debug builds.
     pub fn set_ahead(&mut self, ms: u64) {
         self.ahead_ms = ms;
     }
 
-    /// Starts it again, after a stop or a kill. Errors: as [`Daemon::start`].
+    /// Restarts the daemon after a stop or a kill. Errors: as [`Daemon::start`].
     pub fn start_again(&mut self) -> Result<(), Problem> {
         self.process = None;
         let arguments = [OsStr::new("--home"), self.home.as_os_str()];

@@ -1,4 +1,5 @@
-//! A key directory: its relay as a process, as an operator starts one, and its account service in this one.
+//! A key directory for tests: its relay runs as a separate process, and its account service runs in
+//! this one.
 //! Spec: §15.10
 
 use std::path::Path;
@@ -8,30 +9,30 @@ use tokio::runtime::Runtime;
 
 use super::{Problem, Process, Relay};
 
-/// What the account service's tokens name.
+/// The resource named in the account service's tokens.
 const RESOURCE: &str = "https://messaging.example";
 
-/// A directory that listens on a free port of this machine, and forgets nothing when its relay is killed.
+/// A directory on a free local port. Its state survives when its relay is killed.
 #[derive(Debug)]
 pub struct Directory {
     /// The relay.
     pub relay: Relay,
-    /// The account service, which believes whoever names an account.
+    /// The account service, which signs in any account without authentication.
     pub issuer: DevIssuer,
-    // The service runs on it: it goes last.
+    // The service runs on this runtime, so it must be dropped last.
     _runtime: Runtime,
 }
 
 impl Directory {
-    /// Makes its keys in `folder`, starts it there, and waits until it listens. A device that signs in is told to ask again after a
-    /// second.
+    /// Creates the directory's keys in `folder`, starts it there and waits until it listens. The
+    /// sign-in polling interval is one second.
     ///
-    /// Errors: it does not start; then what it said.
+    /// Errors: the directory failed to start. The error includes its output.
     pub fn start(executable: &Path, folder: &Path) -> Result<Self, Problem> {
         Self::start_with(executable, folder, &[])
     }
 
-    /// The same, with more flags for the relay.
+    /// Starts a directory with additional relay flags.
     ///
     /// Errors: as [`start`](Self::start).
     pub fn start_with(executable: &Path, folder: &Path, more: &[&str]) -> Result<Self, Problem> {
@@ -56,7 +57,8 @@ impl Directory {
         Ok(Self { relay, issuer, _runtime: runtime })
     }
 
-    /// Says yes to the sign-in of a code as an account's person, or no; false when no such code waits.
+    /// Approves a sign-in code as `account`, or denies it for `None`. Returns false if no such code
+    /// is pending.
     #[must_use]
     pub fn decide(&self, user_code: &str, account: Option<&str>) -> bool {
         self.issuer.with(|service, now| service.decide(user_code, account, now))

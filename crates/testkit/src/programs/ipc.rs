@@ -1,4 +1,4 @@
-//! A client of a daemon's admin socket that blocks.
+//! A blocking client for a daemon's admin socket.
 //! Spec: §8.2
 
 use std::collections::VecDeque;
@@ -16,13 +16,13 @@ use super::{PATIENCE, Problem};
 #[derive(Debug)]
 pub struct Ipc {
     socket: UnixStream,
-    /// What was read and is no whole line yet.
+    /// Received bytes that do not yet form a complete line.
     read: Vec<u8>,
     calls: u64,
     events: VecDeque<Value>,
 }
 
-/// A call's refusal, as the daemon put it.
+/// The daemon's error response to a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
     /// The code of §13.
@@ -32,23 +32,23 @@ pub struct Refused {
 }
 
 impl Ipc {
-    /// Connects to the daemon of a home and reads its hello; `None` when nobody answers.
+    /// Connects to a home's daemon and reads its hello. Returns `None` if no daemon responds.
     ///
-    /// Errors: whoever answers says no hello.
+    /// Errors: the first line is not a hello.
     pub fn connect(home: &Path) -> Result<Option<Self>, Problem> {
         let Ok(socket) = UnixStream::connect(home.join("run/admin.sock")) else { return Ok(None) };
         let mut ipc = Self { socket, read: Vec::new(), calls: 0, events: VecDeque::new() };
         match ipc.line(PATIENCE) {
             Ok(Some(hello)) if hello["method"] == "hello" => Ok(Some(ipc)),
             Ok(_) => Err("the daemon said no hello".into()),
-            // It was killed, or stops.
+            // The daemon was killed or is stopping.
             Err(_) => Ok(None),
         }
     }
 
-    /// Calls a method. The outer error means that the connection ended, and nothing is known of the call.
+    /// Calls a method. The outer error means that the connection closed and the outcome is unknown.
     ///
-    /// Errors inside: the daemon refuses.
+    /// The inner error is the daemon's refusal.
     pub fn call(
         &mut self,
         method: &str,
@@ -57,7 +57,7 @@ impl Ipc {
         let id = self.ask(method, params)?;
         let end = Instant::now() + PATIENCE;
         while let Some(line) = self.line(end.saturating_duration_since(Instant::now()))? {
-            // What was no request is answered without an id.
+            // The response to a malformed request has no ID.
             if line["id"] == id || (line["id"].is_null() && line.get("error").is_some()) {
                 return Ok(match line.get("result") {
                     Some(result) => Ok(result.clone()),
@@ -80,7 +80,7 @@ impl Ipc {
         Ok(self.calls)
     }
 
-    /// The next event, waited for as long as `patience`.
+    /// Waits up to `patience` for the next event.
     ///
     /// Errors: the connection ended.
     pub fn event(&mut self, patience: Duration) -> Result<Option<Value>, Problem> {
@@ -100,7 +100,7 @@ impl Ipc {
         }
     }
 
-    /// The next line; `None` when none comes in time.
+    /// Reads the next line. Returns `None` on timeout.
     fn line(&mut self, patience: Duration) -> Result<Option<Value>, Problem> {
         let end = Instant::now() + patience;
         let mut chunk = [0; 65_536];
@@ -109,7 +109,7 @@ impl Ipc {
                 let line: Vec<u8> = self.read.drain(..=at).collect();
                 return Ok(Some(serde_json::from_slice(&line)?));
             }
-            // A timeout of nothing would mean to wait for ever.
+            // A zero timeout would mean waiting forever.
             let left = end.saturating_duration_since(Instant::now());
             self.socket.set_read_timeout(Some(left.max(Duration::from_millis(1))))?;
             match self.socket.read(&mut chunk) {

@@ -1,4 +1,5 @@
-//! An OpenCode service as the wake bridge meets it: registered in a file, listening on this machine, and never surprised.
+//! A mock OpenCode service for the wake bridge. It registers in a file, listens locally and accepts
+//! any request.
 //! Spec: §8.6
 
 use std::collections::VecDeque;
@@ -28,7 +29,7 @@ struct Inner {
     next: VecDeque<Answer>,
 }
 
-/// A request that came, as it was written.
+/// A received request, verbatim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WakeCall {
     /// The first line.
@@ -39,21 +40,21 @@ pub struct WakeCall {
     pub body: Value,
 }
 
-/// What the service does with a request.
+/// How the service responds to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It answers with a status, and a body that has no end.
+    /// Responds with this status and a body that never ends.
     Status(u16),
-    /// It sends its caller to the root of another service.
+    /// Redirects to the root of another service.
     Redirect(u16),
-    /// It hangs up in the middle of its answer.
+    /// Closes the connection in the middle of the response.
     HangsUp,
 }
 
 impl OpenCode {
-    /// Starts a service whose registration is below `state`, as this process.
+    /// Starts a service and registers it under `state` with this process's PID.
     ///
-    /// Errors: what the system says.
+    /// Errors: an I/O error.
     pub fn start(state: &Path, password: Option<&str>) -> Result<Self, Problem> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let port = listener.local_addr()?.port();
@@ -77,7 +78,7 @@ impl OpenCode {
 
     /// Writes a registration.
     ///
-    /// Errors: what the system says.
+    /// Errors: an I/O error.
     pub fn register(&self, registration: &Value) -> Result<(), Problem> {
         let folder = self.state.join("opencode");
         fs::create_dir_all(&folder)?;
@@ -87,25 +88,25 @@ impl OpenCode {
         Ok(())
     }
 
-    /// Its port.
+    /// Returns the listening port.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// The host that a session of this service registers with.
+    /// Returns the `host` value that a session of this service registers with.
     #[must_use]
     pub fn host(&self, session: &str) -> Value {
         let pid = std::process::id();
         json!({"kind": "opencode", "location": "/home/bob/shop", "sessionID": session, "pid": pid})
     }
 
-    /// What it does with the next requests; with every later one it is content (204).
+    /// Queues responses for the next requests. Later requests get 204.
     pub fn answer(&self, answers: impl IntoIterator<Item = Answer>) {
         lock(&self.inner).next.extend(answers);
     }
 
-    /// Every request that came.
+    /// Returns all requests received.
     #[must_use]
     pub fn calls(&self) -> Vec<WakeCall> {
         lock(&self.inner).asked.clone()

@@ -1,4 +1,4 @@
-//! One program as a process, its words kept, and its end.
+//! Runs a program as a child process and captures its stderr.
 
 use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read};
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{PATIENCE, Problem, until};
 
-/// A running program. It is killed when its value goes.
+/// A running program. It is killed on drop.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
@@ -22,8 +22,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// A command that runs `program` (such as `messagingd`) of the executable that can be all of them, with none of the
-    /// settings that this process has.
+    /// Builds a command that runs the multi-call executable as `program` (such as `messagingd`),
+    /// without inheriting this process's settings.
     pub fn command(executable: &Path, program: &str) -> Command {
         let mut command = Command::new(executable);
         for (variable, _) in std::env::vars_os() {
@@ -36,15 +36,16 @@ impl Process {
         command
     }
 
-    /// Starts a program. On Linux it also ends with the thread that started it, so that nothing outlives a run that is
-    /// killed.
+    /// Starts a program. On Linux it also exits when the starting thread does, so that a killed run
+    /// leaves no processes behind.
     ///
-    /// Errors: what the system says.
+    /// Errors: an OS error.
     pub fn start(executable: &Path, program: &str, arguments: &[&OsStr]) -> Result<Self, Problem> {
         Self::start_ahead(executable, program, arguments, 0)
     }
 
-    /// The same, its wall clock so many milliseconds ahead of the system's. Only a debug build can do that.
+    /// Starts a program with its wall clock `ahead_ms` ahead of the system's. Works only in debug
+    /// builds.
     ///
     /// Errors: as [`start`](Self::start).
     pub fn start_ahead(
@@ -56,7 +57,7 @@ impl Process {
         Self::start_in(executable, program, arguments, ahead_ms, &[])
     }
 
-    /// The same, in an environment with further variables.
+    /// Starts a program with a clock offset and additional environment variables.
     ///
     /// Errors: as [`start`](Self::start).
     pub fn start_in(
@@ -107,28 +108,28 @@ impl Process {
         Ok(port.map(|port| (self, port)))
     }
 
-    /// Its process id.
+    /// Returns the process ID.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// Whether it has not ended.
+    /// Whether the process is still running.
     ///
-    /// Errors: what the system says.
+    /// Errors: an OS error.
     pub fn is_running(&mut self) -> Result<bool, Problem> {
         Ok(self.child.try_wait()?.is_none())
     }
 
-    /// What it said on its standard error so far, a line each.
+    /// Returns the lines written to stderr so far.
     #[must_use]
     pub fn words(&self) -> Vec<String> {
         self.words.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Kills it as `kill -9` does, and waits until the system has taken it away.
+    /// Kills the process as `kill -9` does, and reaps it.
     ///
-    /// Errors: it had ended by itself, and then what it said; what the system says.
+    /// Errors: the process had already exited (the error includes its output), or an OS error.
     pub fn kill(&mut self) -> Result<(), Problem> {
         if let Some(status) = self.child.try_wait()? {
             return Err(
@@ -142,24 +143,24 @@ impl Process {
 
     /// Sends a signal.
     ///
-    /// Errors: what the system says.
+    /// Errors: an OS error.
     pub fn signal(&self, signal: Signal) -> Result<(), Problem> {
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).ok_or("no pid")?;
-        // A process that was not waited for keeps its pid, even after its end.
+        // An unreaped process keeps its PID even after it exits.
         Ok(kill_process(pid, signal)?)
     }
 
-    /// Asks it to stop as an operator does, and waits for its end.
+    /// Sends SIGTERM and waits for the process to exit.
     ///
-    /// Errors: it does not stop; what the system says.
+    /// Errors: the process does not exit, or an OS error.
     pub fn stop(&mut self) -> Result<ExitStatus, Problem> {
         self.signal(Signal::TERM)?;
         self.ended()
     }
 
-    /// Waits for its end, its last words included.
+    /// Waits for the process to exit and for its remaining output.
     ///
-    /// Errors: it goes on; what the system says.
+    /// Errors: the process does not exit, or an OS error.
     pub fn ended(&mut self) -> Result<ExitStatus, Problem> {
         let child = &mut self.child;
         let status = until("the program's end", PATIENCE, || Ok(child.try_wait()?))?;
@@ -172,13 +173,14 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // After an end there is nothing left to kill; before it there must not be.
+        // Make sure that the process does not outlive this value. Killing fails harmlessly if it
+        // has exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Reads a program's lines for as long as it writes, so that it never waits for us.
+/// Drains a program's stderr, so that the program never blocks on a write.
 fn listen(stderr: impl Read, words: &Mutex<Vec<String>>) {
     for line in BufReader::new(stderr).lines() {
         let Ok(line) = line else { return };
@@ -186,8 +188,8 @@ fn listen(stderr: impl Read, words: &Mutex<Vec<String>>) {
     }
 }
 
-/// How far a debug build's clock is ahead, ms.
+/// The environment variable that sets a debug build's clock ahead, in ms.
 const AHEAD: &str = "MESSAGING_DEBUG_AHEAD_MS";
 
-/// A program that is started with this set ends when the process of this id does.
+/// The environment variable that makes a program exit when the process with this PID does.
 const FOLLOW: &str = "MESSAGING_FOLLOW";

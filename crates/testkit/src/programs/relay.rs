@@ -1,4 +1,4 @@
-//! A relay that listens on a free port of this machine, and after a kill on the same one again.
+//! A relay process on a free local port. It restarts on the same port.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -7,10 +7,10 @@ use rustix::process::Signal;
 
 use super::{PATIENCE, Problem, Process, until};
 
-/// Who may found a team.
+/// The flag that sets who may create a team.
 const GENESIS_ALLOW: &str = "--genesis-allow";
 
-/// A relay's process and its place.
+/// A relay's process, database and port.
 #[derive(Debug)]
 pub struct Relay {
     executable: PathBuf,
@@ -22,10 +22,10 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Starts a relay on the store `db` at which anybody may found a team unless the flags say otherwise, and waits until it
-    /// listens.
+    /// Starts a relay on the store `db` and waits until it listens. Anyone may create a team unless
+    /// `flags` restrict it.
     ///
-    /// Errors: it does not start; then what it said.
+    /// Errors: the relay failed to start. The error includes its output.
     pub fn start(executable: &Path, db: &Path, flags: &[&str]) -> Result<Self, Problem> {
         let mut relay = Self {
             executable: executable.to_owned(),
@@ -39,7 +39,8 @@ impl Relay {
         Ok(relay)
     }
 
-    /// Sets its wall clock so many milliseconds ahead of the system's, from its next start on. Only a debug build can do that.
+    /// Sets the relay's wall clock `ms` ahead of the system's from its next start on. Works only in
+    /// debug builds.
     pub fn set_ahead(&mut self, ms: u64) {
         self.ahead_ms = ms;
     }
@@ -50,59 +51,59 @@ impl Relay {
         self.port
     }
 
-    /// Its host and port.
+    /// Returns the relay's host and port.
     #[must_use]
     pub fn host(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Where clients connect.
+    /// Returns the URL that clients connect to.
     #[must_use]
     pub fn url(&self) -> String {
         format!("ws://{}/v1/connect", self.host())
     }
 
-    /// Its process.
+    /// Returns the relay's process.
     ///
-    /// Errors: it was stopped or killed.
+    /// Errors: the relay was stopped or killed.
     pub fn process(&mut self) -> Result<&mut Process, Problem> {
         self.process.as_mut().ok_or_else(|| "the relay does not run".into())
     }
 
-    /// Kills it without warning. Errors: as [`Process::kill`].
+    /// Kills the relay with SIGKILL. Errors: as [`Process::kill`].
     pub fn kill(&mut self) -> Result<(), Problem> {
         self.process()?.kill()?;
         self.process = None;
         Ok(())
     }
 
-    /// Stops it as an operator does.
+    /// Stops the relay gracefully.
     ///
-    /// Errors: it does not stop, or not well.
+    /// Errors: the relay does not exit, or exits with a failure.
     pub fn stop(&mut self) -> Result<(), Problem> {
         let status = self.process()?.stop()?;
         self.process = None;
         if status.success() { Ok(()) } else { Err(format!("the relay's stop: {status}").into()) }
     }
 
-    /// Sends its process a signal. Errors: what the system says.
+    /// Sends a signal to the relay. Errors: an OS error.
     pub fn signal(&mut self, signal: Signal) -> Result<(), Problem> {
         self.process()?.signal(signal)
     }
 
-    /// Starts it on the same store and port, after a stop or a kill.
+    /// Restarts the relay on the same store and port, after a stop or a kill.
     ///
-    /// Errors: it does not start; then what it said.
+    /// Errors: the relay failed to start. The error includes its output.
     pub fn start_again(&mut self) -> Result<(), Problem> {
         self.process = None;
-        // Somebody else's connection may hold the port for a moment.
+        // Another connection may briefly occupy the port.
         let (process, port) = until("a relay that listens", PATIENCE, || self.try_start())?;
         self.port = port;
         self.process = Some(process);
         Ok(())
     }
 
-    /// One try; `None` when the port is taken.
+    /// Makes one attempt to start. Returns `None` if the port is in use.
     fn try_start(&self) -> Result<Option<(Process, u16)>, Problem> {
         let listen = format!("127.0.0.1:{}", self.port);
         let mut arguments: Vec<&OsStr> = ["--listen", &listen, "--db"].map(OsStr::new).to_vec();

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{PATIENCE, Problem, Process, until};
 
-/// A spine on a free port, and after a kill on the same one again.
+/// A spine process on a free port. It restarts on the same port.
 #[derive(Debug)]
 pub struct Spine {
     executable: PathBuf,
@@ -29,7 +29,7 @@ pub struct Http(BufReader<TcpStream>, String);
 /// A response.
 #[derive(Debug)]
 pub struct Response {
-    /// Its status.
+    /// The status code.
     pub status: u16,
     /// Its header lines, in lower case.
     pub headers: Vec<String>,
@@ -50,7 +50,8 @@ impl Spine {
     /// The hub's token.
     pub const TOKEN: &str = "the-token-of-the-tests-hub";
 
-    /// Starts a spine that allows local peers, and waits until it listens. Errors: what it said if it does not start.
+    /// Starts a spine that allows local peers, and waits until it listens. Errors: the spine's
+    /// output, if it fails to start.
     pub fn start(
         executable: &Path,
         db: &Path,
@@ -104,14 +105,14 @@ impl Spine {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Connects to it. Errors: what the system says.
+    /// Connects to the spine. Errors: an I/O error.
     pub fn connect(&self) -> Result<Http, Problem> {
         Http::connect(&self.address())
     }
 }
 
 impl Http {
-    /// Connects to `host:port`. Errors: what the system says.
+    /// Connects to `host:port`. Errors: an I/O error.
     pub fn connect(address: &str) -> Result<Self, Problem> {
         let stream = TcpStream::connect(address)?;
         stream.set_read_timeout(Some(PATIENCE))?;
@@ -119,17 +120,18 @@ impl Http {
         Ok(Self(BufReader::new(stream), address.to_owned()))
     }
 
-    /// Sends a request such as `GET /hub/health` with the hub's token. Errors: the connection's.
+    /// Sends a request such as `GET /hub/health` with the hub's token. Errors: the connection
+    /// failed.
     pub fn hub(&mut self, line: &str, body: &str) -> Result<Response, Problem> {
         self.ask(line, &format!("Authorization: Bearer {}\r\n", Spine::TOKEN), body)
     }
 
-    /// Posts an envelope. Errors: the connection's.
+    /// Posts an envelope. Errors: the connection failed.
     pub fn post(&mut self, envelope: &Value) -> Result<Response, Problem> {
         self.ask("POST /net/inbox", "Content-Type: application/json\r\n", &envelope.to_string())
     }
 
-    /// Sends a request with further header lines. Errors: the connection's.
+    /// Sends a request with additional header lines. Errors: the connection failed.
     pub fn ask(&mut self, line: &str, headers: &str, body: &str) -> Result<Response, Problem> {
         let request = format!(
             "{line} HTTP/1.1\r\nHost: {}\r\n{headers}Content-Length: {}\r\n\r\n{body}",
@@ -167,14 +169,15 @@ fn head(stream: &mut BufReader<TcpStream>) -> Vec<String> {
 }
 
 impl TauPeer {
-    /// Starts one that serves its card properly. Errors: what the system says.
+    /// Starts a peer that serves its card correctly. Errors: an I/O error.
     pub fn start() -> Result<Self, Problem> {
         Self::serving(|card, stream| {
             write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{card}")
         })
     }
 
-    /// Starts one whose responses `respond` writes, given the right card. Errors: what the system says.
+    /// Starts a peer whose responses are written by `respond`, which receives the correct card.
+    /// Errors: an I/O error.
     pub fn serving(
         respond: fn(Value, &mut TcpStream) -> std::io::Result<()>,
     ) -> Result<Self, Problem> {
@@ -198,7 +201,8 @@ impl TauPeer {
         Ok(Self { address, identity })
     }
 
-    /// Returns an envelope that begins a thread, after `change` has had its header. Errors: the key is unusable.
+    /// Returns an envelope that starts a thread, with `change` applied to its header. Errors: the
+    /// key is unusable.
     pub fn envelope(
         &self,
         (to, box_key): (&str, &Key),

@@ -13,7 +13,7 @@ use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
 
 use super::{PATIENCE, Problem};
 
-/// A program and its terminal. The program ends with this value.
+/// A program and its terminal. The program is killed on drop.
 pub struct Terminal {
     child: Child,
     keys: File,
@@ -22,9 +22,9 @@ pub struct Terminal {
 }
 
 impl Terminal {
-    /// Opens a pseudo-terminal, and returns the person's side and the program's.
+    /// Opens a pseudo-terminal, and returns the user's side and the program's side.
     ///
-    /// Errors: the system has none.
+    /// Errors: no pseudo-terminal is available.
     pub fn pair(columns: u16, rows: u16) -> Result<(File, File), Problem> {
         let keys = File::from(openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?);
         fcntl_setfd(&keys, FdFlags::CLOEXEC)?;
@@ -35,13 +35,13 @@ impl Terminal {
         Ok((keys, File::options().read(true).write(true).open(&path)?))
     }
 
-    /// Whether a side of a terminal passes single keys on.
+    /// Whether a side of a terminal is in raw mode.
     #[must_use]
     pub fn is_raw_side(side: &File) -> bool {
         tcgetattr(side).is_ok_and(|modes| !modes.local_modes.contains(LocalModes::ICANON))
     }
 
-    /// Whether it passes single keys on.
+    /// Whether the terminal is in raw mode.
     #[must_use]
     pub fn is_raw(&self) -> bool {
         Self::is_raw_side(&self.keys)
@@ -111,7 +111,7 @@ impl Terminal {
         self.until(text, |screen| screen.contains(text))
     }
 
-    /// Changes the terminal's size, and tells the program.
+    /// Resizes the terminal and notifies the program.
     ///
     /// Errors: the terminal or the program is gone.
     pub fn resize(&mut self, columns: u16, rows: u16) -> Result<(), Problem> {
@@ -130,9 +130,9 @@ impl Terminal {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
-    /// Waits for the program's end and its last output.
+    /// Waits for the program to exit and for its remaining output.
     ///
-    /// Errors: it goes on.
+    /// Errors: the program does not exit.
     pub fn ended(&mut self) -> Result<ExitStatus, Problem> {
         while let Ok(bytes) = self.output.recv_timeout(PATIENCE) {
             self.parser.process(&bytes);

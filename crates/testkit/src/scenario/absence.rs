@@ -1,17 +1,17 @@
-//! One machine is away in the middle of a run: for a day, or for longer than envelopes live.
+//! Takes one device offline mid-run, for a day or for longer than the envelope lifetime.
 
 use super::{Reminder, Scenario};
 use crate::world::{Crash, Party};
 
-/// Who is away.
+/// The state of the run's one absence.
 #[derive(Debug, Default)]
 pub(super) enum Absence {
-    /// Nobody was yet.
+    /// The absence has not started.
     #[default]
     Before,
-    /// This machine is.
+    /// This device is offline.
     Now(usize),
-    /// Everybody is back.
+    /// The absence is over.
     After,
 }
 
@@ -26,7 +26,7 @@ impl Absence {
 }
 
 impl Scenario {
-    /// In the middle of a run that has an absence, it begins.
+    /// Starts the absence halfway through a run that has one.
     pub(super) fn perhaps_leave(&mut self) {
         let is_time = self.acts_left <= self.profile.actions / 2;
         if self.profile.away == 0 || !is_time || !matches!(self.absence, Absence::Before) {
@@ -43,7 +43,7 @@ impl Scenario {
         self.remind(self.profile.away, Reminder::Return);
     }
 
-    /// It is over.
+    /// Brings the absent device back online.
     pub(super) fn return_absent(&mut self) {
         if let Absence::Now(machine) = std::mem::replace(&mut self.absence, Absence::After) {
             self.world.set_cut_off(machine, false);

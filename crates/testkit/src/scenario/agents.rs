@@ -1,4 +1,4 @@
-//! What agents do: register, write, take and read what arrives, answer, go away and come back.
+//! Simulated agents: they register, send, receive, read, reply, disconnect and reconnect.
 
 use super::ledger::About;
 use super::teams::Standing;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 /// One agent's client.
 #[derive(Debug)]
 pub(super) struct Agent {
-    /// The machine it runs on.
+    /// The device that the agent runs on.
     pub(super) seat: usize,
     /// The name that its daemon gave it.
     pub(super) name: Option<String>,
@@ -20,19 +20,19 @@ pub(super) struct Agent {
     pull: bool,
     client: Option<ClientId>,
     registered: bool,
-    /// It went away for good.
+    /// Whether the agent has left permanently.
     over: bool,
-    /// Messages whose answer was lost: asked again with the same idempotency key.
+    /// Messages whose response was lost, to retry with the same idempotency key.
     again: Vec<usize>,
 }
 
 impl Agent {
-    /// Whether it wants to be connected.
+    /// Whether the agent needs to connect.
     pub(super) fn wants_in(&self) -> bool {
         !self.over && self.client.is_none()
     }
 
-    /// Its connection and its key, while it is registered.
+    /// Returns the agent's connection and session key, if it is registered.
     pub(super) fn line(&self) -> Option<(ClientId, String)> {
         self.client.filter(|_| self.registered).map(|client| (client, self.key.clone()))
     }
@@ -151,7 +151,7 @@ impl Scenario {
         }
     }
 
-    /// It goes away, perhaps in the middle of something, and comes back later.
+    /// Disconnects an agent, possibly mid-call. It reconnects later.
     fn agent_leaves(&mut self, agent: usize) {
         let Some(held) = self.agents.get_mut(agent) else { return };
         let Some(client) = held.client.take() else { return };
@@ -162,7 +162,8 @@ impl Scenario {
         self.remind(delay, Reminder::Connect(agent));
     }
 
-    /// It ends its session in good order; the session is kept, and whoever registers the name next takes it over.
+    /// Ends an agent's session cleanly. The daemon keeps the session, and the next client to
+    /// register the name takes it over.
     fn agent_unregisters(&mut self, agent: usize) {
         let Some(held) = self.agents.get_mut(agent) else { return };
         let Some(client) = held.client.take() else { return };
@@ -171,11 +172,11 @@ impl Scenario {
         let key = held.key.clone();
         self.request(client, "session.unregister", json!({ "key": key }), Asked::TeamAct);
         self.world.leave(client);
-        // It does not wait for the answer.
+        // The agent does not wait for the response.
         self.hung(client);
     }
 
-    /// Where an agent can be written to, in one of the two forms.
+    /// Returns an agent's address, with or without the device label.
     pub(super) fn address_of(&mut self, agent: usize) -> Option<String> {
         let held = self.agents.get(agent)?;
         let seat = self.seats.get(held.seat)?;
@@ -256,7 +257,7 @@ impl Scenario {
         self.request(client, "msg.send", params, Asked::Send(message));
     }
 
-    /// The answer was lost: the client asks once more, or gives up.
+    /// Handles a lost response: the client either retries or gives up.
     pub(super) fn send_unanswered(&mut self, message: usize) {
         let Some(agent) = self.ledger.message(message).map(|sent| sent.by) else { return };
         if self.dice.chance(80)
@@ -314,7 +315,7 @@ impl Scenario {
         }
     }
 
-    /// What an agent will do about an item.
+    /// Schedules an agent's reactions to an inbox item.
     fn plan_for(&mut self, agent: usize, id: &str) {
         if self.dice.chance(70) {
             let delay = self.dice.tail(50, 3_000);

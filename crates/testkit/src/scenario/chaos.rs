@@ -1,13 +1,13 @@
-//! What goes wrong, and that it ends.
+//! Injects faults and heals them.
 
 use super::{Reminder, Scenario};
 use crate::world::{Crash, FileFault, Party};
 use messaging_dev_issuer::Faults;
 use messaging_store::{Fault, FaultPlan, How, StoreError};
 
-/// What is put right again.
+/// A fault to heal.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Mend {
+pub(super) enum Recovery {
     Join(usize),
     Store(Party),
     Accounts,
@@ -15,7 +15,7 @@ pub(super) enum Mend {
 
 impl Scenario {
     pub(super) fn misfortune(&mut self) {
-        // Days without anybody's act are long enough.
+        // Inject no faults during the idle days of an absence, which are slow enough to simulate.
         if self.healed || (self.acts_left == 0 && self.absence.lasts()) {
             return;
         }
@@ -50,7 +50,7 @@ impl Scenario {
         self.remind(wait, Reminder::Misfortune);
     }
 
-    /// The account service is down or slow for a while, or signs with a new key from now on.
+    /// Makes the account service unavailable or slow for a while, or rotates its signing key.
     fn accounts_fail(&mut self) {
         let kind = self.dice.below(3);
         let slow_ms = self.dice.between(1_000, 15_000);
@@ -62,7 +62,7 @@ impl Scenario {
             _ => outside.rekey(now),
         }
         let lasts = self.dice.tail(5_000, 120_000);
-        self.remind(lasts, Reminder::Heal(Mend::Accounts));
+        self.remind(lasts, Reminder::Heal(Recovery::Accounts));
     }
 
     fn party(&mut self) -> Party {
@@ -76,7 +76,7 @@ impl Scenario {
     fn cut_off(&mut self, machine: usize) {
         self.world.set_cut_off(machine, true);
         let lasts = self.dice.tail(5_000, 120_000);
-        self.remind(lasts, Reminder::Heal(Mend::Join(machine)));
+        self.remind(lasts, Reminder::Heal(Recovery::Join(machine)));
     }
 
     fn crash(&mut self) {
@@ -96,7 +96,7 @@ impl Scenario {
         let was_up = self.world.is_up(party);
         self.world.crash(party, crash);
         if was_up && !self.world.is_up(party) {
-            // It died at once, and nobody else tells.
+            // The process died immediately, so the world will not report it.
             self.hear(crate::world::Happened::Down(party));
         }
     }
@@ -117,14 +117,15 @@ impl Scenario {
         self.world.watch.store_faults = true;
         let plan = FaultPlan::none().and(Fault { from, until, how, error });
         self.world.set_faults(party, plan);
-        self.remind(lasts, Reminder::Heal(Mend::Store(party)));
+        self.remind(lasts, Reminder::Heal(Recovery::Store(party)));
     }
 
-    /// Mostly within what two correct clocks may differ by: then everything still has to work.
+    /// Makes a clock jump, usually within the tolerated skew, where everything must still work.
     fn clock_jumps(&mut self) {
         let party = self.party();
-        // The relay's clock orders the team's entries: what it took from a wrong future would bar everybody until then.
-        // A directory takes no token that is issued more than a minute ahead of its clock.
+        // Limit the relay's offset. Its clock orders roster entries, so one accepted with a future
+        // time would block all others until then. A directory also rejects tokens issued more than
+        // a minute ahead of its clock.
         let reach = match party {
             Party::Relay if self.profile.directory => self.profile.clock_reach.min(50_000),
             Party::Relay => self.profile.clock_reach.min(120_000),
@@ -134,20 +135,20 @@ impl Scenario {
         self.world.set_clock(party, offset);
     }
 
-    pub(super) fn mend(&mut self, mend: Mend) {
-        match mend {
-            Mend::Join(machine) if self.absence.is_of(Party::Daemon(machine)) => {}
-            Mend::Join(machine) => self.world.set_cut_off(machine, false),
-            Mend::Accounts => {
+    pub(super) fn recover(&mut self, recovery: Recovery) {
+        match recovery {
+            Recovery::Join(machine) if self.absence.is_of(Party::Daemon(machine)) => {}
+            Recovery::Join(machine) => self.world.set_cut_off(machine, false),
+            Recovery::Accounts => {
                 if let Some(outside) = self.world.outside_mut() {
                     outside.accounts.faults = Faults::default();
                 }
             }
-            Mend::Store(party) => self.world.set_faults(party, FaultPlan::none()),
+            Recovery::Store(party) => self.world.set_faults(party, FaultPlan::none()),
         }
     }
 
-    /// From here on nothing goes wrong, and what went wrong is mended.
+    /// Stops injecting faults and heals all existing ones.
     pub(super) fn heal(&mut self) {
         self.healed = true;
         for machine in 0..self.seats.len() {
@@ -161,6 +162,6 @@ impl Scenario {
         }
         self.world.set_faults(Party::Relay, FaultPlan::none());
         self.world.start(Party::Relay, 50);
-        self.mend(Mend::Accounts);
+        self.recover(Recovery::Accounts);
     }
 }

@@ -1,43 +1,44 @@
-//! Three persons at seven machines: what they say about each other, their channels and lines, and the machine they lose.
+//! The circle scenario: three persons on seven devices set grants, use channels, chat, and lose a
+//! device.
 //!
-//! They act at several machines at once and while these are cut off from each other, so that grants, changes of one channel
-//! and answers to what waits meet.
+//! The persons act on several devices at once, also during partitions, so that grants, channel
+//! changes and approvals conflict.
 
-use super::chaos::Mend;
+use super::chaos::Recovery;
 use super::teams::Standing;
 use super::{Asked, Reminder, Scenario};
 use crate::world::Watch;
 use messaging_store::params;
 use serde_json::{Value, json};
 
-/// What was written and what became of it, and which machine is lost.
+/// The chat messages sent, their outcomes, and the lost device.
 #[derive(Debug, Default)]
 pub(super) struct Circle {
     lines: Vec<Line>,
-    /// The one machine was chosen.
+    /// Whether the device to lose has been chosen.
     chosen: bool,
-    /// It answers no person any more.
+    /// The lost device, which its person no longer uses.
     lost: Option<usize>,
 }
 
-/// One line that a client asked its daemon to send.
+/// A chat message that a client asked its daemon to send.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
-    /// What its text begins with; no other line's does.
+    /// The unique prefix of the message's text.
     pub(super) token: String,
-    /// The machine it was written at.
+    /// The sending device.
     pub(super) by: usize,
     pub(super) fate: Fate,
 }
 
-/// What its client knows of a line.
+/// The outcome of a chat message, as its client knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// The answer did not come, or was `internal`: it may exist.
+    /// There was no response, or it was `internal`. The message may exist.
     Open,
-    /// The daemon took it, under this id.
+    /// The daemon accepted the message under this ID.
     Promised(String),
-    /// The daemon refused it: nothing of it may exist.
+    /// The daemon refused the message. No trace of it may exist.
     Refused,
 }
 
@@ -77,14 +78,14 @@ impl Circle {
         }
     }
 
-    /// How many lines their daemons took.
+    /// Returns the number of chat messages that daemons accepted.
     pub(super) fn taken_lines(&self) -> usize {
         self.lines.iter().filter(|line| matches!(line.fate, Fate::Promised(_))).count()
     }
 }
 
 impl Scenario {
-    /// Somebody says, changes or writes something, or several do at once.
+    /// Performs a random grant change, channel change or send, on one device or on several at once.
     pub(super) fn act_in_circle(&mut self) {
         self.perhaps_lose();
         let here = self.seats_here();
@@ -103,7 +104,7 @@ impl Scenario {
         }
     }
 
-    /// Machines in the team whose person is at them.
+    /// Returns the member devices whose person is connected.
     fn seats_here(&self) -> Vec<usize> {
         let is_here = |seat: &usize| {
             self.seats
@@ -117,7 +118,7 @@ impl Scenario {
         self.seats.get(seat).map(|held| held.person.clone()).unwrap_or_default()
     }
 
-    /// The machines of the person at `seat` where they are.
+    /// Returns the connected devices of the person at `seat`.
     pub(super) fn own_seats(&self, seat: usize) -> Vec<usize> {
         let person = self.person_of(seat);
         self.seats_here().into_iter().filter(|other| self.person_of(*other) == person).collect()
@@ -135,7 +136,7 @@ impl Scenario {
         }
     }
 
-    /// A person says what somebody, or the members of a channel, may send.
+    /// Sets a random grant for a person or for a channel's members.
     pub(super) fn say_at(&mut self, seat: usize) {
         let channels = self.channels_of(seat);
         let channel = self.dice.pick(&channels).cloned().filter(|_| self.dice.chance(20));
@@ -161,14 +162,14 @@ impl Scenario {
         self.ask_at(seat, "grant.set", params, Asked::Said);
     }
 
-    /// A person says different things at their machines while these do not hear each other.
+    /// Sets conflicting grants on a person's devices while they are partitioned.
     fn say_apart(&mut self, seat: usize) {
         let seats = self.own_seats(seat);
         for seat in &seats {
             if self.profile.misfortune > 0 && self.dice.chance(60) {
                 self.world.set_cut_off(*seat, true);
                 let lasts = self.dice.tail(5_000, 60_000);
-                self.remind(lasts, Reminder::Heal(Mend::Join(*seat)));
+                self.remind(lasts, Reminder::Heal(Recovery::Join(*seat)));
             }
         }
         for seat in seats {
@@ -178,7 +179,7 @@ impl Scenario {
         }
     }
 
-    /// The channels that a machine holds: their ids and local names.
+    /// Returns the IDs and local names of a device's channels.
     pub(super) fn channels_of(&self, seat: usize) -> Vec<(String, String)> {
         let Some(rows) = self.world.daemons().get(seat).and_then(|daemon| daemon.rows()) else {
             return Vec::new();
@@ -217,7 +218,7 @@ impl Scenario {
         self.ask_at(seat, method, params, Asked::Said);
     }
 
-    /// Several machines change one channel at the same moment.
+    /// Changes one channel on several devices concurrently.
     fn change_at_once(&mut self, seat: usize) {
         let channels = self.channels_of(seat);
         let Some((id, _)) = self.dice.pick(&channels).cloned() else {
@@ -245,7 +246,7 @@ impl Scenario {
         self.write(seat, &room);
     }
 
-    /// The person at a machine writes a line; its token tells it from every other.
+    /// Sends a chat message as the device's person. Returns the token that identifies it.
     pub(super) fn write(&mut self, seat: usize, room: &str) -> String {
         let (line, token) = self.circle.add(seat);
         let params =
@@ -254,7 +255,7 @@ impl Scenario {
         token
     }
 
-    /// An agent writes to a person, or into a channel.
+    /// Sends a message from an agent to a person or a channel.
     fn agent_writes(&mut self, seat: usize) {
         let room = self.room_for(seat);
         let to = match room.split_once(':') {
@@ -271,7 +272,7 @@ impl Scenario {
         self.request(client, "msg.send", params, Asked::Line(line));
     }
 
-    /// A person reads on in a room, or says that they had read less.
+    /// Moves a person's read cursor in a conversation, possibly to an earlier position.
     fn read_on(&mut self, seat: usize) {
         let room = self.room_for(seat);
         let up_to = self.dice.below(60);
@@ -279,21 +280,23 @@ impl Scenario {
         self.ask_at(seat, "conv.markRead", params, Asked::Said);
     }
 
-    /// A person is told of every change from now on, and of those they may have missed.
+    /// Subscribes a person to conversation changes, sometimes including past ones.
     fn follow(&mut self, seat: usize) {
         let params =
             if self.dice.chance(50) { json!({}) } else { json!({ "since": self.dice.below(40) }) };
         self.ask_at(seat, "conv.subscribe", params, Asked::Said);
     }
 
-    /// A person looks at what waits on all of their machines, and answers on each as it comes to their mind.
+    /// Lists the pending requests on all of a person's devices, each of which then answers
+    /// independently.
     fn answer_at_once(&mut self, seat: usize) {
         for seat in self.own_seats(seat) {
             self.ask_at(seat, "request.list", json!({}), Asked::Requests(seat));
         }
     }
 
-    /// In the middle of a run somebody loses a machine: it says a few more things, and then it is removed.
+    /// Halfway through a run, picks a device to lose. It sets a few more grants and is then
+    /// removed.
     fn perhaps_lose(&mut self) {
         if self.circle.chosen || self.acts_left > self.profile.actions / 2 {
             return;
@@ -302,13 +305,14 @@ impl Scenario {
             let is_spare = |seat: &usize| *seat != 0 && self.own_seats(*seat).len() >= least;
             self.seats_here().into_iter().filter(is_spare).collect()
         };
-        // Where two are left, one may hear of it and the other not.
+        // Prefer a person with two remaining devices, so that one can learn of the removal while
+        // the other does not.
         let spare = if spare(3).is_empty() { spare(2) } else { spare(3) };
         let Some(seat) = self.dice.pick(&spare).copied() else { return };
         self.circle.chosen = true;
         let others: Vec<usize> =
             self.own_seats(seat).into_iter().filter(|other| *other != seat).collect();
-        // The others say something first; then one of them hears nothing any more.
+        // The other devices set grants first. Then one of them is partitioned.
         for other in &others {
             self.say_at(*other);
         }
@@ -323,16 +327,17 @@ impl Scenario {
         self.remind(delay, Reminder::Lose(seat));
     }
 
-    /// A machine is cut off, for long enough to miss what the others say.
+    /// Partitions a device for long enough to miss the other devices' updates.
     pub(super) fn part(&mut self, seat: usize) {
         if !self.healed {
             self.world.set_cut_off(seat, true);
             let lasts = self.dice.between(30_000, 90_000);
-            self.remind(lasts, Reminder::Heal(Mend::Join(seat)));
+            self.remind(lasts, Reminder::Heal(Recovery::Join(seat)));
         }
     }
 
-    /// The machine is removed, perhaps while its person says something elsewhere, or while others do not hear of it.
+    /// Removes the device, possibly while its person sets a grant elsewhere or other devices are
+    /// partitioned.
     pub(super) fn lose(&mut self, seat: usize) {
         let others: Vec<usize> =
             self.own_seats(seat).into_iter().filter(|other| *other != seat).collect();
@@ -353,7 +358,8 @@ impl Scenario {
         self.request(client, method, params, Asked::Remove { target: seat });
     }
 
-    /// Whether a machine holds a line whose text begins with a token, and the state that it shows.
+    /// Returns the state of the chat message that starts with `token`, or `None` if the device has
+    /// no such message.
     pub(super) fn line_at(&self, seat: usize, token: &str) -> Option<Option<String>> {
         let rows = self.world.daemons().get(seat).and_then(|daemon| daemon.rows())?;
         let sql = "SELECT state FROM lines WHERE text LIKE ?1 AND notice = 0";

@@ -1,14 +1,14 @@
-//! What persons say about each other: they let the others' agents ask theirs, and answer what waited for that.
+//! Simulated consent: persons allow requests from each other's agents and answer the pending ones.
 
 use super::{Asked, Reminder, Scenario};
 use messaging_core::ids::Ulid;
 use serde_json::{Value, json};
 
-/// How often a person looks at what there is to say and to answer, ms.
+/// How often a person checks for grants to set and requests to answer, in ms.
 const ROUND: u64 = 10_000;
 
 impl Scenario {
-    /// The person at a machine says what is left to say, and looks at what waits.
+    /// Sets a device's missing grants and lists its pending requests.
     pub(super) fn consents(&mut self, seat: usize) {
         let delay = self.dice.tail(ROUND, 2 * ROUND);
         self.remind(delay, Reminder::Consent(seat));
@@ -18,7 +18,7 @@ impl Scenario {
         let left: Vec<String> = self
             .persons
             .iter()
-            // In a circle they say what they like, and not the same each time.
+            // A circle sets random grants instead.
             .filter(|_| !self.profile.circle)
             .filter(|person| **person != own && !held.welcomed.contains(*person))
             .cloned()
@@ -37,7 +37,7 @@ impl Scenario {
         }
     }
 
-    /// What waited is let in, one by one or all at once; in a circle it is also declined.
+    /// Approves the pending requests, singly or all at once. In a circle, some are declined.
     pub(super) fn requests_listed(&mut self, seat: usize, result: &Value) {
         let Some(client) = self.seats.get(seat).and_then(|held| held.client) else { return };
         let requests = result["requests"].as_array().cloned().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! What persons do about their devices in a key directory: sign in, let one in by another, have them vouched for again, replace
-//! their keys, remove them.
+//! Device management in a key directory: signing in, linking, renewing the account service's
+//! vouching, replacing keys and removing devices.
 //! Spec: §15.3, §15.9
 
 use super::end::knows_its_removal;
@@ -9,7 +9,7 @@ use crate::world::ClientId;
 use serde_json::{Value, json};
 
 impl Scenario {
-    /// A person whose device is nobody's yet does what makes it theirs.
+    /// Starts binding an unbound device to its person.
     pub(super) fn enter_directory(&mut self, seat: usize, client: ClientId) {
         if !self.world.has_keys(seat) {
             return self.remind(1_000, Reminder::Pursue(seat));
@@ -35,7 +35,8 @@ impl Scenario {
         }
     }
 
-    /// What the account service says of a device's key; nothing that counts while it does not answer.
+    /// Returns the account service's token for a device's key, or an invalid token while the
+    /// service is down.
     fn token(&mut self, seat: usize) -> String {
         let account = self.account(seat);
         let now = self.world.true_time();
@@ -51,14 +52,14 @@ impl Scenario {
         PERSONS.get(seat % self.profile.persons).copied().unwrap_or("alice")
     }
 
-    /// The person sees the same digits on both screens.
+    /// Approves a link, as a person who sees the same digits on both screens.
     pub(super) fn linked(&mut self, seat: usize, by: usize, result: &Value) {
         let params = json!({ "link": result["link"], "sas": result["sas"] });
         self.ask_at(by, "device.approve", params, Asked::TeamAct);
         self.look_again(seat);
     }
 
-    /// The person reads the code, and goes to a browser with it.
+    /// Schedules the person's decision on a sign-in code in the browser.
     pub(super) fn signs_in(&mut self, seat: usize, result: &Value) {
         if let Some(code) = result["userCode"].as_str() {
             let delay = self.dice.tail(1_000, 60_000);
@@ -67,7 +68,7 @@ impl Scenario {
         self.look_again(seat);
     }
 
-    /// The person approves a sign-in, or now and then does not.
+    /// Approves a sign-in, or occasionally denies it.
     pub(super) fn decide(&mut self, seat: usize, code: &str) {
         let account = Some(self.account(seat)).filter(|_| self.healed || !self.dice.chance(5));
         let now = self.world.true_time();
@@ -76,7 +77,7 @@ impl Scenario {
         }
     }
 
-    /// Why a device may not be bound yet; the person tries again.
+    /// Checks that a binding was refused for a legitimate reason. The person then retries.
     pub(super) fn not_bound(&mut self, code: &str) {
         let is_fair = matches!(
             code,
@@ -84,8 +85,8 @@ impl Scenario {
                 | "jelly_unavailable"
                 | "log_conflict"
                 | "device_limit"
-                // The key that signed the token is newer than what is known of the account service, or another way in was
-                // quicker: the next look tells.
+                // The token's signing key is newer than the cached keys of the account service, or
+                // another binding attempt won. The next status check shows which.
                 | "binding_invalid"
                 | "admission_invalid"
         );
@@ -94,7 +95,7 @@ impl Scenario {
         }
     }
 
-    /// A person does something about their devices.
+    /// Performs a random device management action.
     pub(super) fn act_on_devices(&mut self, by: usize, client: ClientId) {
         let own = self.own_seats(by);
         match self.dice.below(10) {
@@ -121,7 +122,7 @@ impl Scenario {
         }
     }
 
-    /// How the person at `by` removes a machine.
+    /// Returns the request with which the person at `by` removes a device.
     pub(super) fn removal(&mut self, by: usize, target: usize) -> Option<(&'static str, Value)> {
         let machine = self.seats.get(target)?.machine.clone()?;
         if !self.profile.directory {
@@ -134,7 +135,7 @@ impl Scenario {
         Some(("device.remove", params))
     }
 
-    /// The person goes on with new keys for a device, until that is done.
+    /// Retries replacing a device's keys until the replacement completes.
     pub(super) fn replace(&mut self, seat: usize) {
         let Some(held) = self.seats.get(seat) else { return };
         if held.standing != Standing::Replacing {
@@ -166,7 +167,8 @@ impl Scenario {
     pub(super) fn not_replaced(&mut self, seat: usize, code: &str) {
         let rows = self.world.daemons().get(seat).and_then(|daemon| daemon.rows());
         match code {
-            // It was removed meanwhile. A daemon that stops says so of a sign-in, too.
+            // The device was removed in the meantime. Check the store, because a stopping daemon
+            // also fails a sign-in with this code.
             "invalid_state" if rows.is_some_and(|rows| knows_its_removal(&rows)) => {
                 self.removed(seat);
             }

@@ -1,4 +1,4 @@
-//! The end of a run: everything settles, and then everything adds up.
+//! The end of a run: waits for the system to settle, then runs the final checks.
 
 mod circle;
 mod directory;
@@ -17,12 +17,12 @@ use messaging_store::{View, params};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long a healed world may take until nothing is under way any more, ms.
+/// The longest that a healed world may take to become idle, in ms.
 const LONGEST_SETTLING: u64 = 60 * 60_000;
-/// How often it is looked at, ms.
+/// The interval between idle checks, in ms.
 const LOOK: u64 = 5_000;
 
-/// What a sender's record says of an envelope.
+/// The sender's record of an envelope.
 struct SentRow {
     to_device: String,
     stage: String,
@@ -31,7 +31,7 @@ struct SentRow {
 }
 
 impl Scenario {
-    /// Lets the world go on until nothing is under way.
+    /// Runs the simulation until no work is in flight.
     pub(super) fn settle(&mut self) {
         for agent in 0..self.agents.len() {
             self.remind(500, Reminder::Connect(agent));
@@ -40,11 +40,12 @@ impl Scenario {
             self.remind(500, Reminder::Open(seat));
             self.remind(2_000, Reminder::Pursue(seat));
         }
-        // Nobody hears of a healing: a backoff of 30 s and a silence of 90 s may have to pass first.
+        // Daemons are not notified of the healing, so a 30 s backoff and a 90 s idle timeout may
+        // have to pass first.
         self.rest(2 * 60_000);
     }
 
-    /// Lets the world go on for `first` ms, and then until nothing is under way.
+    /// Runs the simulation for `first` ms, and then until no work is in flight.
     pub(super) fn rest(&mut self, first: u64) {
         let mut end = self.world.now() + LONGEST_SETTLING;
         let latest = end + TTL_MS;
@@ -69,8 +70,9 @@ impl Scenario {
         }
     }
 
-    /// Whether mail waits as a directory told it to. Its limits for strangers are by the day, so the time to settle begins after
-    /// that; the mail has to arrive all the same. Spec: §15.10 "Pacing", §7
+    /// Whether mail is delayed by a directory's rate limit. The limits for strangers are daily, so
+    /// the settling time starts after the delay. The mail must still arrive. Spec: §15.10 "Pacing",
+    /// §7
     fn is_paced(&self) -> bool {
         let sql =
             "SELECT max(next_at) FROM outbox WHERE code = 'rate_limited' AND class = 'contact'";
@@ -135,7 +137,7 @@ impl Scenario {
         open
     }
 
-    /// A machine in words.
+    /// Describes a device for a violation message.
     fn who(&self, chain: &Chain, machine: &str) -> String {
         let number = self.seats.iter().position(|seat| seat.machine.as_deref() == Some(machine));
         let number = number.map_or("unknown".to_owned(), |number| number.to_string());
@@ -143,7 +145,7 @@ impl Scenario {
         format!("machine {number}{member}")
     }
 
-    /// A stage that is told is never behind an earlier one, and never ahead of what happened.
+    /// Checks that a reported stage neither regresses nor claims more than has happened.
     pub(super) fn check_stage(&mut self, seat: usize, event: &Value) {
         let id = event["envelopeId"].as_str().unwrap_or_default();
         let stage = event["stage"].as_str().unwrap_or_default();
@@ -155,7 +157,7 @@ impl Scenario {
         }
     }
 
-    /// Whether an envelope came as far as somebody says.
+    /// Whether an envelope really reached `stage`.
     fn is_true(&self, id: &str, stage: &str) -> bool {
         match stage {
             "accepted" | "rejected" | "expired" => true,
@@ -182,7 +184,7 @@ impl Scenario {
         }
     }
 
-    /// What must hold when everything has settled.
+    /// Runs the final checks on the settled system.
     pub(super) fn verify(&mut self) {
         let chain = self.chain();
         let mut found = Vec::new();
@@ -200,7 +202,7 @@ impl Scenario {
         }
     }
 
-    /// Everybody who is in the team holds the relay's chain, and whoever is not holds a beginning of it.
+    /// Checks that every member has the relay's roster chain, and every non-member a prefix of it.
     fn verify_rosters(&self, chain: &Chain, found: &mut Vec<String>) {
         if let Some(fault) = &chain.fault {
             found.push(format!("the relay's chain does not verify: {fault}"));
@@ -235,7 +237,8 @@ impl Scenario {
         }
     }
 
-    /// Every promise was kept, or ended with a code.
+    /// Checks that every accepted message arrived or failed with an error code. Returns the number
+    /// that arrived.
     fn verify_messages(&self, chain: &Chain, found: &mut Vec<String>) -> usize {
         let mut arrived = 0;
         for message in self.ledger.messages() {
@@ -257,11 +260,11 @@ impl Scenario {
             if !in_order(&sent.history) {
                 found.push(format!("{} ({id}): its stages are {}", message.token, sent.history));
             }
-            // Receipts do not live longer than the envelopes that they are about.
+            // Receipts expire no later than the envelopes that they refer to.
             let unheard = excused || self.profile.is_away_for_long();
-            // A task that was called off while it waited for the person never comes to the agent.
+            // A task that was canceled while waiting for approval never reaches the agent.
             let called_off = sent.stage == "held"
-                && self.rows(from).is_some_and(|rows| has(&rows, CALLED_OFF, id));
+                && self.rows(from).is_some_and(|rows| has(&rows, CANCELED_REQUEST, id));
             let excused = excused || called_off;
             if let Some(fault) = check(message, &sent, item.as_deref(), excused, unheard) {
                 found.push(format!(
@@ -273,13 +276,13 @@ impl Scenario {
         arrived
     }
 
-    /// Whether somebody left or was made to leave: what was under way then may be lost.
+    /// Whether a device left or was removed, in which case its in-flight messages may be lost.
     fn parted(&self, chain: &Chain, seat: usize) -> bool {
         let machine = self.seats.get(seat).and_then(|seat| seat.machine.as_deref());
         self.ledger.was_perhaps_removed(seat) || !chain.is_member(machine)
     }
 
-    /// No inbox holds a message twice, nor one that was refused.
+    /// Checks that no inbox contains a duplicate or a refused message.
     fn verify_inboxes(&self, found: &mut Vec<String>) {
         let refused: BTreeSet<&str> = self
             .ledger
@@ -310,7 +313,7 @@ impl Scenario {
         self.world.daemons().get(seat).and_then(|daemon| daemon.rows())
     }
 
-    /// The team's chain, as the relay holds it: the team that the founder is in.
+    /// Returns the relay's roster chain for the founder's team.
     fn chain(&self) -> Chain {
         if self.profile.directory {
             return Chain::of_directory(&self.world);
@@ -321,7 +324,7 @@ impl Scenario {
     }
 }
 
-/// What is wrong with one promise, if anything is.
+/// Returns the violation for one accepted message, if any.
 fn check(
     message: &Message,
     sent: &SentRow,
@@ -359,8 +362,8 @@ fn check(
     }
 }
 
-/// Finds the record of a request whose task was called off.
-const CALLED_OFF: &str = "SELECT 1 FROM tasks WHERE request_id = ?1 AND role = 'requester' AND state = 'TASK_STATE_CANCELED'";
+/// Finds the record of a request whose task was canceled.
+const CANCELED_REQUEST: &str = "SELECT 1 FROM tasks WHERE request_id = ?1 AND role = 'requester' AND state = 'TASK_STATE_CANCELED'";
 
 /// Whether a record's stages only ever went forward.
 fn in_order(history: &str) -> bool {
@@ -374,7 +377,7 @@ fn in_order(history: &str) -> bool {
 #[derive(Default)]
 struct Chain {
     logs: BTreeMap<String, directory::Log>,
-    /// Which device took the place of a removed one.
+    /// The successor of each removed device that has one.
     successors: BTreeMap<String, String>,
     hashes: Vec<String>,
     head: Option<String>,
@@ -406,7 +409,7 @@ impl Chain {
         chain
     }
 
-    /// Whether what a machine said still counts: it is there, or whoever took its place is.
+    /// Whether a device's statements still count, because it or a successor is a member.
     fn speaks(&self, machine: &str) -> bool {
         self.is_member(Some(machine))
             || self.successors.get(machine).is_some_and(|successor| self.speaks(successor))
@@ -438,8 +441,8 @@ fn count(rows: &View<'_>, sql: &str) -> i64 {
     rows.row(sql, (), |row| row.get(0)).ok().flatten().unwrap_or(0)
 }
 
-/// How many messages ran out without an end. Whoever comes back listens for a while before it ends them: their receipts may
-/// still wait at the relay. Spec: §8.4
+/// Counts the messages that have expired but are not settled. A daemon that reconnects waits a
+/// while before expiring them, because their receipts may still be at the relay. Spec: §8.4
 fn overdue(rows: &View<'_>, wall: Ms) -> i64 {
     let sql = "SELECT count(*) FROM sent
                WHERE settled_at IS NULL AND stage IN ('relayed', 'held') AND exp <= ?1";
@@ -468,7 +471,8 @@ mod tests {
 
     const EXP: Ms = Ms(1_000_000_000);
 
-    /// How many are waited for at `wall`, of one message that came to `stage` and runs out at `EXP`.
+    /// Returns the overdue count at `wall` for one message that reached `stage` and expires at
+    /// `EXP`.
     fn waits(stage: &str, settled_at: Option<i64>, wall: Ms) -> i64 {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
         let sql = "INSERT INTO sent (id, session_name, to_person, to_device, to_label, type,
@@ -498,7 +502,7 @@ mod tests {
             let to_device = "d".to_owned();
             let history = "[]".to_owned();
             let sent = SentRow { to_device, stage: stage.to_owned(), code: None, history };
-            // Even when its receipts did not live long enough.
+            // This applies even if the receipts expired.
             check(&ledger.messages()[0], &sent, None, false, true)
         };
         assert!(ORDER.into_iter().all(|stage| fault(stage).is_some()));

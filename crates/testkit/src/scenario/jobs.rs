@@ -1,4 +1,5 @@
-//! What is known of the tasks of a run: who asked whom, on whose behalf, what its executor's daemon took of the results.
+//! Tracks a run's tasks: requester, executor, parent task, and the results that the executor's
+//! daemon accepted.
 
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -6,34 +7,34 @@ use std::collections::BTreeMap;
 /// One task that an agent asked another to do.
 #[derive(Clone, Debug)]
 pub(super) struct Job {
-    /// Its request, in the ledger of messages.
+    /// The index of the request in the message ledger.
     pub(super) request: usize,
-    /// Who was asked.
+    /// The agent that received the request.
     pub(super) executor: usize,
-    /// The executor's address, as the requester was told.
+    /// The executor's address, as reported to the requester.
     pub(super) asked_of: String,
-    /// The task's id, once somebody was told.
+    /// The task's ID, once a client has seen it.
     pub(super) id: Option<String>,
-    /// The task on whose behalf it was asked.
+    /// The task that this one was delegated from.
     pub(super) parent: Option<usize>,
     pub(super) wish: Wish,
     /// Results that the executor asked its daemon to send, in order.
     pub(super) pieces: Vec<Sent>,
-    /// Its chain, as its executor was told.
+    /// The delegation chain, as reported to the executor.
     pub(super) chain: Value,
-    /// The last state that the executor was told.
+    /// The last state reported to the executor.
     pub(super) state: String,
     /// The terminal state that an agent has seen, by its role.
     pub(super) ended: BTreeMap<String, String>,
     /// Reports made so far.
     pub(super) reports: u32,
-    /// Its executor means to do something about it.
+    /// Whether the executor has a step scheduled.
     pub(super) planned: bool,
-    /// Its requester means to answer or to correct.
+    /// Whether the requester has an answer or a correction scheduled.
     pub(super) answering: bool,
 }
 
-/// How a delegation narrows what it was given, or tries to widen it.
+/// The limits that a delegation requests, which may narrow its parent's or try to widen them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Wish {
     pub(super) scope: Option<Vec<&'static str>>,
@@ -44,14 +45,14 @@ pub(super) struct Wish {
 #[derive(Clone, Debug)]
 pub(super) struct Sent {
     pub(super) artifact: String,
-    /// Its text: the number of the report.
+    /// The text, which is the report's number.
     pub(super) text: String,
-    /// It takes the place of what stood there.
+    /// Whether this piece replaces the artifact's earlier pieces.
     pub(super) anew: bool,
     pub(super) fate: Took,
 }
 
-/// Whether the daemon took a piece.
+/// Whether the daemon accepted a piece.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Took {
     Yes,
@@ -108,7 +109,7 @@ impl Jobs {
         self.all.get_mut(job)
     }
 
-    /// Somebody was told the task's id.
+    /// Records a task's ID.
     pub(super) fn named(&mut self, job: usize, id: &str) {
         if let Some(held) = self.all.get_mut(job) {
             held.id = Some(id.to_owned());
@@ -116,7 +117,7 @@ impl Jobs {
         }
     }
 
-    /// The task that a record, as a client is shown it, is about.
+    /// Returns the job for a task record that a client received.
     pub(super) fn of_record(&mut self, record: &Value) -> Option<usize> {
         let id = record["id"].as_str()?;
         if let Some(job) = self.by_id.get(id) {
@@ -130,7 +131,8 @@ impl Jobs {
 }
 
 impl Job {
-    /// Whether a chain may go on as wished, to `address`: narrower and no deeper than it is, and in no circle.
+    /// Whether the chain may be extended to `address` as requested: with no wider scope, no greater
+    /// depth and no cycle.
     pub(super) fn allows(&self, wish: &Wish, address: &str) -> bool {
         let max_depth = self.chain["maxDepth"].as_u64().unwrap_or_default();
         let depth = self.chain["depth"].as_u64().unwrap_or_default();
@@ -147,7 +149,7 @@ impl Job {
         is_narrow && bound <= max_depth && depth < bound && !passed
     }
 
-    /// What is wrong with the results that the executor's machine keeps, if anything is.
+    /// Returns the violation in the results stored on the executor's device, if any.
     pub(super) fn check_results(&self, kept: &[(String, String)]) -> Option<String> {
         let sent = |text: &str| self.pieces.iter().position(|piece| piece.text == text);
         for (artifact, text) in kept {

@@ -1,4 +1,4 @@
-//! What clients were promised, and what may be claimed of it.
+//! Tracks the messages that daemons accepted, and which stages may be reported for them.
 
 use crate::world::Watch;
 use serde_json::Value;
@@ -7,74 +7,75 @@ use std::collections::{BTreeMap, BTreeSet};
 /// One message that a client asked its daemon to send.
 #[derive(Clone, Debug)]
 pub(super) struct Message {
-    /// What its text begins with; no other message's does.
+    /// The unique prefix of the message's text.
     pub(super) token: String,
     /// The agent that wrote it.
     pub(super) by: usize,
-    /// The agent it is meant for; none for one that cannot arrive.
+    /// The recipient agent, or `None` if the message is undeliverable.
     pub(super) to: Option<usize>,
     pub(super) address: String,
     pub(super) reply_to: Option<String>,
     pub(super) about: About,
-    /// A long text, kept to ask again with.
+    /// The full text, kept for retries.
     pub(super) text: String,
-    /// How often it was asked for.
+    /// The number of send attempts.
     pub(super) tries: u32,
     pub(super) fate: Fate,
-    /// How many messages there were when it was promised: those from that number on were written after the answer.
+    /// The message count when this one was accepted. Messages from that index on were sent after
+    /// the response.
     pub(super) answered_before: usize,
 }
 
-/// What a message has to do with a task.
+/// How a message relates to a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum About {
-    /// Nothing.
+    /// Plain mail, unrelated to any task.
     Mail,
-    /// It asks for this one.
+    /// The request for this task.
     Request(usize),
-    /// It goes on with this one.
+    /// A follow-up to this task.
     FollowUp(usize),
 }
 
-/// What its client knows of a message.
+/// The outcome of a message, as its client knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It was asked for, and not answered yet, or the answer was lost.
+    /// The response is pending or was lost.
     Open,
-    /// The daemon took it, under this envelope id.
+    /// The daemon accepted the message under this envelope ID.
     Promised(String),
-    /// The daemon refused it: nothing of it may exist.
+    /// The daemon refused the message. No trace of it may exist.
     Refused,
-    /// The daemon said `internal`: it may exist.
+    /// The daemon responded `internal`. The message may exist.
     Doubtful,
 }
 
-/// Everything that was asked and promised in a run.
+/// All send requests of a run and their outcomes.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     messages: Vec<Message>,
     by_envelope: BTreeMap<String, usize>,
     /// Items that a client was shown by an event.
     shown: BTreeSet<(usize, String)>,
-    /// Items that a client may have taken, took, may have read.
+    /// Items that a client may have taken, has taken, and may have read.
     may_take: BTreeSet<String>,
     took: BTreeSet<String>,
     may_read: BTreeSet<String>,
-    /// The last stage that was told of an envelope.
+    /// The last stage reported for each envelope.
     told: BTreeMap<String, usize>,
-    /// The last stage under which a task's record listed one.
+    /// The last stage that a task record listed for each envelope.
     listed: BTreeMap<String, usize>,
-    /// Updates of tasks that agents were told of.
+    /// The task updates that agents received.
     updates: BTreeSet<(usize, String)>,
-    /// Machines that somebody tried to remove.
+    /// The devices for which a removal was attempted.
     may_be_removed: BTreeSet<usize>,
     arrived: usize,
-    /// Messages that their daemons took and refused in one: a chain that would widen, or the guard of a
-    /// session of the same machine.
+    /// Messages that their own daemon accepted and immediately rejected, because of a widening
+    /// chain or the guard of a local session.
     refused: BTreeSet<String>,
 }
 
-/// Stages in order; the two final ones stand apart.
+/// The stages in order, excluding the two final ones.
 pub(super) const ORDER: [&str; 7] =
     ["accepted", "relayed", "delivered", "held", "handed_to_agent", "read", "replied"];
 
@@ -133,7 +134,8 @@ impl Ledger {
         let Some(message) = self.messages.get_mut(index) else { return };
         let id = result["results"][0]["envelopeId"].as_str().unwrap_or_default().to_owned();
         if message.to.is_none() && result["results"][0]["stage"] != "rejected" {
-            // An address that nobody has may be taken for delivery when it names a machine; its daemon answers then.
+            // An unknown address may be accepted if it names a device. That device's daemon then
+            // responds.
             if !message.address.contains('@') {
                 watch.violation(format!("{} was accepted for nobody", message.token));
             }
@@ -167,7 +169,8 @@ impl Ledger {
             | "directory_unavailable"
             | "jelly_unavailable"
             | "unknown_device" => {
-                // Asked before and not answered: that first try may have been taken.
+                // An earlier unanswered attempt may have been accepted, so only a first attempt
+                // counts as refused.
                 if message.fate == Fate::Open && message.tries == 1 {
                     message.fate = Fate::Refused;
                 }
@@ -215,12 +218,13 @@ impl Ledger {
         self.may_be_removed.contains(&seat)
     }
 
-    /// Whether a reply to `id` was asked for.
+    /// Whether a client tried to send a reply to `id`.
     pub(super) fn has_reply(&self, id: &str) -> bool {
         self.messages.iter().any(|message| message.reply_to.as_deref() == Some(id))
     }
 
-    /// Notes the stage that was told of an envelope; `false` when an earlier one stood higher.
+    /// Records a stage reported for an envelope. Returns `false` unless it is later than the
+    /// previous one.
     pub(super) fn told(&mut self, id: &str, stage: &str) -> bool {
         let rank = rank(stage);
         match self.told.insert(id.to_owned(), rank) {
@@ -229,13 +233,14 @@ impl Ledger {
         }
     }
 
-    /// Notes the stage under which a record lists an envelope; `false` when an earlier one stood higher.
+    /// Records the stage that a task record lists for an envelope. Returns `false` if the stage
+    /// regressed.
     pub(super) fn listed(&mut self, id: &str, stage: &str) -> bool {
         let rank = rank(stage);
         self.listed.insert(id.to_owned(), rank).is_none_or(|before| before <= rank)
     }
 
-    /// Notes that an agent was told of an update; `false` when it was before.
+    /// Records that an agent received an update. Returns `false` for a duplicate.
     pub(super) fn told_of(&mut self, agent: usize, update: String) -> bool {
         self.updates.insert((agent, update))
     }

@@ -1,4 +1,4 @@
-//! A directory that lies from the middle of a run on, and what holds all the same.
+//! Makes the directory lie from the middle of a run on, and checks the guarantees that remain.
 //! Spec: §12 "A lying directory", §15.6, §15.9 "Alarms"
 
 use super::Scenario;
@@ -9,7 +9,7 @@ use crate::world::{Lie, OldDirectory};
 #[derive(Default)]
 pub(super) struct Lies {
     lie: Option<Lie>,
-    /// What it will go on from.
+    /// The old state from which the directory will fork its history.
     old: Option<OldDirectory>,
     begun: bool,
 }
@@ -25,14 +25,15 @@ impl Lies {
 }
 
 impl Scenario {
-    /// In the middle of a run the directory begins to lie.
+    /// Makes the directory start lying partway through a run.
     pub(super) fn perhaps_lie(&mut self) {
         let Some(lie) = self.lies.lie.filter(|_| !self.lies.begun) else { return };
         let actions = self.profile.actions;
         if self.lies.old.is_none() && self.acts_left <= actions / 2 {
             self.lies.old = self.world.copy_directory();
         }
-        // A removal is hidden from its beginning; another history needs one that was believed.
+        // A removal must be hidden from the start. A fork starts later, because devices must first
+        // accept the real history.
         let begins = if lie == Lie::Removal { actions / 2 } else { actions / 3 };
         if self.acts_left <= begins {
             self.lies.begun = true;
@@ -41,7 +42,7 @@ impl Scenario {
         }
     }
 
-    /// Time passes, and the directory makes further epochs of its own.
+    /// Runs the simulation on while the lying directory builds further epochs.
     pub(super) fn outlast_lies(&mut self) {
         let end = self.world.now() + PATIENCE;
         while let Some(happened) = self.world.next(end) {
@@ -57,5 +58,5 @@ impl Scenario {
     }
 }
 
-/// How long devices have to see that something is wrong, ms: each looks once an hour.
+/// The time that devices have to detect a lie, in ms. Each checks once an hour.
 const PATIENCE: u64 = 150 * 60_000;

@@ -1,4 +1,5 @@
-//! What agents do about tasks: ask, work, want to know more, answer, correct, send results in pieces, delegate, give up.
+//! Simulated task actions: requesting, working, asking for input, answering, correcting, streaming
+//! results, delegating and canceling.
 
 use super::jobs::{Job, Sent, Took, Wish};
 use super::ledger::About;
@@ -7,7 +8,7 @@ use messaging_core::task::TaskState;
 use serde_json::{Value, json};
 
 impl Scenario {
-    /// An agent asks another to do something, of its own accord.
+    /// Requests a task that has no parent.
     pub(super) fn ask_for_task(&mut self, agent: usize, to: usize) {
         self.ask_on_behalf(agent, to, None, Wish::default());
     }
@@ -25,7 +26,7 @@ impl Scenario {
         self.ask_send(agent, request, "do it");
     }
 
-    /// What a request says beside its text.
+    /// Adds a task request's parameters, other than its text.
     pub(super) fn add_to_request(&self, job: usize, params: &mut Value) {
         let Some(job) = self.jobs.get(job) else { return };
         params["kind"] = json!("task");
@@ -42,7 +43,8 @@ impl Scenario {
         }
     }
 
-    /// The daemon answered a request: what widens a chain is refused, and nothing else is for that reason.
+    /// Checks the response to a task request: it must be refused for widening a chain if and only
+    /// if it widens one.
     pub(super) fn asked_for_task(&mut self, request: usize, result: &Value) {
         let Some((by, About::Request(number))) =
             self.ledger.message(request).map(|sent| (sent.by, sent.about))
@@ -94,7 +96,7 @@ impl Scenario {
         }
     }
 
-    /// An agent sees a record of a task, and perhaps means to do something about it.
+    /// Handles a task record that an agent received, and may schedule a reaction.
     fn see_task(&mut self, agent: usize, record: &Value) {
         let Some(number) = self.jobs.of_record(record) else { return };
         let state = record["status"]["state"].as_str().unwrap_or_default();
@@ -124,7 +126,7 @@ impl Scenario {
         }
         job.chain = record["chain"].clone();
         let was = std::mem::replace(&mut job.state, state.to_owned());
-        // Who waits for an answer does nothing before one comes.
+        // An executor that needs input does nothing until the input arrives.
         let waits = state == INPUT_REQUIRED && was != INPUT_REQUIRED;
         if !has_ended && !waits {
             self.plan_work(agent, number);
@@ -138,7 +140,7 @@ impl Scenario {
         self.remind(delay, Reminder::Work(agent, number));
     }
 
-    /// The executor goes on with a task.
+    /// Performs the executor's next step on a task.
     pub(super) fn work_on(&mut self, agent: usize, number: usize) {
         let healed = self.healed;
         let Some(job) = self.jobs.get_mut(number) else { return };
@@ -234,7 +236,7 @@ impl Scenario {
         }
     }
 
-    /// The executor hands a part of its task on, narrowed as it should be, or not.
+    /// Delegates part of a task, with limits that may or may not be valid.
     fn delegate(&mut self, agent: usize, number: usize) {
         const LABELS: [&str; 4] = ["read", "write", "build", "ship"];
         let Some(to) = self.dice.index(self.agents.len()) else { return };
@@ -252,7 +254,7 @@ impl Scenario {
         self.plan_work(agent, number);
     }
 
-    /// The requester answers a question, or corrects what it asked for.
+    /// Sends the requester's answer to a question, or a correction of the request.
     pub(super) fn answer(&mut self, agent: usize, number: usize) {
         let Some(job) = self.jobs.get_mut(number) else { return };
         job.answering = false;
@@ -268,7 +270,7 @@ impl Scenario {
         self.ask_send(agent, message, "the blue one");
     }
 
-    /// The requester gives up.
+    /// Cancels a task as its requester.
     pub(super) fn give_up(&mut self, agent: usize, number: usize) {
         let line = self.agents.get(agent).and_then(super::agents::Agent::line);
         let id = self.jobs.get(number).and_then(|job| job.id.clone());
@@ -288,5 +290,5 @@ impl Job {
 }
 
 const INPUT_REQUIRED: &str = "TASK_STATE_INPUT_REQUIRED";
-/// After so many, an executor comes to an end.
+/// The number of reports after which an executor ends its task.
 const MOST_REPORTS: u32 = 14;

@@ -1,18 +1,18 @@
-//! What persons do about the team: found it, invite, join, change roles, remove, leave.
+//! Simulated team actions: creating, inviting, joining, changing roles, removing and leaving.
 
 use super::{Asked, Reminder, Scenario};
 use crate::world::{Party, RELAY_URL};
 use messaging_daemon_engine::Tier;
 use serde_json::{Value, json};
 
-/// Where a machine stands, as far as its person knows.
+/// A device's membership, as its person knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
     /// In no team.
     Outside,
     /// In the team.
     Member,
-    /// Removed, or gone.
+    /// Removed from the team, or left it.
     Gone,
     /// Its keys are being replaced.
     Replacing,
@@ -31,7 +31,7 @@ impl Scenario {
         self.pursue(seat);
     }
 
-    /// A person who is in no team does what leads into one.
+    /// Takes the next step toward getting a device into the team.
     pub(super) fn pursue(&mut self, seat: usize) {
         let Some(held) = self.seats.get(seat) else { return };
         let Some(client) = held.client else { return };
@@ -71,9 +71,9 @@ impl Scenario {
         let Some(held) = self.seats.get_mut(seat) else { return };
         held.busy = false;
         match code {
-            // The ticket is of no use any more; somebody has to invite again.
+            // The ticket is no longer usable, so a new invite is needed.
             "invite_invalid" | "expired" | "forbidden" => held.ticket = None,
-            // It may be in the team already: an answer was lost.
+            // The device may have joined already, with the response lost.
             "invalid_state" => return self.look(seat),
             "relay_unavailable" | "rate_limited" | "internal" | "roster_conflict"
             | "daemon_unavailable" => {}
@@ -86,7 +86,7 @@ impl Scenario {
         self.remind(delay, Reminder::Pursue(seat));
     }
 
-    /// An answer was lost: the daemon is asked how things stand.
+    /// Queries the daemon's status after a lost response.
     pub(super) fn look_again(&mut self, seat: usize) {
         if let Some(held) = self.seats.get_mut(seat) {
             held.busy = false;
@@ -111,7 +111,7 @@ impl Scenario {
             held.standing = Standing::Member;
             held.machine = status["identity"]["device"].as_str().map(str::to_owned);
         }
-        // A directory takes its time, and a person theirs.
+        // In a directory, both the directory and the person need more time.
         let delay = if self.profile.directory { self.dice.between(5_000, 40_000) } else { 1_000 };
         self.remind(delay, Reminder::Pursue(seat));
     }
@@ -133,7 +133,7 @@ impl Scenario {
         }
     }
 
-    /// A member does something about the team.
+    /// Performs a random team action as a member.
     pub(super) fn act_on_team(&mut self) {
         let members: Vec<usize> = (0..self.seats.len())
             .filter(|seat| {
@@ -158,7 +158,8 @@ impl Scenario {
                 self.request(client, "team.role", params, Asked::TeamAct);
             }
             4 if members.len() > 2 => {
-                // Whether it was an admin's to do is the daemon's to say; who is gone is known when it answers.
+                // The daemon decides whether the caller is an admin, so only its response shows
+                // whether the target was removed.
                 self.ledger.may_be_removed(target);
                 let params = json!({ "machine": machine });
                 self.request(client, "team.remove", params, Asked::Remove { target });
@@ -176,7 +177,7 @@ impl Scenario {
         }
     }
 
-    /// Some member invites somebody who is outside and holds no ticket, if there is anybody.
+    /// Has a member invite a non-member that has no ticket, if there is one.
     pub(super) fn invite_somebody(&mut self) -> bool {
         if self.profile.directory {
             return false;

@@ -1,11 +1,11 @@
-//! Frames that are nearly right: one change, or a few, in the value or in its text.
+//! Mutates frames with a few changes to the JSON value or to its text.
 
 use messaging_core::json::parse;
 use serde_json::{Map, Value, json};
 
 use crate::dice::Dice;
 
-/// A text made from a frame by one to three changes.
+/// Applies one to three mutations to a frame.
 pub(super) fn bend(frame: &str, dice: &mut Dice) -> Vec<u8> {
     let mut text = frame.to_owned();
     if dice.chance(70)
@@ -48,7 +48,7 @@ fn bend_value(value: &mut Value, dice: &mut Dice) {
     }
 }
 
-/// Values that stand at the edge of some rule.
+/// Returns a random edge-case value.
 fn odd(dice: &mut Dice) -> Value {
     match dice.below(16) {
         0 => Value::Null,

@@ -1,4 +1,5 @@
-//! Everybody comes back at once: a relay was restarted, and every client behind one address dials again, each with mail waiting.
+//! Thundering herd test: after a relay restart, all clients reconnect at once from one address,
+//! each with mail queued.
 //! Spec: §7 "Limits" (the pre-auth defaults), "Delivery", §2
 
 use std::collections::{BTreeMap, VecDeque};
@@ -26,37 +27,38 @@ use crate::dice::Dice;
 use crate::party::{Machine, Problem, Socket, found, login, mail, next};
 use crate::programs::Relay;
 
-/// What is to be run.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The executable that can be all programs.
+    /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder.
     pub folder: PathBuf,
-    /// Clients, all of one address.
+    /// The number of clients, all on one IP address.
     pub clients: usize,
-    /// Envelopes that wait for each.
+    /// The number of envelopes queued for each client.
     pub mail: usize,
-    /// Keys and chance.
+    /// The seed for keys and random choices.
     pub seed: u64,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Clients.
+    /// The number of clients.
     pub clients: usize,
-    /// Until the last of them was welcomed.
+    /// The time until the last client was welcomed.
     pub connected_in: Duration,
-    /// Between the first quarter of the welcomes and the last: a herd that keeps step has none.
+    /// The time between the first quartile of the welcomes and the last. Clients in lockstep have
+    /// no spread.
     pub spread: Duration,
-    /// Dials, refused ones included.
+    /// The number of connection attempts, including refused ones.
     pub dials: usize,
-    /// Until the last envelope was taken.
+    /// The time until the last envelope was received.
     pub taken_in: Duration,
-    /// The most memory that the relay's process ever held; 0 where the system does not tell.
+    /// The relay's peak memory, or 0 if the OS does not report it.
     pub peak_bytes: u64,
-    /// What did not hold.
+    /// The invariant violations found.
     pub violations: Vec<String>,
 }
 
@@ -77,18 +79,20 @@ impl fmt::Display for Report {
     }
 }
 
-/// Machines that write the mail.
+/// The number of devices that send the mail.
 const WRITERS: usize = 4;
-/// Everybody is to be connected within this time.
+/// The deadline for all clients to connect.
 const ALL: Duration = Duration::from_secs(60);
-/// What the relay may hold: its caches, its buffers and the connections, far below what waits on its disk.
+/// The relay's memory limit. It covers caches, buffers and connections, and is far below the size
+/// of the queued mail.
 const MEMORY: u64 = 512 << 20;
-/// The first wait of a client whose link broke, and the longest.
+/// A client's initial and maximum reconnect backoff.
 const REDIAL: Backoff = Backoff::new(500, 30_000);
 
 /// Runs a plan.
 ///
-/// Errors: the relay does not start, or refuses the mail. What did not hold is in the report.
+/// Errors: the relay fails to start or refuses the mail. Invariant violations go in the report
+/// instead.
 pub fn run(plan: &Plan) -> Result<Report, Problem> {
     let runtime = runtime()?;
     let db = plan.folder.join("relay.db");
@@ -142,10 +146,11 @@ pub fn run(plan: &Plan) -> Result<Report, Problem> {
     Ok(report)
 }
 
-/// What each machine has waiting: by sender, in order.
+/// The envelopes queued for each device, by sender and in order.
 type Waiting = BTreeMap<MachineId, BTreeMap<MachineId, VecDeque<Ulid>>>;
 
-/// Fills a store through a relay of this process, whose budgets are wide: a machine may write 600 frames a minute elsewhere.
+/// Fills a store through an in-process relay with raised rate limits. Normally a device may send
+/// 600 frames per minute.
 async fn fill(
     db: &std::path::Path,
     machines: &[Machine],
@@ -169,7 +174,8 @@ async fn fill(
     for writer in writers {
         let mut socket = login(&url, &team, writer).await?;
         for _ in 0..mail / WRITERS {
-            // One to each, so that everybody's mail lies all over the store.
+            // Send one envelope to each reader per pass, so that each reader's mail is scattered
+            // across the store.
             write_to_all(&mut socket, &roster, writer, readers, &mut waiting, rng).await?;
         }
     }
@@ -207,7 +213,7 @@ async fn write_to_all(
     Ok(())
 }
 
-/// Dials until it is welcomed, with the waits of the protocol: doubling, and any part of them.
+/// Reconnects until welcomed, with the protocol's exponential backoff and full jitter.
 async fn come_back(
     url: String,
     team: Hash,
@@ -226,7 +232,7 @@ async fn come_back(
     }
 }
 
-/// Takes everything that waits, and checks that each sender's first deliveries come in order.
+/// Receives all queued mail, and checks that each sender's first deliveries are in order.
 async fn take(
     mut socket: Socket,
     mut expected: BTreeMap<MachineId, VecDeque<Ulid>>,

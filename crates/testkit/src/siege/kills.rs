@@ -1,9 +1,9 @@
-//! A relay that is killed again and again while machines write to each other through it.
+//! Repeatedly kills a relay while devices exchange mail through it.
 //! Spec: §7 "Group commit", "Dedupe", "Delivery"
 //!
-//! After every kill the senders send again what was not acknowledged, as clients do. In the end everything that was
-//! acknowledged has been delivered, each sender's first deliveries in its order, and nothing came again once its own
-//! acknowledgement was on disk.
+//! After every kill, the senders resend unacknowledged envelopes, as real clients do. At the end,
+//! every acknowledged envelope must have been delivered, with each sender's first deliveries in
+//! order. No envelope may be redelivered after the recipient's acknowledgement reached the disk.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -25,33 +25,33 @@ use crate::dice::Dice;
 use crate::party::{Machine, Problem, found, login, mail, next};
 use crate::programs::Relay;
 
-/// What is to be run.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The executable that can be all programs.
+    /// The executable that can run as any of the programs.
     pub executable: PathBuf,
     /// An empty folder.
     pub folder: PathBuf,
-    /// How often the relay is killed.
+    /// The number of times to kill the relay.
     pub rounds: u32,
-    /// When, and what is written.
+    /// The seed for the kill times and the messages.
     pub seed: u64,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Kills.
+    /// The number of kills.
     pub kills: u32,
     /// Envelopes that were acknowledged.
     pub acked: usize,
-    /// Deliveries that came again, before their acknowledgement was on disk.
+    /// The number of redeliveries before the acknowledgement was on disk.
     pub again: usize,
-    /// The longest start, until the relay listened.
+    /// The longest time that the relay took to start listening.
     pub slowest_start: Duration,
-    /// What did not hold.
+    /// The invariant violations found.
     pub violations: Vec<String>,
-    /// How long it took.
+    /// The duration of the run.
     pub took: Duration,
 }
 
@@ -69,23 +69,25 @@ impl fmt::Display for Report {
     }
 }
 
-/// No start may take longer.
+/// The limit on the relay's startup time.
 const START: Duration = Duration::from_secs(2);
-/// Envelopes of one sender under way.
+/// The maximum number of in-flight envelopes per sender.
 const WINDOW: usize = 8;
-/// What one sender sends at full speed on one connection, and the pause before each further envelope. Both stay below its budget.
+/// The number of envelopes sent at full speed on one connection, and the pause before each further
+/// one. Both stay within the rate limit.
 const BURST: usize = 450;
 const PACE: Duration = Duration::from_millis(200);
-/// The pause before a machine dials again.
+/// The delay before a device reconnects.
 const REDIAL: Duration = Duration::from_millis(50);
-/// How long the last envelopes may take. What has not come by then is missing.
+/// The deadline for the last envelopes. Any that have not arrived by then count as lost.
 const REST: Duration = Duration::from_secs(60);
-/// After so many deliveries the taker asks for a proof that its acks are on disk.
+/// The number of deliveries after which the recipient asks for proof that its acks are on disk.
 const PROOF: usize = 8;
 
-/// Runs a plan. `tell` is told of every hundredth round.
+/// Runs a plan, reporting every hundredth round to `tell`.
 ///
-/// Errors: the relay does not start, or ends by itself. What did not hold is in the report.
+/// Errors: the relay fails to start or exits on its own. Invariant violations go in the report
+/// instead.
 pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     let began = Instant::now();
     let runtime = runtime()?;
@@ -119,11 +121,13 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     Ok(report)
 }
 
-/// Writes through the relay at `url`, which somebody else disturbs, until `wait` returns.
+/// Sends mail through the externally disrupted relay at `url` until `wait` returns.
 ///
-/// Each machine redials by itself, as a daemon does: a load balancer may send one of them to a relay that has lost its lease.
+/// Each device reconnects independently, as a daemon does, because a load balancer may route one to
+/// a relay that has lost its lease.
 ///
-/// Errors: the team cannot be created, or the relay stays away in the end. What did not hold is in the report.
+/// Errors: the team cannot be created, or the relay is still down at the end. Invariant violations
+/// go in the report instead.
 pub fn follow(
     url: &str,
     seed: u64,
@@ -182,7 +186,7 @@ async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, 
     Ok(report)
 }
 
-/// Creates a team of two writers and one taker.
+/// Creates a team of two senders and one recipient.
 async fn gather(url: &str, seed: u64) -> Result<(Hash, Arc<Machine>, Vec<Writer>), Problem> {
     let mut rng = SeededRandom::new(seed);
     let machines =
@@ -199,7 +203,8 @@ async fn gather(url: &str, seed: u64) -> Result<(Hash, Arc<Machine>, Vec<Writer>
     Ok((team, taker, writers))
 }
 
-/// Everybody is connected until the relay dies, or, in the `last` sitting, until everything is through.
+/// Keeps all devices connected until the relay dies or, in the `last` round, until everything is
+/// delivered.
 async fn sit(
     url: String,
     team: Hash,
@@ -213,7 +218,7 @@ async fn sit(
         .map(|mut writer| {
             let url = url.clone();
             tokio::spawn(async move {
-                // It ends when the relay does.
+                // Writing ends with an error when the relay dies.
                 let _ = writer.write(&url, last).await;
                 writer
             })
@@ -258,16 +263,16 @@ fn judge(writers: &[Writer], inbox: Inbox, report: &mut Report) {
     }
 }
 
-/// A machine that writes, and what it knows of its mail.
+/// A sending device and the state of its mail.
 struct Writer {
     machine: Machine,
     to: Arc<Machine>,
     roster: Arc<Roster>,
     team: Hash,
     rng: SeededRandom,
-    /// Sent, or about to be, and not acknowledged: the `send` frames, in order.
+    /// The unacknowledged `send` frames, sent or not, in order.
     waiting: VecDeque<(Ulid, String)>,
-    /// Everything it ever wrote, in order.
+    /// The IDs of all envelopes written, in order.
     order: Vec<Ulid>,
     acked: BTreeSet<Ulid>,
     violations: Vec<String>,
@@ -294,7 +299,8 @@ impl Writer {
         }
     }
 
-    /// Writes until the relay dies. `rest`: only what waits, and then it is done.
+    /// Sends until the relay dies. With `rest`, sends only the unacknowledged envelopes and
+    /// returns.
     async fn write(&mut self, url: &str, rest: bool) -> Result<(), Problem> {
         let mut socket = login(url, &self.team, &self.machine).await?;
         let mut under_way = 0;
@@ -341,20 +347,20 @@ impl Writer {
     }
 }
 
-/// What the machine that takes everything has seen.
+/// The deliveries that the recipient has seen.
 #[derive(Default)]
 struct Inbox {
     /// First deliveries, in order.
     firsts: Vec<Ulid>,
     seen: BTreeSet<Ulid>,
-    /// Acknowledged, and that is on disk.
+    /// The envelopes whose acknowledgement is known to be on disk.
     settled: BTreeSet<Ulid>,
     again: usize,
     violations: Vec<String>,
 }
 
 impl Inbox {
-    /// Takes what comes until the relay dies, or until it has seen `all`.
+    /// Receives envelopes until the relay dies or `all` have arrived.
     async fn take(
         &mut self,
         url: &str,

@@ -1,10 +1,10 @@
-//! Frames that are nearly right, sent to a relay without end, while two members go on writing to each other.
+//! Fuzzes a relay with mutated frames while two members keep exchanging mail.
 //! Spec: §7, §12, §2
 //!
-//! Every kind of frame that there is, in both directions, is signed as it should be and then changed in one to three places, in
-//! its value or in its text; some connections change the bytes of the WebSocket itself. Two relays are attacked at once: one that
-//! serves teams, and one that serves a key directory. They may refuse and close. They may not fall over, answer what is no frame,
-//! or keep the members waiting.
+//! Every kind of frame, in both directions, is correctly signed and then mutated in one to three
+//! places, in its value or its text. Some connections mutate the WebSocket bytes instead. A team
+//! relay and a key directory are attacked at once. They may refuse frames and close connections.
+//! They must not crash, send an invalid frame or stall the members.
 
 mod attacker;
 mod directory;
@@ -40,31 +40,32 @@ use super::{runtime, seconds};
 use crate::party::{Problem, Socket, dial, next, now};
 use attacker::Attacker;
 
-/// What is to be run.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// An empty folder.
     pub folder: PathBuf,
-    /// For how long.
+    /// The duration of the run.
     pub time: Duration,
-    /// What is changed, and how.
+    /// The seed for the mutations.
     pub seed: u64,
-    /// Stay with one kind of frames an attacker: this one and those after it, counted from 0. Else all kinds take turns.
+    /// Pins each attacker to one kind of frame, starting with this zero-based index. With `None`,
+    /// all kinds rotate.
     pub kind: Option<usize>,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Changed frames that were sent, by the kind that they were made from.
+    /// The number of mutated frames sent, by original kind.
     pub frames: BTreeMap<&'static str, u64>,
-    /// Connections that sent them.
+    /// The number of attacking connections.
     pub connections: u64,
-    /// Envelopes between the two members meanwhile.
+    /// The number of envelopes that the two members exchanged.
     pub exchanged: u64,
-    /// The longest that one of these took.
+    /// The longest delivery time of those envelopes.
     pub slowest: Duration,
-    /// What did not hold.
+    /// The invariant violations found.
     pub violations: Vec<String>,
 }
 
@@ -84,17 +85,17 @@ impl fmt::Display for Report {
     }
 }
 
-/// Members of each realm: two who are to be left alone, and the attackers.
+/// The number of members per realm: two honest ones, and the attackers.
 const MEMBERS: usize = 4;
-/// The two members may not wait longer.
+/// The limit on the honest members' delivery time.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A realm whose relay is attacked. Its members are numbers.
+/// A realm whose relay is attacked. Members are identified by index.
 trait Realm: Send + Sync + 'static {
     /// The `hello` of a member.
     fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, Problem>;
 
-    /// Mail from one member to another: its id, and the frame.
+    /// Builds mail from one member to another. Returns its ID and frame.
     fn mail(
         &self,
         from: usize,
@@ -102,7 +103,7 @@ trait Realm: Send + Sync + 'static {
         rng: &mut SeededRandom,
     ) -> Result<(Ulid, String), Problem>;
 
-    /// A frame as it should be, and its name. `turn` goes through all kinds that there are.
+    /// Builds a valid frame and returns it with its name. `turn` cycles through all kinds.
     fn frame(
         &self,
         who: usize,
@@ -112,7 +113,7 @@ trait Realm: Send + Sync + 'static {
     ) -> Result<(&'static str, String), Problem>;
 }
 
-/// A presence, as its frame.
+/// Builds a presence frame.
 fn presence(
     (realm, anchor): (Hash, Anchor),
     from: &End,
@@ -133,7 +134,7 @@ fn presence(
     Ok(text::presence(seal::presence(&request, key)?.text.as_str()))
 }
 
-/// A relay of this process.
+/// An in-process relay.
 struct Target {
     url: String,
     address: SocketAddr,
@@ -143,7 +144,8 @@ struct Target {
 
 /// Runs a plan.
 ///
-/// Errors: a relay does not start, or ended by itself. What did not hold is in the report.
+/// Errors: a relay fails to start or exits on its own. Invariant violations go in the report
+/// instead.
 pub fn run(plan: &Plan) -> Result<Report, Problem> {
     runtime()?.block_on(async {
         let mut rng = SeededRandom::new(plan.seed);
@@ -183,7 +185,7 @@ async fn siege(
     Ok(report)
 }
 
-/// Two members who have nothing to do with it.
+/// Exchanges mail between the two honest members.
 async fn exchange(
     url: &str,
     realm: &dyn Realm,
@@ -207,7 +209,7 @@ async fn exchange(
             }
             loop {
                 if let RelayFrame::Deliver(deliver) = next(&mut to).await? {
-                    // An attacker may write to him as well: it is a member.
+                    // Attackers are members too, so the delivery may come from one of them.
                     let head = deliver.head().map_err(|_| "a delivery without its head")?;
                     to.send(Message::text(text::recv_ack(&head.id, head.from.as_ref()))).await?;
                     if head.id == id {

@@ -1,4 +1,4 @@
-//! What persons do with their devices.
+//! Simulated device management actions.
 
 use super::{Town, process::RELAY};
 use messaging_core::directory::{
@@ -12,7 +12,7 @@ use messaging_core::relay_auth::{Challenge, HostedHello};
 use messaging_relay_engine::ConnId;
 use serde_json::{Value, json};
 
-/// An act of one device about another, which may be itself.
+/// An operation by one device on another device, or on itself.
 struct Act<'a> {
     op: LogOp,
     about: &'a MachineId,
@@ -21,7 +21,7 @@ struct Act<'a> {
 }
 
 impl Town {
-    /// Somebody does something.
+    /// Performs a random action as a random person.
     pub(super) fn live(&mut self) {
         let Some(at) = self.dice.index(self.citizens.len()) else { return };
         let Some(citizen) = self.citizens.get(at).filter(|citizen| !citizen.leaves) else { return };
@@ -80,7 +80,7 @@ impl Town {
         Authority::Jelly { token: self.outside.issuer().host_token(account, device, self.now.wall) }
     }
 
-    /// The entry of an act after `head`.
+    /// Builds the log entry for an operation, following `head`.
     fn entry(
         &self,
         person: &HostedPerson,
@@ -92,7 +92,7 @@ impl Town {
         sign_log_entry(&self.realm, person, head, done, self.now.wall, key).ok()
     }
 
-    /// A new device, by a token of the account service.
+    /// Binds a new device with a token from the account service.
     pub(super) fn bind(&mut self, account: &str, person: &HostedPerson) {
         let device = self.new_device();
         let authority = self.token(account, &device);
@@ -101,11 +101,11 @@ impl Town {
         let act = Act { op, about: &device, authority, by: &device };
         let Some(entry) = self.entry(person, head.as_ref(), &act) else { return };
         let conn = self.open();
-        self.hand_in(conn, person, "dir.bind", &entry);
+        self.submit_entry(conn, person, "dir.bind", &entry);
         self.hang_up(conn);
     }
 
-    /// A new device, approved by another one.
+    /// Binds a new device with another device's approval.
     fn link(&mut self, person: &HostedPerson, approver: &MachineId) {
         let device = self.new_device();
         let Some(LogOp::Bind { label, kind }) = bind_op() else { return };
@@ -127,11 +127,11 @@ impl Town {
         let Some(conn) = self.line_of(person, act.by) else { return };
         let head = self.head_of(person);
         let Some(entry) = self.entry(person, head.as_ref(), &act) else { return };
-        self.hand_in(conn, person, "dir.append", &entry);
+        self.submit_entry(conn, person, "dir.append", &entry);
     }
 
-    /// Hands an entry in. A yes is a promise.
-    fn hand_in(&mut self, conn: ConnId, person: &HostedPerson, t: &str, entry: &LogEntry) {
+    /// Submits an entry. If the directory accepts it, it must end up in the log.
+    fn submit_entry(&mut self, conn: ConnId, person: &HostedPerson, t: &str, entry: &LogEntry) {
         let Ok(raw) = entry.to_value() else { return };
         let reply = self.ask(conn, json!({"t": t, "entry": raw}));
         self.note(&format!("{person} {t} {}: {}", entry.seq().0, told(reply.as_ref())));
@@ -149,7 +149,7 @@ impl Town {
             realm: self.realm,
             person,
             enc: EncKey::from_bytes(&random::bytes(&mut self.dice)),
-            // Numbers rise with the clock: what was lost leaves a gap.
+            // Sequence numbers come from the clock, so a lost statement only leaves a gap.
             seq: KeysSeq(self.now.wall.0),
             ts: self.now.wall,
         };
@@ -166,7 +166,7 @@ impl Town {
         let Some(conn) = self.line_of(&person, by) else { return };
         let mut devices: Vec<MachineId> =
             self.process.devices(&person).into_iter().map(|(device, _)| device).collect();
-        // Oneself goes last: nobody could sign the others' removal after that.
+        // Remove the signing device last, because afterwards it could not sign the other removals.
         devices.sort_by_key(|device| device == by);
         let mut head = self.head_of(&person);
         let mut entries = Vec::new();
@@ -189,7 +189,7 @@ impl Town {
         }
     }
 
-    /// The connection of a device, which says `hello` if it has none.
+    /// Returns a device's connection, opening one with `hello` if needed.
     pub(super) fn line_of(&mut self, person: &HostedPerson, device: &MachineId) -> Option<ConnId> {
         let open = self.process.lines.iter().find(|(_, line)| line.device == Some(*device));
         if let Some((conn, _)) = open {
@@ -212,7 +212,8 @@ impl Town {
         Some(conn)
     }
 
-    /// Asks, and waits for the answer; none when the process died, or nobody answered.
+    /// Sends a request and waits for the response. Returns `None` if the process died or did not
+    /// respond.
     pub(super) fn ask(&mut self, conn: ConnId, mut frame: Value) -> Option<Value> {
         let req = json!(self.next_request()?);
         frame["req"] = req.clone();

@@ -1,4 +1,5 @@
-//! What a directory needs from outside: an account service with its keys and deletions, and the witness file.
+//! A directory's external dependencies: an account service with its keys and deletion feed, and the
+//! witness file.
 
 use crate::dice::Dice;
 use messaging_core::directory::testing::Issuer;
@@ -8,26 +9,26 @@ use serde_json::{Value, json};
 
 pub(super) use messaging_core::directory::testing::{ISSUER, RESOURCE};
 
-/// Everything outside of the process: it outlives each one.
+/// The state outside the directory's process, which survives restarts.
 #[derive(Default)]
 pub(super) struct Outside {
-    /// The account service answers nothing.
+    /// Whether the account service is down.
     pub(super) down: bool,
-    /// The witness file takes no lines.
+    /// Whether writes to the witness file fail.
     pub(super) witness_fails: bool,
-    /// The feed says what it has to say, once.
+    /// Whether the deletion feed behaves, sending each deletion once.
     pub(super) calm: bool,
     pub(super) witness: Vec<WitnessLine>,
     /// The accounts that were deleted, in order.
     pub(super) deleted: Vec<String>,
-    /// How many keys the account service has had, beside its first.
+    /// The number of times that the account service has rotated its key.
     renewed: usize,
 }
 
 const KIDS: [&str; 6] = ["k0", "k1", "k2", "k3", "k4", "k5"];
 
 impl Outside {
-    /// The account service signs with another key from now on.
+    /// Rotates the account service's signing key.
     pub(super) fn renew_key(&mut self) {
         self.renewed = (self.renewed + 1).min(KIDS.len() - 1);
     }
@@ -37,12 +38,12 @@ impl Outside {
         named.map(|(kid, seed): (_, u8)| Issuer::new([seed; 32], kid))
     }
 
-    /// The account service, as it signs now.
+    /// Returns the issuer with the current key.
     pub(super) fn issuer(&self) -> Issuer {
         self.issuers().last().unwrap_or_else(|| Issuer::new([70; 32], "k0"))
     }
 
-    /// Every key that it ever had: what a verifier finds in the end.
+    /// Returns every key that the account service has ever had, as a verifier would fetch them.
     pub(super) fn keys(&self) -> Value {
         let keys = self.issuers().zip(KIDS).map(|(issuer, kid)| {
             json!({"kty": "OKP", "crv": "Ed25519", "x": issuer.public(), "kid": kid, "nbf": 0, "retired_at": null})
@@ -50,7 +51,7 @@ impl Outside {
         json!({"keys": keys.collect::<Vec<_>>()})
     }
 
-    /// Does an errand.
+    /// Runs an errand.
     pub(super) fn run(&mut self, errand: Errand, dice: &mut Dice) -> Answer {
         match errand {
             Errand::Keys(document) => {
@@ -70,7 +71,8 @@ impl Outside {
         }
     }
 
-    /// A page of at most two deletions. The feed repeats itself, loses its place, and is away.
+    /// Returns a page of at most two deletions. The feed may repeat entries, lose its cursor or be
+    /// down.
     fn feed(&self, cursor: Option<&str>, dice: &mut Dice) -> FeedAnswer {
         let mut at: usize = cursor.and_then(|cursor| cursor.parse().ok()).unwrap_or(0);
         if self.down {

@@ -1,4 +1,4 @@
-//! The relay's process: its loop, its disk, its errands, and its deaths.
+//! The simulated directory process: its event loop, disk, errands and crashes.
 
 use super::{MINUTE, SECOND, Town, outside};
 use crate::dice::Dice;
@@ -25,13 +25,13 @@ pub(super) struct Process {
     epoch_key: SigningKey,
     dice: Dice,
     errands: Vec<(Mono, Errand)>,
-    /// Bytes that are on their way.
+    /// The byte counts of sends that are not yet reported as drained.
     sent: Vec<(ConnId, usize)>,
     pub(super) lines: BTreeMap<ConnId, Line>,
     conns: u64,
-    /// Turns of every life.
+    /// The total number of turns, across restarts.
     pub(super) turns: u64,
-    /// Steps until it dies.
+    /// The number of steps until the process crashes.
     pub(super) fuse: Option<u64>,
 }
 
@@ -39,7 +39,7 @@ pub(super) struct Process {
 pub(super) struct Line {
     preparer: Preparer,
     pub(super) nonce: Nonce32,
-    /// The device that said `hello` on it.
+    /// The device that sent `hello` on this connection.
     pub(super) device: Option<MachineId>,
     pub(super) said: Vec<Value>,
 }
@@ -76,7 +76,7 @@ impl Process {
         }
     }
 
-    /// The write after next `step`s fails, in one of the ways in which writes fail.
+    /// Makes the write that is `step` writes from now fail, in a random way.
     pub(super) fn fail_a_write(&mut self, step: u64, dice: &mut Dice) {
         let ways = [How::Lost, How::AppliedButReportedLost, How::EndsTransaction];
         let how = dice.pick(&ways).copied().unwrap_or(How::Lost);
@@ -146,7 +146,7 @@ impl Process {
 }
 
 impl Town {
-    /// Starts the process over whatever is on disk. It has to.
+    /// Starts the process from the state on disk. Failing to start is a violation.
     pub(super) fn start(&mut self) {
         let config = self.process.config();
         let disk = match self.process.disk.take() {
@@ -179,7 +179,7 @@ impl Town {
         }
     }
 
-    /// The process dies: what is committed stays, and nothing else.
+    /// Crashes the process. Only committed state survives.
     pub(super) fn die(&mut self) {
         let Some(engine) = self.process.engine.take() else { return };
         self.note("the directory dies");
@@ -190,8 +190,8 @@ impl Town {
         self.process.fuse = None;
     }
 
-    /// One step nearer to the end of this process, if it is to have one.
-    fn burns_down(&mut self) -> bool {
+    /// Counts down to the scheduled crash, if there is one. Returns whether it is due.
+    fn count_down_to_crash(&mut self) -> bool {
         match &mut self.process.fuse {
             Some(0) => true,
             Some(left) => {
@@ -206,9 +206,9 @@ impl Town {
         let Some(engine) = &mut self.process.engine else { return };
         self.process.turns += 1;
         let mut released: Vec<Out> = engine.turn(self.now, inputs).into_iter().collect();
-        let dies = self.burns_down();
+        let dies = self.count_down_to_crash();
         if dies {
-            // It is on disk, and some of what follows from it is never said.
+            // The turn is committed, but the crash drops some of its outputs.
             let said = self.dice.below(released.len() as u64 + 1);
             released.truncate(usize::try_from(said).unwrap_or(0));
         }
@@ -218,7 +218,7 @@ impl Town {
         if dies {
             return self.die();
         }
-        // Every socket takes what it is given.
+        // All socket writes succeed immediately.
         let sent = std::mem::take(&mut self.process.sent);
         if !sent.is_empty() {
             let drained = sent.into_iter().map(|(conn, bytes)| In::Drained { conn, bytes });
@@ -255,7 +255,7 @@ impl Town {
             Out::Log(event) => {
                 self.note(&format!("{event:?}"));
                 if matches!(event, Event::TailDropped { .. } | Event::PersonRefused { .. }) {
-                    // No process here is away for as long as a token is good.
+                    // Unexpected, because no downtime here lasts as long as a token is valid.
                     self.violation(&format!("{event:?}"));
                 }
             }
@@ -263,7 +263,8 @@ impl Town {
         }
     }
 
-    /// Lets time pass, with every tick and every errand in it. A process that dies is started again within a minute.
+    /// Advances time, running every tick and errand that falls due. A crashed process restarts
+    /// within a minute.
     pub(super) fn pass(&mut self, ms: u64) {
         let until = self.now.mono.plus(ms);
         loop {
@@ -281,7 +282,7 @@ impl Town {
             else {
                 return self.move_to(until);
             };
-            // A tick that is due at once still takes a moment.
+            // Even a tick that is due immediately advances time by 1 ms.
             let at = if errand == Some(next) { next } else { next.max(self.now.mono.plus(1)) };
             self.move_to(at);
             if errand == Some(next) { self.run_errand(next) } else { self.turn(vec![In::Tick]) }
@@ -298,18 +299,18 @@ impl Town {
             return;
         };
         let (_, errand) = self.process.errands.remove(index);
-        if self.burns_down() {
+        if self.count_down_to_crash() {
             return self.die();
         }
         let answer = self.outside.run(errand, &mut self.dice);
-        if self.burns_down() {
-            // It was done, and nobody heard.
+        if self.count_down_to_crash() {
+            // The errand ran, but the process crashes before it gets the result.
             return self.die();
         }
         self.turn(vec![In::Answer(answer)]);
     }
 
-    /// A new connection, each from an address of its own.
+    /// Opens a connection from a unique IP address.
     pub(super) fn open(&mut self) -> ConnId {
         self.process.conns += 1;
         let conn = ConnId(self.process.conns);
@@ -329,7 +330,7 @@ impl Town {
         }
     }
 
-    /// Says something, and waits up to ten seconds for what `is_answer` knows as the answer.
+    /// Sends a frame and waits up to ten seconds for a response that matches `is_answer`.
     pub(super) fn say(
         &mut self,
         conn: ConnId,

@@ -1,5 +1,5 @@
-//! Somebody who reads the directory and believes nothing: each tree head has to continue the one before, and each person has to
-//! be what they were, and more.
+//! An untrusting client of the directory. It verifies that each tree head extends the previous one,
+//! and that each person's log only grows.
 
 use super::{Town, outside};
 use messaging_core::bounded::List;
@@ -39,7 +39,7 @@ impl Reader {
         matches!(self.persons.get(person), Some(PersonState::Erased))
     }
 
-    /// Takes a tree head that continues the last one.
+    /// Verifies and adopts a tree head that extends the last one.
     fn adopt(&mut self, reply: &Value) -> Result<(), String> {
         let failed = |what| move |failure| format!("{what}: {failure:?}");
         let sth = TreeHead::read(&reply["sth"]).map_err(failed("tree head"))?;
@@ -60,7 +60,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Takes what is said of a person.
+    /// Verifies and records the directory's view of a person.
     fn believe(&mut self, who: &HostedPerson, reply: &Value, keys: &Value) -> Result<(), String> {
         let Some((adopted, head)) = &self.adopted else { return Err("no tree head".to_owned()) };
         let at = At { sth: &adopted.sth, head, kept: &self.kept };
@@ -75,7 +75,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Takes what the map holds of a person: somebody who is not forgotten stays as they were known.
+    /// Verifies a person's entry in the map. Unless the person was erased, it must be consistent
+    /// with what was seen before.
     fn believe_head(&mut self, who: &HostedPerson, reply: &Value) -> Result<(), String> {
         let Some((adopted, head)) = &self.adopted else { return Err("no tree head".to_owned()) };
         let at = At { sth: &adopted.sth, head, kept: &self.kept };
@@ -102,7 +103,7 @@ fn archive(keys: &Value) -> JellyKeyArchive {
 }
 
 impl Town {
-    /// Reads one person, over a device of anybody.
+    /// Looks up a random person, over any device's connection.
     pub(super) fn read_somebody(&mut self) {
         if let Some(at) = self.dice.index(self.citizens.len()) {
             self.read(at);
@@ -125,7 +126,8 @@ impl Town {
         let Some(reply) = self.ask(conn, ask).filter(|reply| reply["t"] == "dir.persons") else {
             return;
         };
-        // Whoever was erased since this epoch is left out until the next one says so.
+        // A person who was erased since this epoch is omitted until the next epoch records the
+        // erasure.
         if reply["persons"].as_array().is_some_and(Vec::is_empty) {
             return;
         }
@@ -135,7 +137,7 @@ impl Town {
         }
     }
 
-    /// Nobody has a device any more: reads what everybody may read, before `hello`.
+    /// Reads the public data without a `hello`, for when no person has a device left.
     fn read_as_stranger(&mut self, who: &HostedPerson) {
         let conn = self.open();
         if let Some(size) = self.adopt(conn) {
@@ -148,7 +150,7 @@ impl Town {
         self.hang_up(conn);
     }
 
-    /// Takes the latest tree head, and gives its size.
+    /// Fetches and adopts the latest tree head. Returns its size.
     fn adopt(&mut self, conn: ConnId) -> Option<Value> {
         let held = self.reader.adopted.as_ref().map(|(adopted, _)| adopted.sth.size);
         let mut ask = json!({"t": "dir.sth"});
@@ -163,7 +165,7 @@ impl Town {
         Some(reply["sth"]["size"].clone())
     }
 
-    /// A connection of anybody who has a device.
+    /// Returns a connection of any bound device.
     fn any_line(&mut self) -> Option<ConnId> {
         for at in 0..self.citizens.len() {
             let person = self.citizens.get(at)?.person.clone();

@@ -1,4 +1,4 @@
-//! A daemon as a process: its loop, its clients, its link, its disk.
+//! A simulated daemon process: its event loop, clients, relay link and disk.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,17 +31,17 @@ pub struct DaemonHost {
     tick_at: Option<At>,
     doomed: Option<Crash>,
     faults: FaultPlan,
-    /// How often it dialled the relay.
+    /// The number of attempts to connect to the relay.
     pub dials: u32,
     link: Option<(LinkId, NetworkLink)>,
     clients: BTreeMap<ClientId, Client>,
 }
 
-/// A socket keeps the order of what goes through it, each way.
+/// A client's socket, which preserves order in each direction.
 struct Client {
-    /// Until when lines are on their way to the client.
+    /// The arrival time of the last line sent to the client.
     busy: At,
-    /// Until when lines are on their way from it.
+    /// The arrival time of the last line sent by the client.
     asking: At,
 }
 
@@ -70,7 +70,7 @@ impl DaemonHost {
         self.engine.is_some()
     }
 
-    /// The committed rows, up or down.
+    /// Returns the committed rows, whether or not the process is up.
     #[must_use]
     pub fn rows(&self) -> Option<View<'_>> {
         self.engine.as_ref().map(Loop::view).or_else(|| self.disk.as_ref().map(Store::view))
@@ -83,7 +83,7 @@ impl DaemonHost {
         }
     }
 
-    /// `false` when there is nothing to die in the middle of.
+    /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
     pub(super) fn doom(&mut self, crash: Crash) -> bool {
         if self.engine.is_some() && !self.inbox.is_empty() {
             self.doomed = Some(crash);
@@ -102,7 +102,7 @@ impl DaemonHost {
 }
 
 impl World {
-    /// A client connects to a daemon's socket; `None` while the daemon is down.
+    /// Connects a client to a daemon's socket. Returns `None` if the daemon is down.
     pub fn connect(&mut self, machine: usize, tier: Tier) -> Option<ClientId> {
         let daemon = self.daemons.get_mut(machine)?;
         daemon.engine.as_ref()?;
@@ -120,14 +120,14 @@ impl World {
         Some(client)
     }
 
-    /// A client sends a line; it takes a moment to arrive.
+    /// Sends a line from a client, with a short delay.
     pub fn ask(&mut self, client: ClientId, line: Vec<u8>) {
         let delay = self.dice.below(3);
         let at = self.asking(client, delay);
         self.agenda.at(at, Event::Asked(client, line));
     }
 
-    /// A client goes away; what it sent before still arrives.
+    /// Disconnects a client. Lines that it already sent still arrive.
     pub fn leave(&mut self, client: ClientId) {
         let at = self.asking(client, 0);
         self.agenda.at(at, Event::Left(client));
@@ -201,7 +201,7 @@ impl World {
                 self.daemon_goes_on(machine);
             }
             Err(error) => {
-                // Its disk is lost with it: nothing more can be said of this machine.
+                // The failed start consumed the disk, so this device cannot be checked any further.
                 self.watch.violation(format!("machine {machine} does not start: {error}"));
             }
         }
@@ -332,7 +332,7 @@ impl World {
             daemon.turn_due = true;
             self.agenda.after(0, Event::Turn(party, daemon.life));
         }
-        // A tick that is due at once still takes a moment.
+        // Even a tick that is due immediately advances time by 1 ms.
         let tick_at = engine.deadline().map(|mono| daemon.clock.when(mono, now + 1));
         if tick_at != daemon.tick_at {
             daemon.tick_at = tick_at;
@@ -386,7 +386,7 @@ impl World {
                 let config = Config::with_names(daemon.files.config_map(), &person, &label);
                 self.save(machine, token, Write::Config(config));
             }
-            // No scenario loses a database, which alone makes a daemon read it.
+            // A daemon reads this only after losing its database, which no scenario simulates.
             Out::SaveTeam { .. } => {}
             Out::SaveRealm { token, realm } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };

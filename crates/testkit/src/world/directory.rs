@@ -1,7 +1,9 @@
-//! The relay as a key directory, and what it needs from outside: an account service, and a file for its witness.
+//! The relay as a key directory, with its external dependencies: an account service and a witness
+//! file.
 //! Spec: §15.8, §15.10
 //!
-//! Both outlive each process. The account service is a real one without a socket: what goes wrong with it is set there.
+//! Both survive restarts. The account service is the real one, without a socket, and its faults are
+//! set on it directly.
 
 use messaging_core::directory::testing::{ISSUER, RESOURCE};
 use messaging_core::directory::{InOrder, KeyDocument, WitnessLine};
@@ -22,10 +24,10 @@ use crate::clock::Clock;
 
 /// Everything outside of a directory's process.
 pub struct Outside {
-    /// Where its persons have their accounts.
+    /// The account service.
     pub accounts: AccountService,
     pub(super) witness: Vec<WitnessLine>,
-    /// When the account service last took a new key.
+    /// When the account service last rotated its key.
     rekeyed_at: Option<Ms>,
 }
 
@@ -35,13 +37,13 @@ impl Outside {
         Self { accounts, witness: Vec::new(), rekeyed_at: None }
     }
 
-    /// The account service signs with a new key from now on.
+    /// Rotates the account service's signing key.
     pub(crate) fn rekey(&mut self, now: Ms) {
         self.accounts.replace_key(false, now);
         self.rekeyed_at = Some(now);
     }
 
-    /// Asks the account service as a program would.
+    /// Sends a request to the account service, as a real program would.
     fn ask(&mut self, ask: &WebAsk, now: Ms) -> (u64, Option<WebAnswer>) {
         let Some(path) = ask.url.strip_prefix(ISSUER) else { return (0, None) };
         let fields = ask.form.iter().flatten();
@@ -57,7 +59,7 @@ impl Outside {
         (answer.delay_ms, Some(read))
     }
 
-    /// Does an errand of the directory.
+    /// Runs one of the directory's errands.
     fn run(&mut self, errand: Errand, now: Ms) -> Answer {
         match errand {
             Errand::Keys(document) => {
@@ -119,7 +121,7 @@ impl World {
         world
     }
 
-    /// What a home of the directory pins; none in a world of teams.
+    /// Returns the pins for a home in the directory, or `None` in a team world.
     #[must_use]
     pub fn pins(&self) -> Option<Pins> {
         self.outside.as_ref()?;
@@ -129,7 +131,7 @@ impl World {
         Pins::new(url, ISSUER.to_owned(), RESOURCE.to_owned(), key, domains).ok()
     }
 
-    /// Adds a machine whose home is in the directory's realm; its daemon is not up yet.
+    /// Adds a device whose home is in the directory's realm. Its daemon is not started.
     pub fn add_hosted(&mut self, offset: i64) -> usize {
         let machine = self.add_machine(offset);
         if let Some(pins) = self.pins() {
@@ -138,31 +140,32 @@ impl World {
         machine
     }
 
-    /// Adds a machine in whatever realm this world has; its daemon is not up yet.
+    /// Adds a device in this world's realm. Its daemon is not started.
     pub fn add_home(&mut self, offset: i64) -> usize {
         if self.outside.is_some() { self.add_hosted(offset) } else { self.add_machine(offset) }
     }
 
-    /// How the realm calls whoever has this account; a team calls a person as they call themselves.
+    /// Returns the realm's name for an account's person. In a team, it is the account name itself.
     #[must_use]
     pub fn name_of(&self, account: &str) -> String {
         let person = self.outside.as_ref().and_then(|it| it.accounts.person(account).ok());
         person.map_or_else(|| account.to_owned(), |person| person.as_str().to_owned())
     }
 
-    /// What is outside of the directory; none in a world of teams.
+    /// Returns the directory's external services, or `None` in a team world.
     pub fn outside_mut(&mut self) -> Option<&mut Outside> {
         self.outside.as_mut()
     }
 
-    /// Whether the account service's key is so new that a daemon may take what it signed for invalid: whoever fetched the keys just
-    /// before does not fetch them again for a minute, and goes by that answer. Spec: §15.2 "Finding the key"
+    /// Whether the account service's key is so new that a daemon may reject its signatures. A
+    /// daemon that fetched the keys just before the rotation uses that result for a minute. Spec:
+    /// §15.2 "Finding the key"
     pub(crate) fn has_new_account_key(&self) -> bool {
         let at = self.outside.as_ref().and_then(|outside| outside.rekeyed_at);
         at.is_some_and(|at| self.true_time().since(at) <= WEB_MS + REFETCH_MS)
     }
 
-    /// The time as it is, whatever any clock says.
+    /// Returns the true time, without any clock offset.
     #[must_use]
     pub fn true_time(&self) -> Ms {
         Clock::default().read(self.agenda.now()).wall
@@ -179,13 +182,13 @@ impl World {
         Ok(engine)
     }
 
-    /// The directory wishes for an errand, which takes its time.
+    /// Starts one of the directory's errands, which completes after a delay.
     pub(super) fn errand_begins(&mut self, errand: Errand) {
         let takes = if matches!(errand, Errand::Resume(_)) { 0 } else { self.dice.tail(20, 2_000) };
         self.agenda.after(takes, Event::Errand(self.relay.life, Box::new(errand)));
     }
 
-    /// An errand is done. A process that asked for it and died hears nothing of it.
+    /// Completes an errand. The result is dropped if the requesting process has died.
     pub(super) fn errand_ends(&mut self, life: u32, errand: Errand) {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else { return };
@@ -195,7 +198,7 @@ impl World {
         }
     }
 
-    /// A daemon asks the account service.
+    /// Sends a daemon's request to the account service.
     pub(super) fn daemon_asks_web(&mut self, machine: usize, id: WebId, ask: &WebAsk) {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else {
@@ -212,5 +215,5 @@ impl World {
 
 /// The longest that a program waits for the account service, ms.
 const WEB_MS: u64 = 10_000;
-/// How long a program does not ask it for its keys again, ms.
+/// The minimum interval between fetches of the account service's keys, in ms.
 const REFETCH_MS: u64 = 60_000;

@@ -1,4 +1,4 @@
-//! A home's files, as durable as a disk makes them.
+//! A home's simulated files, with a disk's durability semantics.
 
 use messaging_daemon_engine::SaveToken;
 use messaging_daemon_engine::config::Config;
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 pub enum FileFault {
     /// Nothing is written.
     Lost,
-    /// It is written, and reported as failed.
+    /// The write succeeds but is reported as failed.
     AppliedButReportedLost,
 }
 
@@ -21,13 +21,13 @@ pub struct Files {
     identity: Option<Value>,
     pairing: Option<Value>,
     config: Map<String, Value>,
-    /// Writes that were asked for and have not ended, in order.
+    /// The writes in progress, in order.
     pending: Vec<(SaveToken, Write)>,
     /// How the next write fails.
     pub fault: Option<FileFault>,
 }
 
-/// What a write leaves behind.
+/// The contents of a file write.
 #[derive(Debug)]
 pub(super) enum Write {
     Identity(Value),
@@ -42,7 +42,7 @@ impl Files {
         self.identity.as_ref().and_then(|value| IdentityFile::read(value).ok())
     }
 
-    /// The keys that wait for a place, when there are any.
+    /// Returns the keys that are waiting to join a team, if any.
     #[must_use]
     pub fn pairing(&self) -> Option<PairingFile> {
         self.pairing.as_ref().and_then(|value| PairingFile::read(value).ok())
@@ -55,7 +55,7 @@ impl Files {
         Config::read(&value).map(|(config, _)| config).unwrap_or_default()
     }
 
-    /// The files as they are on the disk; what is being written is not in them.
+    /// Copies the files as they are on disk, without pending writes.
     pub(super) fn copy(&self) -> Self {
         Self {
             identity: self.identity.clone(),
@@ -66,12 +66,12 @@ impl Files {
         }
     }
 
-    /// Puts other keys, or none, in the place of the home's.
+    /// Replaces the home's keys with those of `from`, or deletes them.
     pub(super) fn set_identity(&mut self, from: Option<&Self>) {
         self.identity = from.and_then(|from| from.identity.clone());
     }
 
-    /// Sets what the configuration says of some keys.
+    /// Overwrites the given configuration keys.
     pub(super) fn configure(&mut self, change: &Value) {
         for (name, value) in change.as_object().into_iter().flatten() {
             self.config.insert(name.clone(), value.clone());
@@ -86,7 +86,7 @@ impl Files {
         self.pending.push((token, write));
     }
 
-    /// The oldest write ends. Returns its token and whether it is reported as done.
+    /// Completes the oldest write. Returns its token and whether it is reported as successful.
     pub(super) fn end_write(&mut self) -> Option<(SaveToken, bool)> {
         if self.pending.is_empty() {
             return None;
@@ -105,7 +105,7 @@ impl Files {
         }
     }
 
-    /// The process dies: of the writes that had not ended, the first `kept` are on the disk.
+    /// Simulates a crash in which only the first `kept` pending writes reach the disk.
     pub(super) fn crash(&mut self, kept: usize) {
         for (index, (_, write)) in std::mem::take(&mut self.pending).into_iter().enumerate() {
             if index < kept {

@@ -1,4 +1,4 @@
-//! Homes that are copied and put back, and whether a home may publish a key.
+//! Backs up and restores homes, and checks whether a home may publish a key.
 //! Spec: §8.9, §4
 
 use super::{Files, World};
@@ -8,14 +8,14 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_store::Store;
 use serde_json::Value;
 
-/// A home as it was at some moment.
+/// A backup of a home.
 pub struct HomeCopy {
     disk: Store,
     files: Files,
 }
 
 impl HomeCopy {
-    /// Whether it holds keys.
+    /// Whether the backup contains keys.
     #[must_use]
     pub fn has_keys(&self) -> bool {
         self.files.identity().is_some()
@@ -23,7 +23,7 @@ impl HomeCopy {
 }
 
 impl World {
-    /// A copy of a machine's home, as its disk has it.
+    /// Copies a device's home as it is on disk.
     #[must_use]
     pub fn copy_home(&self, machine: usize) -> Option<HomeCopy> {
         let daemon = self.daemons.get(machine)?;
@@ -31,7 +31,7 @@ impl World {
         Some(HomeCopy { disk, files: daemon.files.copy() })
     }
 
-    /// Puts a copy in the place of a home whose daemon is down. Returns whether it was.
+    /// Restores a backup over a home whose daemon is down. Returns whether it succeeded.
     pub fn put_home(&mut self, machine: usize, copy: &HomeCopy) -> bool {
         let disk = Store::copy_of(&copy.disk.view(), &LAYOUT).ok();
         let Some(daemon) = self.daemons.get_mut(machine).filter(|daemon| !daemon.is_up()) else {
@@ -43,27 +43,28 @@ impl World {
         true
     }
 
-    /// Puts the keys of a copy, or none at all, in the place of a home's whose daemon is down.
+    /// Replaces the keys of a stopped daemon's home with a backup's keys, or deletes them.
     pub fn put_keys(&mut self, machine: usize, copy: Option<&HomeCopy>) {
         if let Some(daemon) = self.daemons.get_mut(machine) {
             daemon.files.set_identity(copy.map(|copy| &copy.files));
         }
     }
 
-    /// Whether a machine's home holds keys.
+    /// Whether a device's home contains keys.
     #[must_use]
     pub fn has_keys(&self, machine: usize) -> bool {
         self.daemons.get(machine).is_some_and(|daemon| daemon.files.identity().is_some())
     }
 
-    /// Sets what a machine's `config.json` says of some keys.
+    /// Overwrites the given keys in a device's `config.json`.
     pub fn configure(&mut self, machine: usize, change: &Value) {
         if let Some(daemon) = self.daemons.get_mut(machine) {
             daemon.files.configure(change);
         }
     }
 
-    /// The alarm that must stand at a machine of the team, by the relay's roster and the keys in its home.
+    /// Returns the alarm that a member device must raise, given the relay's roster and the keys in
+    /// its home.
     #[must_use]
     pub fn alarm_of(&self, machine: usize, member: &str) -> Option<&'static str> {
         let Some(keys) = self.daemons.get(machine)?.files.identity() else {
@@ -73,7 +74,7 @@ impl World {
         (named.is_own && !keys.holds(&named.enc)).then_some("restored")
     }
 
-    /// No key is published by a home that lacks one that it published before.
+    /// Checks that a home does not publish a key while it lacks one that it published earlier.
     pub(super) fn check_key(&mut self, machine: usize, text: &str) {
         if !text.contains("\"member.rekey\"") {
             return;
@@ -81,7 +82,7 @@ impl World {
         let Ok(frame) = serde_json::from_str::<Value>(text) else { return };
         let entry = &frame["entry"];
         let member = entry["machine"].as_str().unwrap_or_default();
-        // An entry that follows another one than the last is refused.
+        // The relay refuses an entry that does not follow the roster's head.
         let follows = entry["prev"].as_str() == self.relay_head().as_deref();
         let is_own = entry["by"].as_str() == Some(member);
         if frame["t"] == "roster.append"
@@ -114,7 +115,7 @@ impl World {
     }
 }
 
-/// A member's key, and whether the member itself published it in the place of an earlier one.
+/// A member's key, and whether the member itself published it to replace an earlier one.
 struct Named {
     enc: EncKey,
     is_own: bool,

@@ -1,4 +1,4 @@
-//! A key directory that lies: it names keys that nobody published, hides removals, or tells another history.
+//! A lying key directory: it serves forged keys, hides removals or forks its history.
 //! Spec: §12 "A lying directory", §15.6, §15.9 "Alarms"
 
 use std::sync::Arc;
@@ -15,34 +15,34 @@ use super::World;
 /// How a directory lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lie {
-    /// Where it serves a person, it names a key of its own for each device.
+    /// Serves a forged key for each of a person's devices.
     Key,
-    /// Where it serves a person, it leaves out a removal that ends their log.
+    /// Omits a removal at the end of a person's log.
     Removal,
-    /// It goes on from an older state, as if what came since had never been.
+    /// Forks from an older state and discards everything after it.
     History,
 }
 
-/// What the directory was at some moment, to go on from.
+/// A snapshot of the directory to fork from.
 pub struct OldDirectory {
     disk: Store,
     witnessed: usize,
 }
 
-/// Whoever has this key reads what is sealed to a key that the directory made up.
+/// Returns the secret that decrypts messages sealed to the directory's forged key.
 fn forged() -> EncSecret {
     EncSecret::from_bytes([66; 32])
 }
 
 impl World {
-    /// The directory as it is now.
+    /// Takes a snapshot of the directory.
     #[must_use]
     pub fn copy_directory(&self) -> Option<OldDirectory> {
         let disk = Store::copy_of(&self.relay.rows()?, &DIRECTORY_RELAY).ok()?;
         Some(OldDirectory { disk, witnessed: self.outside.as_ref()?.witness.len() })
     }
 
-    /// The directory lies from now on. Nobody is accused wrongly any more.
+    /// Makes the directory lie from now on. Alarms then no longer count as violations.
     pub fn lie(&mut self, lie: Lie, old: Option<OldDirectory>) {
         self.note(|| format!("the directory lies: {lie:?}"));
         self.watch.lies = true;
@@ -55,7 +55,7 @@ impl World {
         }
     }
 
-    /// What the directory says, as it lies.
+    /// Applies the lie to a frame from the directory.
     pub(super) fn bend(&self, text: Arc<str>) -> Arc<str> {
         let Some(lie) = self.lie.filter(|lie| *lie != Lie::History) else { return text };
         if !text.contains("\"dir.persons\"") {
@@ -80,7 +80,7 @@ impl World {
         frame.to_string().into()
     }
 
-    /// Nothing is sealed to a key that nobody published.
+    /// Checks that nothing is sealed to the forged key.
     pub(super) fn check_seal(&mut self, machine: usize, text: &str) {
         if self.lie != Some(Lie::Key) || !text.contains("\"t\":\"send\"") {
             return;

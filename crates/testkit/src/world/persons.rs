@@ -1,5 +1,5 @@
-//! What must hold, after every turn, of what a person says about others and of the transcript: a restriction goes only when
-//! something later is said, what a removed machine let in ends, numbers are used once, and cursors go forward.
+//! Per-turn invariants for grants and the transcript. Only a later grant lifts a restriction,
+//! permissions from a removed device lapse, sequence numbers are unique, and cursors only advance.
 //! Spec: §6.8 "Order and read state", §6.9 "Merging", "Signers"
 
 use messaging_store::{View, params};
@@ -8,30 +8,30 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::removals::Removals;
 
-/// What each machine had kept at the end of its last turn, and everything that was ever said.
+/// Each device's state after its last turn, and every grant ever seen.
 #[derive(Debug, Default)]
 pub(crate) struct Persons {
     machines: BTreeMap<usize, Kept>,
     said: BTreeMap<(String, String), BTreeMap<Place, Said>>,
-    /// Persons say and write something in this run.
+    /// Whether persons set grants and chat in this run.
     pub(crate) are_there: bool,
 }
 
-/// A grant's place in the order of merging: its time and its id.
+/// A grant's position in the merge order: its time and its ID.
 pub(crate) type Place = (u64, String);
 
-/// One thing that a person said about a subject.
+/// One grant that a person set for a subject.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Said {
-    /// The machine that signed it first.
+    /// The device that first signed the grant.
     pub(crate) origin: Option<String>,
-    /// Its levels, as that machine signed them.
+    /// The levels, as that device signed them.
     pub(crate) levels: Map<String, Value>,
-    /// The machines that ever held it, by number.
+    /// The indices of the devices that ever stored the grant.
     pub(crate) holders: BTreeSet<usize>,
 }
 
-/// A grant, as a machine keeps it.
+/// A grant, as a device stores it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Grant {
     raw: String,
@@ -49,18 +49,18 @@ struct Kept {
     cursors: BTreeMap<String, i64>,
     seq: i64,
     changes: BTreeMap<String, i64>,
-    /// Which line a number of a change was told about; nothing for a channel that went.
+    /// The message ID reported for each change number. Empty for a removed channel.
     told: BTreeMap<u64, String>,
     removed: Removals,
 }
 
 impl Persons {
-    /// Nothing is known of a machine any more.
+    /// Discards the state recorded for a device.
     pub(super) fn forget(&mut self, machine: usize) {
         self.machines.remove(&machine);
     }
 
-    /// Looks at what a machine has committed, and says what does not hold.
+    /// Checks a device's committed rows and returns the violations.
     pub(super) fn look(&mut self, machine: usize, rows: &View<'_>) -> Vec<String> {
         if !self.are_there {
             return Vec::new();
@@ -85,7 +85,7 @@ impl Persons {
             }
             kept.grants = grants;
         }
-        // What came and lapsed in one turn was held all the same.
+        // A grant that arrived and lapsed within one turn still counts as stored.
         for (subject, place) in lapsed(rows) {
             for ((_, about), said) in &mut self.said {
                 if let Some(said) = said.get_mut(&place).filter(|_| *about == subject) {
@@ -96,7 +96,7 @@ impl Persons {
         found.into_iter().map(|what| format!("machine {machine}: {what}")).collect()
     }
 
-    /// A client is told of a change: its number is of this change alone.
+    /// Checks that the sequence number of a change event was not used for another change.
     pub(super) fn told(&mut self, machine: usize, event: &Value) -> Option<String> {
         let kept = self.machines.entry(machine).or_default();
         let seq = event["seq"].as_u64()?;
@@ -105,14 +105,15 @@ impl Persons {
         (*before != line).then(|| format!("machine {machine} told number {seq} of two changes"))
     }
 
-    /// Everything that was ever said, by person and subject.
+    /// Returns every grant ever seen, by person and subject.
     pub(crate) fn said(&self) -> impl Iterator<Item = (&(String, String), &BTreeMap<Place, Said>)> {
         self.said.iter()
     }
 }
 
 impl Kept {
-    /// Every line and every change takes the next number, and whoever is blocked has no line filed.
+    /// Checks that messages and changes are numbered consecutively, and that no message from a
+    /// blocked person is stored.
     fn look_at_lines(
         &mut self,
         rows: &View<'_>,
@@ -156,7 +157,7 @@ impl Kept {
             }
             let Some(from) = from.filter(|_| is_new) else { continue };
             let subject = format!("person:{from}");
-            // What was said in between, in one turn, may have let it in.
+            // A grant change within the turn may have allowed the message.
             let block = |grants: &BTreeMap<String, Grant>| {
                 let grant = grants.get(&subject)?;
                 (grant.levels.get("chat")? == "blocked").then(|| grant.place.clone())
@@ -199,7 +200,8 @@ impl Kept {
     ) {
         for (subject, before) in &self.grants {
             let Some(after) = grants.get(subject) else {
-                // In one turn something later may replace it and lapse with the machine that said it.
+                // Within one turn, a later grant may replace this one and then lapse because its
+                // device was removed.
                 let was_replaced = waiting(rows, subject).0 > before.place;
                 if !restricting(&before.levels).is_empty() && !was_replaced {
                     found.push(format!("what was kept out of {subject} lapsed"));
@@ -207,7 +209,7 @@ impl Kept {
                 self.look_at_review(rows, subject, before, found);
                 continue;
             };
-            // What keeps out comes back when a later word lapses.
+            // An older restriction applies again when a later grant lapses.
             if after.place < before.place && waiting(rows, subject).0 < before.place {
                 found.push(format!("what is said of {subject} went back"));
             }
@@ -226,7 +228,7 @@ impl Kept {
         }
     }
 
-    /// What a removed machine let in waits for the person.
+    /// Checks that permissions granted by a removed device are queued for the person's review.
     fn look_at_review(
         &self,
         rows: &View<'_>,
@@ -236,7 +238,7 @@ impl Kept {
     ) {
         let (place, waits) = waiting(rows, subject);
         let was_removed = self.removed.hold(&before.by);
-        // What was replaced before it lapsed is not what waits.
+        // A grant that was replaced before it lapsed is not the one under review.
         if place < before.place {
             found.push(format!("{subject}: {:?} lapsed and does not wait", before.levels));
         }
@@ -262,7 +264,7 @@ impl Kept {
 }
 
 impl Grant {
-    /// The grants that a machine keeps, by subject.
+    /// Returns a device's grants, by subject.
     pub(crate) fn all(rows: &View<'_>) -> BTreeMap<String, Self> {
         let grants = rows.rows("SELECT subject, grant FROM grants", (), |row| {
             Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))
@@ -286,7 +288,7 @@ impl Grant {
     }
 }
 
-/// The levels that outlive the machine that set them.
+/// Returns the restricting levels, which survive the removal of the device that set them.
 pub(crate) fn restricting(levels: &Map<String, Value>) -> Map<String, Value> {
     let keeps = |name: &str, level: &Value| match name {
         "chat" => matches!(level.as_str(), Some("blocked" | "muted")),
@@ -299,7 +301,7 @@ pub(crate) fn restricting(levels: &Map<String, Value>) -> Map<String, Value> {
     kept.map(|(name, level)| (name.clone(), level.clone())).collect()
 }
 
-/// The last grant about each subject that lapsed here.
+/// Returns the last lapsed grant for each subject.
 fn lapsed(rows: &View<'_>) -> Vec<(String, Place)> {
     rows.rows("SELECT subject, levels FROM grant_review", (), |row| {
         let said: Value = serde_json::from_str(&row.get::<_, String>(1)?).unwrap_or_default();
@@ -308,7 +310,7 @@ fn lapsed(rows: &View<'_>) -> Vec<(String, Place)> {
     .unwrap_or_default()
 }
 
-/// What lapsed about a subject and waits for the person, with its place.
+/// Returns the lapsed grant that awaits review for a subject, with its merge position.
 fn waiting(rows: &View<'_>, subject: &str) -> (Place, Value) {
     let sql = "SELECT levels FROM grant_review WHERE subject = ?1";
     let waits = rows.row(sql, params![subject], |row| row.get::<_, String>(0)).ok().flatten();

@@ -1,5 +1,5 @@
-//! What must hold of what a daemon keeps, after every turn: tasks end once, pieces come once and in order, and nothing
-//! comes from a machine that was removed.
+//! Per-turn invariants for a daemon's records: tasks end once, pieces arrive once and in order, and
+//! nothing is accepted from a removed device.
 //! Spec: §4 "Removal", §6.2, §6.3, §5
 
 use messaging_core::task::TaskState;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use super::removals::Removals;
 
-/// What each machine had kept at the end of its last turn.
+/// Each device's state after its last turn.
 #[derive(Debug, Default)]
 pub(super) struct Records {
     machines: BTreeMap<usize, Kept>,
@@ -20,7 +20,7 @@ struct Kept {
     tasks: BTreeMap<(String, String), Task>,
     /// The newest item.
     item: i64,
-    /// The machines that its roster removed.
+    /// The devices that its roster has removed.
     removed: Removals,
 }
 
@@ -37,23 +37,23 @@ struct Task {
 }
 
 impl Records {
-    /// Nothing is known of a machine any more.
+    /// Discards the state recorded for a device.
     pub(super) fn forget(&mut self, machine: usize) {
         self.machines.remove(&machine);
     }
 
-    /// Whether a machine knew before its last turn that another one was removed.
+    /// Whether a device knew before its last turn that `other` was removed.
     pub(super) fn knew_removed(&self, machine: usize, other: &str) -> bool {
         self.machines.get(&machine).is_some_and(|kept| kept.removed.held(other))
     }
 
-    /// Looks at what a machine has committed, and says what does not hold.
+    /// Checks a device's committed rows and returns the violations.
     pub(super) fn look(&mut self, machine: usize, rows: &View<'_>) -> Vec<String> {
         let kept = self.machines.entry(machine).or_default();
         let mut found = Vec::new();
         kept.look_at_tasks(rows, &mut found);
         kept.look_at_items(rows, &mut found);
-        // Last: what came in the turn of a removal may have come before it.
+        // Read removals last, because items from the same turn may have arrived before the removal.
         kept.removed.look(rows);
         found.into_iter().map(|what| format!("machine {machine}: {what}")).collect()
     }
@@ -122,7 +122,7 @@ impl Task {
         rows.row(sql, params![id, role], read).ok().flatten()
     }
 
-    /// Whether what changed can only have come from the other side.
+    /// Whether the change can only have come from the peer.
     fn took_from_peer(&self, before: &Self, role: &str) -> bool {
         if role == "requester" {
             return self.touched != before.touched || self.pieces != before.pieces;
@@ -133,7 +133,7 @@ impl Task {
     }
 }
 
-/// The pieces of a record's artifacts, in order: which artifact, and what it says.
+/// Returns the pieces of a record's artifacts in order, each as an artifact ID and a text.
 pub(crate) fn pieces(text: &str) -> Vec<(String, String)> {
     let pieces = json(text);
     let mut found = Vec::new();
@@ -147,7 +147,7 @@ pub(crate) fn pieces(text: &str) -> Vec<(String, String)> {
     found
 }
 
-/// What is wrong with the order of pieces, which their texts tell: each is the number of its sending.
+/// Returns the violation in the order of pieces, if any. Each piece's text is its send number.
 fn in_order(pieces: &[(String, String)]) -> Option<String> {
     let mut last: BTreeMap<&str, &str> = BTreeMap::new();
     for (artifact, text) in pieces {
@@ -160,13 +160,13 @@ fn in_order(pieces: &[(String, String)]) -> Option<String> {
     None
 }
 
-/// What is wrong with a change of state, if anything is.
+/// Returns the violation in a state transition, if any.
 fn became(before: &Task, after: &Task, role: &str) -> Option<String> {
     let (Some(old), Some(new)) = (TaskState::parse(&before.state), TaskState::parse(&after.state))
     else {
         return Some("a state that is none".to_owned());
     };
-    // Updates may be skipped by the requester's side: what stands is then still the end of a way that the executor went.
+    // The requester may skip updates, but its state must still be one that the executor reached.
     let may_follow = match role {
         "executor" => old == new || old.may_become(new),
         _ => old == new || !old.is_terminal(),

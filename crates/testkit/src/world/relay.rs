@@ -1,4 +1,4 @@
-//! The relay as a process: its loop, its connections, its disk.
+//! The simulated relay process: its event loop, connections and disk.
 
 use super::{Crash, Event, Happened, Party, RELAY_ORIGIN, World};
 use crate::agenda::At;
@@ -55,7 +55,7 @@ impl RelayHost {
         self.engine.is_some()
     }
 
-    /// The committed rows, up or down.
+    /// Returns the committed rows, whether or not the process is up.
     #[must_use]
     pub fn rows(&self) -> Option<View<'_>> {
         self.engine.as_ref().map(Loop::view).or_else(|| self.disk.as_ref().map(Store::view))
@@ -68,7 +68,7 @@ impl RelayHost {
         }
     }
 
-    /// `false` when there is nothing to die in the middle of.
+    /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
     pub(super) fn doom(&mut self, crash: Crash) -> bool {
         if self.engine.is_some() && !self.inbox.is_empty() {
             self.doomed = Some(crash);
@@ -97,7 +97,7 @@ impl World {
         } else {
             let mut config = Config::new(RELAY_ORIGIN);
             config.genesis = GenesisPolicy::Any;
-            // A run founds and founds again in minutes what people do in months.
+            // A run creates teams far more often than people do.
             config.limits.team_creates_per_hour = 1_000;
             RelayEngine::load(config, disk.view(), now).map_err(|error| error.name().to_owned())
         };
@@ -134,7 +134,7 @@ impl World {
         self.relay.inbox.push(input);
         if !self.relay.turn_due {
             self.relay.turn_due = true;
-            // What arrives while the owner is busy shares its next commit.
+            // Inputs that arrive while the engine is busy share its next commit.
             let busy = self.dice.below(4);
             self.agenda.after(busy, Event::Turn(Party::Relay, self.relay.life));
         }
@@ -167,7 +167,8 @@ impl World {
         }
     }
 
-    /// A frame of the relay reached the other end: its bytes have left the relay's queue.
+    /// Records that a frame from the relay was delivered, so its bytes have left the relay's send
+    /// queue.
     pub(super) fn relay_drains(&mut self, link: LinkId, bytes: usize) {
         let Some(connection) = self.relay.connections.get_mut(&link) else { return };
         connection.drained += bytes;
@@ -216,7 +217,7 @@ impl World {
             host.turn_due = true;
             self.agenda.after(0, Event::Turn(Party::Relay, host.life));
         }
-        // A tick that is due at once still takes a moment.
+        // Even a tick that is due immediately advances time by 1 ms.
         let tick_at = engine.deadline().map(|mono| host.clock.when(mono, now + 1));
         if tick_at != host.tick_at {
             host.tick_at = tick_at;
@@ -242,7 +243,7 @@ impl World {
                 self.relay.connections.remove(&conn.0);
                 let code = Some(code.number());
                 self.network.close(&mut self.agenda, conn.0, End::Relay, code);
-                // What was queued is on its way: the socket is done with.
+                // The queued frames are already in flight, so the socket can close now.
                 self.relay_input(In::Closed { conn });
             }
             Out::Terminate { conn } => {
@@ -259,7 +260,7 @@ impl World {
     }
 }
 
-/// Bytes after which the shell reports what has left.
+/// The number of drained bytes after which the shell reports them.
 const REPORT_BYTES: usize = 16_384;
 
 /// The beginning of a line, for a trace.

@@ -1,24 +1,25 @@
-//! The machines that a machine's roster, or its view of the directory, has removed, read turn by turn.
+//! Tracks, turn by turn, which devices are removed according to one device's roster or directory
+//! view.
 //! Spec: §4 "Removal", §15.3
 
 use messaging_store::{View, params};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a machine's roster says of removals, as far as it was read.
+/// The removals read so far from a device's roster.
 #[derive(Debug, Default)]
 pub(super) struct Removals {
     /// The entry after the last one that was read.
     next: i64,
     machines: BTreeSet<String>,
-    /// Those that were removed when it was last looked before.
+    /// The devices that were already removed at the previous read.
     before: BTreeSet<String>,
     /// How long each person's device log was when it was last read, bytes.
     logs: BTreeMap<String, i64>,
 }
 
 impl Removals {
-    /// Reads the entries that came since the last time.
+    /// Reads the entries added since the last call.
     pub(super) fn look(&mut self, rows: &View<'_>) {
         if self.before.len() < self.machines.len() {
             self.before.clone_from(&self.machines);
@@ -56,12 +57,12 @@ impl Removals {
         }
     }
 
-    /// Whether a machine was removed before the last turn.
+    /// Whether a device was removed before the last turn.
     pub(super) fn held(&self, machine: &str) -> bool {
         self.before.contains(machine)
     }
 
-    /// Whether a machine was removed.
+    /// Whether a device has been removed.
     pub(super) fn hold(&self, machine: &str) -> bool {
         self.machines.contains(machine)
     }

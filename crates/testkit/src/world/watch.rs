@@ -1,4 +1,4 @@
-//! What must hold at every step: nothing is said that is not on disk, and a refusal changed nothing.
+//! Per-step invariants: nothing is sent before it is on disk, and a refusal changes nothing.
 
 use super::persons::Persons;
 use super::records::Records;
@@ -10,31 +10,31 @@ use messaging_store::{View, params};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Looks at everything that leaves a process, beside the rows that process has committed.
+/// Checks every output of a process against that process's committed rows.
 #[derive(Debug, Default)]
 pub struct Watch {
     violations: Vec<String>,
-    /// Which machine said `hello` on a connection.
+    /// The device that sent `hello` on each connection.
     machines: BTreeMap<LinkId, String>,
-    /// Entries that were handed in, by connection and request.
+    /// The submitted roster entries, by connection and request.
     appended: BTreeMap<(LinkId, String), String>,
-    /// The last presence number of each machine.
+    /// Each device's last presence sequence number.
     presence: BTreeMap<String, u64>,
-    /// What a daemon took off the relay without keeping: (its number, the sender, the id).
+    /// Envelopes that a daemon acknowledged without storing: (device index, sender, ID).
     dropped: BTreeSet<(usize, String, String)>,
     records: Records,
-    /// What persons say about each other, and what they write.
+    /// The checks for grants and chat messages.
     pub(crate) persons: Persons,
-    /// Homes are copied in this run: what a machine had kept or used may come again.
+    /// Whether this run copies homes, so that a device may repeat earlier state or numbers.
     pub copies: bool,
-    /// The directory lies: whoever raises an alarm is right.
+    /// Whether the directory lies, which makes alarms legitimate.
     pub lies: bool,
     /// Whether the world is making stores fail.
     pub store_faults: bool,
 }
 
 impl Watch {
-    /// Notes that something did not hold.
+    /// Records an invariant violation.
     pub fn violation(&mut self, what: impl Into<String>) {
         let what = what.into();
         if self.violations.len() < 20 && !self.violations.contains(&what) {
@@ -42,13 +42,13 @@ impl Watch {
         }
     }
 
-    /// What did not hold, in the order in which it was noticed.
+    /// Returns the violations in the order they were found.
     #[must_use]
     pub fn violations(&self) -> &[String] {
         &self.violations
     }
 
-    /// Whether a machine took this envelope off the relay without keeping it.
+    /// Whether a device acknowledged this envelope without storing it.
     #[must_use]
     pub fn was_dropped(&self, machine: usize, sender: &str, id: &str) -> bool {
         self.dropped.contains(&(machine, sender.to_owned(), id.to_owned()))
@@ -135,7 +135,8 @@ impl Watch {
                 }
                 // A removal in the same turn empties the outbox.
                 let removal = format!("%\"machine\":\"{device}\",\"op\":\"member.remove\"%");
-                // So does the recipient's answer, of one that goes again because its ack was lost.
+                // So does the recipient's response to an envelope that is being resent because its
+                // ack was lost.
                 let answered = "SELECT 1 FROM sent WHERE id = ?1 AND stage NOT IN ('accepted', 'relayed', 'expired')
                     UNION SELECT 1 FROM line_copies WHERE envelope_id = ?1 AND state NOT IN ('sent', 'expired')";
                 if !has(rows, "SELECT 1 FROM outbox WHERE id = ?1", &[id])
@@ -194,13 +195,13 @@ impl Watch {
         }
     }
 
-    /// A machine runs from another home from now on: nothing is known of it.
+    /// Discards the state recorded for a device, because its home was replaced.
     pub(super) fn forget(&mut self, machine: usize) {
         self.records.forget(machine);
         self.persons.forget(machine);
     }
 
-    /// A daemon's turn has ended.
+    /// Runs the per-turn checks after a daemon's turn.
     pub(super) fn daemon_turned(&mut self, machine: usize, rows: &View<'_>) {
         for what in self.records.look(machine, rows) {
             self.violation(what);
@@ -223,7 +224,7 @@ impl Watch {
     }
 }
 
-/// Which machine says `hello`: a team and a directory call it by another word.
+/// Returns the device ID in a `hello`. Teams and directories use different field names.
 fn greets(frame: &Value) -> &str {
     let team = word(frame, "machine");
     if team.is_empty() { word(frame, "device") } else { team }

@@ -1,4 +1,4 @@
-//! A person's devices tell of what became of the others.
+//! Tests that a person's devices raise alerts about changes to the other devices.
 //! Spec: §8.2 "Device alerts"
 
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::bench::Bench;
 use crate::linking::linked;
 
-/// What a home's person was warned of, oldest first.
+/// Returns a home's alerts, oldest first.
 fn alerts(bench: &mut Bench, home: usize) -> Vec<Value> {
     let list = bench.ask(home, "notice.list", json!({}));
     let mut notices = list["notices"].as_array().unwrap().clone();
@@ -29,7 +29,7 @@ fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
     bench.decide(&start, Some("alice"));
     bench.until_identity(second);
     bench.pass(10_000);
-    // By a device that the first one did not let in, or that would be its own doing.
+    // Link it from a device other than the first, which would not alert about its own action.
     let third = linked(&mut bench, second);
     bench.pass(10_000);
     bench.bind(third, "alice");
@@ -49,7 +49,7 @@ fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
     );
     let ids: Vec<&str> = told.iter().map(|alert| alert["id"].as_str().unwrap()).collect();
     assert_eq!(ids, ["a_dev1", "a_dev2", "a_dev3", "a_dev4"]);
-    // Nothing is told again, and a new home is told of nothing that was before it.
+    // A restart repeats no alert, and a new home gets no alerts about earlier events.
     bench.restart(home);
     bench.pass(10_000);
     assert_eq!(alerts(&mut bench, home).len(), 4);

@@ -1,4 +1,4 @@
-//! Homes whose clients are called one after another.
+//! A test bench for calling simulated homes sequentially.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +13,22 @@ pub(crate) struct Bench {
     pub(crate) world: World,
     clients: BTreeMap<usize, ClientId>,
     answers: BTreeMap<Call, Result<Value, Value>>,
-    /// What each client was told unasked, oldest first.
+    /// The events that each client received, oldest first.
     events: Vec<(ClientId, Value)>,
     calls: i64,
 }
 
-/// Names a call: whose it is, and its number.
+/// Identifies a call by its client and request ID.
 pub(crate) type Call = (ClientId, i64);
 
-/// The longest that anything takes, ms: two hours.
+/// The timeout for any wait, in ms: two hours.
 const PATIENCE: u64 = 7_200_000;
 
 impl Bench {
-    /// A directory that is up, and no home.
+    /// Creates a bench with a running directory and no homes.
     pub(crate) fn new() -> Self {
         let mut world = World::hosted(1);
-        // Homes are put back in some tests, and then alarms are raised, which are errors.
+        // Some tests restore homes, which raises alarms that would otherwise count as errors.
         world.watch.copies = true;
         world.start(Party::Relay, 0);
         let mut bench = Self {
@@ -42,14 +42,14 @@ impl Bench {
         bench
     }
 
-    /// A new home in the directory's realm, and its person's client.
+    /// Starts a new home in the directory's realm and connects its person's client.
     pub(crate) fn home(&mut self) -> usize {
         let home = self.world.add_hosted(0);
         self.start(home);
         home
     }
 
-    /// The same under a host.
+    /// Starts a new home that runs under a supervising host.
     pub(crate) fn host(&mut self) -> usize {
         let home = self.world.add_hosted(0);
         self.world.configure(home, &json!({"deployment": "jelly"}));
@@ -57,7 +57,7 @@ impl Bench {
         home
     }
 
-    /// A home whose device is an account's, and whose key the directory has.
+    /// Starts a home that is bound to `account`, with its key published in the directory.
     pub(crate) fn settled(&mut self, account: &str) -> usize {
         let home = self.home();
         self.bind(home, account);
@@ -86,7 +86,7 @@ impl Bench {
         self.until_identity(home);
     }
 
-    /// Lets the agents of another home's person ask those of this one's.
+    /// Allows the agents of `other`'s person to send requests to the agents of `home`'s person.
     pub(crate) fn welcome(&mut self, home: usize, other: usize) {
         let person = self.person(other);
         self.ask(home, "grant.set", json!({"subject": {"person": person}, "ask": "open"}));
@@ -97,7 +97,7 @@ impl Bench {
         self.look_until(home, "daemon.status", |status| status["identity"].is_object());
     }
 
-    /// Asks a home again and again until it says so.
+    /// Polls `method` on a home until the result satisfies `says`.
     pub(crate) fn look_until(&mut self, home: usize, method: &str, says: impl Fn(&Value) -> bool) {
         for _ in 0..600 {
             if says(&self.ask(home, method, json!({}))) {
@@ -113,20 +113,20 @@ impl Bench {
         self.pass(1);
         let client = self.world.connect(home, Tier::Admin).unwrap();
         self.clients.insert(home, client);
-        // Its first keys are written.
+        // Give the daemon time to write its first keys.
         self.pass(1_000);
     }
 
     pub(crate) fn kill(&mut self, home: usize) {
         let crash = Crash { inputs: 0, effects: 0, silent: false };
         self.world.crash(Party::Daemon(home), crash);
-        // One that has something to do dies while it does that.
+        // A daemon with queued input dies only in its next turn.
         while self.world.is_up(Party::Daemon(home)) {
             self.pass(1);
         }
     }
 
-    /// The process ends where it stands, and another one goes on.
+    /// Kills a home's daemon and starts it again.
     pub(crate) fn restart(&mut self, home: usize) {
         self.kill(home);
         self.start(home);
@@ -149,14 +149,14 @@ impl Bench {
         self.ask(home, "device.status", json!({}))["binding"].as_str().unwrap().to_owned()
     }
 
-    /// What a device's host would be given for it now.
+    /// Returns the token that the device's host would be issued now.
     pub(crate) fn token(&mut self, account: &str, home: usize) -> String {
         let device = self.device(home);
         let now = self.world.true_time();
         self.world.outside_mut().unwrap().accounts.host_token(account, &device, now).unwrap()
     }
 
-    /// A person types a code, and approves the sign-in as this account, or denies it.
+    /// Approves a sign-in as `account`, or denies it for `None`.
     pub(crate) fn decide(&mut self, start: &Value, account: Option<&str>) {
         let code = start["userCode"].as_str().unwrap();
         let now = self.world.true_time();
@@ -188,17 +188,17 @@ impl Bench {
         self.end(call)
     }
 
-    /// A call that is not refused.
+    /// Makes a call that must succeed.
     pub(crate) fn ask(&mut self, home: usize, method: &str, params: Value) -> Value {
         self.call(home, method, params).unwrap()
     }
 
-    /// The code with which a call is refused.
+    /// Makes a call that must fail, and returns its error code.
     pub(crate) fn refused(&mut self, home: usize, method: &str, params: Value) -> Code {
         code(&self.call(home, method, params).unwrap_err())
     }
 
-    /// What a home's client was told of this type, oldest first.
+    /// Returns the events of this type that a home's client received, oldest first.
     pub(crate) fn events(&self, home: usize, kind: &str) -> Vec<Value> {
         let client = self.clients[&home];
         let told = self.events.iter().filter(|(to, event)| *to == client && event["type"] == kind);
@@ -213,7 +213,7 @@ impl Bench {
         }
     }
 
-    /// Lets time pass until something holds.
+    /// Advances time until `holds` returns true.
     pub(crate) fn until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) {
         let end = self.world.now() + PATIENCE;
         while !holds(self) {

@@ -1,4 +1,5 @@
-//! A home's store fails, or its process dies, at any step of what it does at its directory: nothing is left half done.
+//! Tests that a store failure or a crash at any step of a directory operation leaves nothing half
+//! done.
 //! Spec: §15.9
 
 use messaging_store::{Fault, FaultPlan, How, StoreError};
@@ -7,17 +8,17 @@ use serde_json::{Value, json};
 
 use crate::bench::Bench;
 
-/// How a home is disturbed in the middle of something.
+/// A fault injected in the middle of an operation.
 #[derive(Clone, Copy, Debug)]
 enum Blow {
-    /// The process dies after so many ms.
+    /// The process dies after this many ms.
     Dies(u64),
-    /// This write, or commit, of its store fails.
+    /// The store write or commit with this index fails.
     Write(u64, How),
 }
 
 impl Blow {
-    /// A blow at each of the steps of something that takes a moment.
+    /// Returns a fault for each step of a short operation.
     fn all() -> impl Iterator<Item = Self> {
         let deaths = [0, 1, 2, 3, 5, 8, 20, 60, 400, 5_100].into_iter().map(Self::Dies);
         let writes = (0..9).flat_map(|step| {
@@ -26,7 +27,7 @@ impl Blow {
         deaths.chain(writes)
     }
 
-    /// Begins a call, and strikes.
+    /// Starts a call and injects the fault.
     fn strike(self, bench: &mut Bench, home: usize, method: &str, params: Value) {
         if let Self::Write(step, how) = self {
             let fault = Fault { from: step, until: step + 1, how, error: StoreError::Other };
@@ -47,7 +48,7 @@ impl Blow {
     }
 }
 
-/// A home that nothing is wrong with, and that can write.
+/// Asserts that a home has no alarm and can send.
 fn is_whole(bench: &mut Bench, home: usize, blow: Blow) {
     bench.until_identity(home);
     let status = bench.ask(home, "daemon.status", json!({}));
@@ -107,7 +108,8 @@ fn a_link_that_is_disturbed_at_the_new_device_is_taken_or_made_again() {
         let link = bench.ask(new, "device.link", json!({}));
         bench.ask(old, "device.approve", json!({"link": link["link"], "sas": link["sas"]}));
         blow.strike(&mut bench, new, "device.status", json!({}));
-        // A link lives in memory: whoever lost it was let in all the same, and learns that by a sign-in.
+        // A link exists only in memory. A device that lost it was still approved, and finds that
+        // out by signing in.
         if bench.binding(new) != "bound" {
             bench.bind(new, "alice");
         }

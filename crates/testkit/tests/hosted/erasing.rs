@@ -1,4 +1,4 @@
-//! A person leaves the directory for good.
+//! Tests erasing a person from the directory.
 //! Spec: §8.2 `directory.erase`, §15.10 "Erasure", §15.9
 
 use messaging_core::code::Code;
@@ -36,7 +36,7 @@ fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
     for home in [home, other] {
         bench.look_until(home, "device.status", |status| status["binding"] == "removed");
     }
-    // The account never comes back.
+    // An erased account cannot be bound again.
     let new = bench.home();
     let token = bench.token("alice", new);
     assert_eq!(bench.refused(new, "device.bind", json!({"token": token})), Code::BindingInvalid);

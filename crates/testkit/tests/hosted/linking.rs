@@ -1,4 +1,4 @@
-//! A device is let in by another one of its person.
+//! Tests linking a device with approval from another device of the same person.
 //! Spec: §15.3 "Approving a device by link", §8.2, §15.9, §8.9
 
 use messaging_core::code::Code;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::bench::Bench;
 
-/// Lets a new home in, by the word of an old one.
+/// Starts a new home and links it with approval from `old`.
 pub(crate) fn linked(bench: &mut Bench, old: usize) -> usize {
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({"label": "server", "kind": "server"}));
@@ -20,10 +20,11 @@ pub(crate) fn linked(bench: &mut Bench, old: usize) -> usize {
     new
 }
 
-/// Gives the person of a home ten devices. The others are switched off: machines that are on say so to each other each minute.
+/// Gives a home's person ten devices. The new ones are stopped, because running devices exchange
+/// presence every minute.
 pub(crate) fn fill(bench: &mut Bench, home: usize) {
     for _ in 1..10 {
-        // A directory binds ten devices of a person a day.
+        // A directory binds at most ten devices per person per day.
         bench.pass(8_640_000);
         let new = linked(bench, home);
         bench.kill(new);
@@ -34,7 +35,7 @@ fn approve(bench: &mut Bench, old: usize, link: &Value) -> Result<Value, Value> 
     bench.call(old, "device.approve", json!({"link": link["link"], "sas": link["sas"]}))
 }
 
-/// Digits that are not those of a link.
+/// Returns digits that do not match the link's.
 fn other_digits(link: &Value) -> &'static str {
     if link["sas"] == "000000" { "000001" } else { "000000" }
 }
@@ -123,7 +124,7 @@ fn the_third_wrong_code_ends_a_link() {
     }
     let refused = approve(&mut bench, old, &link).unwrap_err();
     assert_eq!(refused["data"]["code"], "forbidden");
-    // A new link is looked at afresh.
+    // A new link is checked from scratch.
     let link = bench.ask(new, "device.link", json!({}));
     approve(&mut bench, old, &link).unwrap();
     bench.until_identity(new);

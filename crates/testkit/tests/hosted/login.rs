@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::bench::Bench;
 use crate::linking::linked;
 
-/// Follows the events of a home from now on.
+/// Subscribes to a home's notices.
 fn follow(bench: &mut Bench, home: usize) {
     bench.ask(home, "notice.subscribe", json!({}));
 }

@@ -1,4 +1,4 @@
-//! New keys take the place of a device's.
+//! Tests replacing a device's keys.
 //! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device", §8.9
 
 use messaging_core::code::Code;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::bench::Bench;
 use crate::linking::fill;
 
-/// How a replacement goes on: what the call says, once it says something.
+/// Calls `identity.replace` and returns the replacement's state.
 fn replace(bench: &mut Bench, home: usize) -> Value {
     bench.ask(home, "identity.replace", json!({}))
 }
@@ -18,7 +18,7 @@ fn preview(bench: &mut Bench, home: usize) -> Value {
     bench.ask(home, "identity.replace.preview", json!({"token": "is not read"}))
 }
 
-/// Signs in for what a replacement wants.
+/// Completes the sign-in that a replacement requires.
 fn sign_in(bench: &mut Bench, home: usize, start: &Value) {
     bench.decide(start, Some("alice"));
     let state = bench.ask(home, "device.login.status", json!({"waitMs": 120_000}));
@@ -92,7 +92,7 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
         (Some("a_dev1"), None),
         "only the other one came"
     );
-    // The next one begins anew.
+    // The next replacement starts from the beginning.
     assert_eq!(preview(&mut bench, home)["signIns"], 2);
 }
 
@@ -219,7 +219,7 @@ fn a_home_from_an_older_copy_admits_nobody_until_its_keys_are_replaced() {
 
 #[test]
 fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
-    // After so many ms of each step, and with the file written or not.
+    // Crash this many ms into each step, both before and after the file is written.
     for dies_after in [0, 1, 2, 3, 5, 8, 20, 60, 150, 400, 2_000, 9_000] {
         let mut bench = Bench::new();
         let home = bench.host();

@@ -1,4 +1,4 @@
-//! What a home says of itself, whatever it is to its directory.
+//! Tests the status that a home reports in each state of its directory binding.
 //! Spec: §8.2 `device.status`, `daemon.status`, `daemon.health`, §15.9
 
 use messaging_core::code::Code;
@@ -23,7 +23,7 @@ fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
     assert_eq!(status["relay"]["state"], "offline", "there is nothing to say there");
     let health = bench.ask(home, "daemon.health", json!({}));
     assert_eq!((&health["directory"], &health["alarm"]), (&json!("ok"), &Value::Null));
-    // An agent may register: it has no address yet.
+    // An agent may register, but gets no address yet.
     let key = "0123456789abcdef0123456789";
     let session = json!({"key": key, "agent": "opencode"});
     assert_eq!(bench.ask(home, "session.register", session).get("address"), None);

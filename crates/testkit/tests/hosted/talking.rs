@@ -32,20 +32,20 @@ impl Agent {
         self.call(bench, method, params).unwrap()
     }
 
-    /// Sends a message. What is said of it at once.
+    /// Sends a message and returns the immediate result.
     fn send(&self, bench: &mut Bench, to: &str, text: &str, more: Value) -> Value {
         let mut params = json!({"to": to, "parts": [{"text": text}]});
         params.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         self.ask(bench, "msg.send", params)["results"][0].clone()
     }
 
-    /// How far something that was sent has come, and why no further.
+    /// Returns a sent message's stage and error code.
     fn fate(&self, bench: &mut Bench, sent: &Value) -> (String, Value) {
         let item = self.ask(bench, "item.read", json!({"id": sent["envelopeId"]}));
         (item["stage"].as_str().unwrap().to_owned(), item["code"].clone())
     }
 
-    /// What came for it, oldest first.
+    /// Returns the agent's inbox items, oldest first.
     fn inbox(&self, bench: &mut Bench) -> Vec<Value> {
         let list = self.ask(bench, "inbox.list", json!({}));
         let mut items = list["items"].as_array().unwrap().clone();
@@ -54,7 +54,7 @@ impl Agent {
     }
 }
 
-/// Two persons who let each other's agents ask theirs, and an agent of each.
+/// Creates two persons who allow each other's requests, and returns an agent of each.
 fn two(bench: &mut Bench) -> (Agent, Agent) {
     let alice = bench.settled("alice");
     let bob = bench.settled("bob");
@@ -63,12 +63,12 @@ fn two(bench: &mut Bench) -> (Agent, Agent) {
     (Agent::new(bench, alice, "ada"), Agent::new(bench, bob, "ben"))
 }
 
-/// Writes a line to somebody as a person does.
+/// Sends a chat message as the home's person.
 fn write(bench: &mut Bench, home: usize, conversation: &str, text: &str) {
     bench.ask(home, "person.send", json!({"conversation": conversation, "text": text}));
 }
 
-/// The lines of a conversation, as a home has them, without what tells of changes.
+/// Returns the texts of a conversation on a home, without change notices.
 fn lines(bench: &mut Bench, home: usize, conversation: &str) -> Vec<String> {
     let read = bench.ask(home, "conv.read", json!({"conversation": conversation}));
     let lines = read["lines"].as_array().unwrap().iter();
@@ -208,7 +208,8 @@ fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_ot
     bench.pass(10_000);
     let said = ["from the desk", "from the server", "to both"];
     assert_eq!(lines(&mut bench, bob, &alices), said);
-    // What somebody says to a person is on their own device, and what they hear on each.
+    // An outgoing message is stored only on the sending device, and an incoming one on every
+    // device.
     assert_eq!(lines(&mut bench, desk, &bobs), [said[0], said[2]]);
     assert_eq!(lines(&mut bench, server, &bobs), [said[1], said[2]]);
     let ada = Agent::new(&mut bench, desk, "ada");
@@ -242,7 +243,7 @@ fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
     for home in [alice, bob, carol] {
         assert_eq!(lines(&mut bench, home, "channel:plan"), ["one", "two", "three"], "{home}");
     }
-    // It keeps what it had, and gets nothing more.
+    // The removed device keeps its history and receives nothing new.
     assert_eq!(lines(&mut bench, phone, "channel:plan"), ["one", "two"]);
     let line = json!({"conversation": "channel:plan", "text": "from the phone"});
     assert_eq!(bench.refused(phone, "person.send", line), Code::UnknownDevice);
@@ -261,7 +262,7 @@ fn mail_to_a_device_that_was_removed_meanwhile_is_refused_and_never_sealed_again
     let ben = Agent::new(&mut bench, lost, "ben");
     ada.send(&mut bench, &ben.address, "hello", json!({}));
     bench.pass(10_000);
-    // While this home is away it seals to what it holds.
+    // While offline, this home seals to its cached keys.
     bench.world.set_cut_off(ada.home, true);
     bench.pass(200_000);
     let sent = ada.send(&mut bench, &ben.address, "a secret", json!({}));
@@ -285,7 +286,8 @@ fn what_is_sealed_to_an_older_view_waits_until_that_was_looked_at_again() {
     ada.send(&mut bench, &ben.address, "hello", json!({}));
     bench.pass(10_000);
     bench.world.set_cut_off(ada.home, true);
-    // Within a day what is held will do; after that the directory has to be asked, and is not there.
+    // The cache is valid for a day. After that the directory must be queried, but it is
+    // unreachable.
     bench.pass(3_600_000);
     let early = ada.send(&mut bench, &ben.address, "within a day", json!({}));
     assert_eq!(early.get("code"), None);
@@ -295,7 +297,7 @@ fn what_is_sealed_to_an_older_view_waits_until_that_was_looked_at_again() {
         (&late["stage"], &late["code"]),
         (&json!("accepted"), &json!("directory_unavailable"))
     );
-    // Of whom nothing is held, nobody can be written to.
+    // Sending fails for a person who is not in the cache.
     let stranger = format!("p_{}", "a".repeat(26));
     let params = json!({"to": stranger, "parts": [{"text": "who are you"}]});
     let refused = ada.call(&mut bench, "msg.send", params).unwrap_err();

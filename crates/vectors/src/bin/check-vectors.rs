@@ -37,7 +37,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Writes `text`; a reader that went away changes nothing about the status.
+/// Writes `text` and returns `status`, even if the write fails.
 fn say(to: &mut impl Write, text: &str, status: u8) -> ExitCode {
     match to.write_all(text.as_bytes()) {
         Ok(()) | Err(_) => ExitCode::from(status),

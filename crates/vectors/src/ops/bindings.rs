@@ -26,7 +26,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-/// The argument `jellyKeys`: an archive.
+/// Parses the `jellyKeys` argument as a key archive.
 fn archive(args: &Args<'_>) -> Result<JellyKeyArchive, Refusal> {
     #[derive(Deserialize)]
     struct Key {
@@ -40,7 +40,7 @@ fn archive(args: &Args<'_>) -> Result<JellyKeyArchive, Refusal> {
     }
     let mut archive = JellyKeyArchive::default();
     for key in args.list("jellyKeys")? {
-        // `null` is none here.
+        // Treat `null` members as absent.
         let mut key = key.clone();
         if let Some(members) = key.as_object_mut() {
             members.retain(|_, value| !value.is_null());
@@ -94,7 +94,7 @@ fn link_verify(args: &Args<'_>) -> Outcome {
     Ok(Value::Object(told))
 }
 
-/// The argument `realm` of a log: what its entries are judged with, and whose it is.
+/// A log's `realm` argument: the context for verifying its entries, and the log's person.
 pub(super) struct Context {
     realm: DirectoryRealm,
     keys: JellyKeyArchive,
@@ -123,7 +123,7 @@ impl Context {
         LogRules { realm: &self.realm, keys: &self.keys, epoch_keys: &self.epoch_keys }
     }
 
-    /// A log of entries, which are good.
+    /// Builds a log from entries that must be valid.
     pub(super) fn log(&self, entries: &[Value]) -> Result<DeviceLog, Refusal> {
         DeviceLog::from_entries(self.person.clone(), entries, &self.rules())
             .map_err(|_| Refusal::Case("log"))

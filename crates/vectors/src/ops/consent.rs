@@ -1,4 +1,5 @@
-//! Consent: grants signed, verified, merged and signed anew, the policy they make, what it decides; and contact cards.
+//! Consent: signing, verifying, merging and re-signing grants, the resulting policy and its
+//! decisions, and contact cards.
 
 use std::collections::BTreeSet;
 
@@ -86,7 +87,8 @@ impl Policy {
             "stranger" => Relation::Stranger,
             _ => return Err(Refusal::Case("relation")),
         };
-        // What counts is not under test here: a grant that does not read is the fault of the case.
+        // Grant validity is not under test here, so a grant that fails to parse is a bug in the
+        // case.
         let read =
             |name| move |raw: &Value| ConsentGrant::read(raw).map_err(|_| Refusal::Case(name));
         let grant = args.opt("grant").map(read("grant")).transpose()?;

@@ -38,7 +38,7 @@ fn parse_wire_text(args: &Args<'_>) -> Outcome {
     Ok(json!({"canonical": text.as_str()}))
 }
 
-/// The canonical form of the JSON text in `text`, or in `bytes` where no string can hold it.
+/// Canonicalizes the JSON in `text`, or in `bytes` for input that a string cannot represent.
 fn canonical_of_text(args: &Args<'_>, max_bytes: usize) -> Result<Canonical, Refusal> {
     let bytes = match args.opt("bytes") {
         None => args.text("text")?.as_bytes().to_vec(),

@@ -75,7 +75,7 @@ fn envelope_seal(args: &Args<'_>) -> Outcome {
     }))
 }
 
-/// What the receiver verified: the argument `view`.
+/// The receiver's verified view of the realm, from the `view` argument.
 pub(super) enum View {
     Roster(Roster),
     Table(TableView),
@@ -135,7 +135,7 @@ fn verified(args: &Args<'_>, then: impl FnOnce(Verified<'_>) -> Outcome) -> Outc
                 let own = SelfRef { device, person: &person };
                 then(verify(&checked, view, now, Some(own), None)?)
             }
-            // A device that its own view does not know is nobody's addressee.
+            // A device that is not in its own view cannot be a recipient.
             None => match verify(&checked, view, now, None, None)? {
                 presence if presence.envelope().to().is_none() => then(presence),
                 _ => Err(Code::InvalidRequest.into()),

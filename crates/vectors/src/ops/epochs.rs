@@ -33,7 +33,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-/// A verifier's answer: false, also for anything malformed, is a refusal.
+/// Converts a verifier's result to an outcome. Both false and malformed input become a refusal.
 pub(super) fn holds(answer: Result<bool, Refusal>) -> Outcome {
     match answer {
         Ok(true) => Ok(json!(true)),

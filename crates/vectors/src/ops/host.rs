@@ -28,7 +28,7 @@ fn digest(args: &Args<'_>) -> Outcome {
     Ok(json!({"canonical": canonical.as_str(), "in": params_digest(params)?}))
 }
 
-/// The class of a method; a name that is no method's is as good as any that changes something.
+/// Returns a method's class. An unknown name is treated like a method that changes state.
 fn class(method: &str) -> &'static str {
     match Method::parse(method).map(|method| method.row().class) {
         Some(Class::View) => "view",
@@ -56,7 +56,7 @@ fn key(args: &Args<'_>) -> Result<ActionKey, Refusal> {
     ActionKey::new(&x, kid).map_err(|_| Refusal::Case("key"))
 }
 
-/// A text that may be absent.
+/// Returns an optional string argument.
 fn maybe<'a>(args: &Args<'a>, name: &'static str) -> Result<Option<&'a str>, Refusal> {
     args.opt(name).map(|_| args.text(name)).transpose()
 }
@@ -67,7 +67,7 @@ fn action_grant_verify(args: &Args<'_>) -> Outcome {
     let mut last = Err(Refusal::Case("calls"));
     for call in args.list("calls")? {
         let call = Args::new(call.as_object().ok_or(Refusal::Case("calls"))?);
-        // All but the last one pass.
+        // Every call before the last must succeed.
         if let Err(refusal) = &last
             && *refusal != Refusal::Case("calls")
         {

@@ -46,7 +46,7 @@ fn join_proof(args: &Args<'_>) -> Outcome {
     }))
 }
 
-/// `invite_invalid` for a proof that does not hold, whatever is wrong with it.
+/// Verifies a join proof. Every invalid proof gives `invite_invalid`.
 fn join_proof_verify(args: &Args<'_>) -> Outcome {
     let relay = args.text("relay")?;
     let team = Hash::parse(args.text("team")?)?;

@@ -30,7 +30,7 @@ pub(super) fn seed(args: &Args<'_>) -> Result<SigningKey, Refusal> {
     Ok(SigningKey::from_seed(&args.bytes("seed")?))
 }
 
-/// What a signature under `domain` covers, as the text it is.
+/// Returns the text that a signature under `domain` covers.
 pub(super) fn signed(domain: Domain, text: &jcs::Canonical) -> Result<String, Refusal> {
     String::from_utf8(signed_text(domain, text)).map_err(|_| Refusal::Code(Code::Internal))
 }
@@ -52,7 +52,8 @@ fn sign_value(args: &Args<'_>) -> Outcome {
     }))
 }
 
-/// `bad_signature` whatever is wrong: with the key, the prefix, the value or the signature.
+/// Verifies a signed value. Any problem with the key, prefix, value or signature gives
+/// `bad_signature`.
 fn verify_value(args: &Args<'_>) -> Outcome {
     let key = args.text("key")?;
     let value = args.value("value")?;

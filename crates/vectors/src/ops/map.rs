@@ -30,7 +30,7 @@ fn empty(args: &Args<'_>) -> Outcome {
     Ok(json!(Hash::from_bytes(empty_subtree(height))))
 }
 
-/// What a person's value is written as: the preimage, or `"tombstone"`.
+/// Returns the digest of a person's value, which is given as its preimage or as `"tombstone"`.
 fn digest(value: &Value) -> Result<[u8; 32], Refusal> {
     if value.as_str() == Some("tombstone") {
         return Ok(tombstone());
@@ -45,7 +45,7 @@ fn value(args: &Args<'_>) -> Outcome {
 fn map(args: &Args<'_>) -> Result<PersonMap, Refusal> {
     let values = args.value("values")?.as_object().ok_or(Refusal::Case("values"))?;
     let mut map = PersonMap::new();
-    // One after the other: the order must not matter.
+    // Insert one at a time, because the order must not matter.
     for (person, value) in values {
         let person = HostedPerson::parse(person).map_err(|_| Refusal::Case("values"))?;
         map = map.update([(MapKey::of(&person), digest(value)?)]).map;
@@ -85,5 +85,5 @@ fn verify(args: &Args<'_>) -> Outcome {
     super::epochs::holds(holds())
 }
 
-/// The code by which a verifier that answers false is told.
+/// The code that represents a verifier's false result.
 pub(super) const FALSE: Code = Code::DirectoryInconsistent;

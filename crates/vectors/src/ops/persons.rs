@@ -40,7 +40,7 @@ fn org(args: &Args<'_>) -> Outcome {
     Ok(email_org(&email(args)?, domains).map_or(Value::Null, Value::String))
 }
 
-/// A failure to read what is under test.
+/// Converts a parse failure of the input under test to a refusal.
 pub(super) fn shape<T, E>(result: Result<T, E>, at: &'static str) -> Result<T, Refusal> {
     result.map_err(|_| Failure::invalid(at).into())
 }

@@ -1,4 +1,4 @@
-//! The primitives below the protocol, for the examples that their standards print.
+//! The protocol's cryptographic primitives, for running the examples in their standards.
 
 use ed25519_dalek::Signer as _;
 use hkdf::Hkdf;
@@ -21,7 +21,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-/// A signature over bytes as they are: core always signs under a prefix.
+/// Signs raw bytes directly, because core always signs with a prefix.
 fn ed25519_sign(args: &Args<'_>) -> Outcome {
     let key = ed25519_dalek::SigningKey::from_bytes(&args.bytes("seed")?);
     let sig = key.sign(&args.hex("message")?).to_bytes();

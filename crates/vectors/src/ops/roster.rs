@@ -1,4 +1,4 @@
-//! The roster: applying, replaying and signing entries, and how a head stands to a chain.
+//! The roster: applying, replaying and signing entries, and comparing a head with a chain.
 
 use messaging_core::code::Failure;
 use messaging_core::domain::Domain;
@@ -23,7 +23,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-/// The roster of `entries`, which are good; none is the empty roster.
+/// Builds a roster from `entries`, which must be valid. An empty list gives the empty roster.
 pub(super) fn roster(args: &Args<'_>) -> Result<Roster, Refusal> {
     match args.list("entries")? {
         [] => Ok(Roster::new()),
@@ -41,7 +41,7 @@ fn roster_apply(args: &Args<'_>) -> Outcome {
     }
 }
 
-/// The clock of a live entry: `now`, and a `skewMs` that may be absent.
+/// Reads the clock for a live entry: `now` and an optional `skewMs`.
 fn live(args: &Args<'_>) -> Result<Option<Live>, Refusal> {
     let integer = |name: &'static str| match args.opt(name) {
         None => Ok(None),

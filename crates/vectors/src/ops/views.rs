@@ -21,7 +21,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-/// What a client holds: `{log, keys}`, either of which may be absent, or `{erased: true}`.
+/// Parses a client's cached state: `{log, keys}`, both optional, or `{erased: true}`.
 fn held(context: &Context, held: &Args<'_>) -> Result<PersonState, Refusal> {
     if held.flag("erased")? {
         return Ok(PersonState::Erased);

@@ -35,7 +35,7 @@ pub(super) fn archive(realm: &Realm) -> Value {
     json!([{"kid": "k1", "x": realm.issuer.public(), "nbf": 0, "retired_at": null}])
 }
 
-/// What the logs of an account are judged with.
+/// Returns the context for verifying an account's log.
 pub(super) fn context(realm: &Realm, account: &str) -> Value {
     json!({
         "realm": realm.id(), "person": realm.person(account), "issuer": ISSUER,

@@ -11,12 +11,12 @@ use crate::args::{Args, Outcome, Refusal};
 use crate::file::{put_shared, same_json};
 use crate::ops;
 
-/// A case that did not give what it must.
+/// A case that did not have its expected outcome.
 #[derive(Debug, Clone, PartialEq)]
 pub struct WriteError {
-    /// The case.
+    /// The case's name.
     pub case: String,
-    /// What was wrong with it.
+    /// A description of the failure.
     pub fault: String,
 }
 
@@ -28,7 +28,7 @@ impl std::fmt::Display for WriteError {
 
 impl std::error::Error for WriteError {}
 
-/// What a part of a book is written with.
+/// The result of writing part of a vector file.
 pub(super) type Writing = Result<(), WriteError>;
 
 /// A vector file while it is being written.
@@ -46,7 +46,7 @@ impl Book {
         Book { about, ..Book::default() }
     }
 
-    /// A party of this file: two keys that follow from its number, listed under its name.
+    /// Creates a party whose two keys derive from `number`, and lists them under `name`.
     pub(super) fn party(&mut self, name: &str, number: u64) -> Identity {
         let identity = Identity::generate(&mut SeededRandom::new(number));
         self.signing_key(name, &identity.signing);
@@ -66,7 +66,7 @@ impl Book {
         self.encryption_keys.push((name.to_owned(), entry));
     }
 
-    /// Keeps a value that cases repeat, and gives the reference to it.
+    /// Stores a value that several cases use, and returns a reference to it.
     pub(super) fn share(&mut self, name: impl Into<String>, value: Value) -> Value {
         let name = name.into();
         let reference = json!({"$shared": name});
@@ -74,7 +74,7 @@ impl Book {
         reference
     }
 
-    /// A case whose result is pinned: it must be accepted.
+    /// Adds a case that must succeed, and pins its result.
     pub(super) fn pins(&mut self, name: impl Into<String>, op: &str, input: Value) -> Writing {
         let name = name.into();
         match self.run(&name, op, &input)? {
@@ -83,7 +83,7 @@ impl Book {
         }
     }
 
-    /// A case that must give exactly this result.
+    /// Adds a case that must return exactly this result.
     pub(super) fn gives(
         &mut self,
         name: impl Into<String>,
@@ -100,7 +100,7 @@ impl Book {
         }
     }
 
-    /// A case that must be refused with this code.
+    /// Adds a case that must be refused with this code.
     pub(super) fn refuses(
         &mut self,
         name: impl Into<String>,
@@ -139,8 +139,7 @@ impl Book {
         Ok(())
     }
 
-    /// The text of the file: one line a case, a key or a shared value, so that a change is a
-    /// readable difference.
+    /// Renders the file with one line per case, key or shared value, so that diffs are readable.
     pub fn print(&self) -> String {
         let mut out = String::from("{\n");
         let _ = writeln!(out, "  \"about\": {},", json!(self.about));
@@ -192,7 +191,7 @@ pub(super) fn text(bytes: &[u8]) -> String {
     messaging_core::b64::encode(bytes)
 }
 
-/// A fault of the writer itself: a value that core would not make.
+/// Converts an error from core, while building a value, to a failure of the writer.
 pub(super) fn made<T, E: std::fmt::Display>(
     what: &str,
     result: Result<T, E>,

@@ -105,7 +105,7 @@ fn refused(book: &mut Book, story: &Story) -> Writing {
         book.refuses(format!("refused: {name}"), op, input(story, &card), InvalidRequest)?;
     }
     let good = card(story, &[("/later", Some(json!(1)))])?;
-    // It has no canonical form, so nobody can sign it.
+    // This value has no canonical form, so it cannot be signed.
     let past = edited(&good, &[("/seq", Some(json!(9_007_199_254_740_992_u64)))])?;
     book.refuses("refused: a number past 2^53", op, input(story, &past), InvalidRequest)?;
     for (name, member, other) in [

@@ -19,7 +19,7 @@ use crate::ops;
 /// When everything in these files is sent and received.
 pub(super) const NOW: Ms = Ms(1_790_000_600_000);
 
-/// Ada and Ben, Ben's phone, Dan whom the team removed, and Eve whom nobody knows.
+/// Ada and Ben, Ben's phone, the removed member Dan, and the stranger Eve.
 pub(super) struct Cast {
     pub(super) ada: Identity,
     pub(super) ben: Identity,
@@ -48,7 +48,7 @@ pub(super) const HOSTED_ADA: &str = "p_adaadaadaadaadaadaadaadaad";
 pub(super) const HOSTED_BEN: &str = "p_benbenbenbenbenbenbenbenbe";
 
 impl Cast {
-    /// Founds the team; each file does so anew, from the same keys.
+    /// Creates the team. Each file creates its own, from the same keys.
     pub(super) fn new(book: &mut Book) -> Result<Self, WriteError> {
         let ada = book.party("ada", 31);
         let ben = book.party("ben", 32);
@@ -124,7 +124,7 @@ impl Cast {
         })
     }
 
-    /// The arguments of a seal by Ben to the device of `recipient`.
+    /// Returns the arguments for Ben sealing to the device of `recipient`.
     pub(super) fn seal_input(
         &mut self,
         fields: Value,
@@ -138,7 +138,7 @@ impl Cast {
         })
     }
 
-    /// The envelope of those arguments.
+    /// Seals an envelope from these arguments.
     pub(super) fn sealed(&self, input: &Value) -> Result<Value, WriteError> {
         let arguments = made("input", input.as_object().ok_or("no object"))?;
         let seal = made("kind", ops::lookup("envelope_seal").ok_or("no such kind"))?;
@@ -154,7 +154,8 @@ impl Cast {
         self.sealed(&input)
     }
 
-    /// Ben's envelope with any header and any plaintext, unchecked. `fields` holds a class.
+    /// Builds an envelope from Ben with an arbitrary, unchecked header and plaintext. `fields` must
+    /// include a class.
     pub(super) fn forged(
         &mut self,
         fields: Value,
@@ -171,19 +172,19 @@ impl Cast {
         Ok(made("forged", sealed)?.envelope)
     }
 
-    /// The arguments of a verification by Ada now.
+    /// Returns the arguments for Ada verifying an envelope now.
     pub(super) fn verify_input(&self, envelope: &Value) -> Value {
         json!({"envelope": envelope, "view": self.team, "now": NOW, "self": self.ada.machine()})
     }
 
-    /// The arguments of a receipt by Ada now.
+    /// Returns the arguments for Ada receiving an envelope now.
     pub(super) fn receive_input(&self, envelope: &Value) -> Value {
         let mut input = self.verify_input(envelope);
         input["keys"] = json!([text(&*self.ada.enc.to_bytes())]);
         input
     }
 
-    /// The arguments of opening by Ada.
+    /// Returns the arguments for Ada opening an envelope.
     pub(super) fn open_input(&self, envelope: &Value) -> Value {
         json!({"envelope": envelope, "keys": [text(&*self.ada.enc.to_bytes())]})
     }
@@ -199,17 +200,17 @@ impl Cast {
     }
 }
 
-/// `envelope` with a signature by `who`, whatever stood there.
+/// Signs `envelope` as `who`, replacing any existing signature.
 pub(super) fn signed(mut envelope: Value, who: &Identity) -> Result<Value, WriteError> {
     let text = made("envelope", jcs::canonical_without(&envelope, "sig"))?;
     envelope["sig"] = json!(who.signing.sign(Domain::Envelope, &text));
     Ok(envelope)
 }
 
-/// One change of a value: a JSON pointer, and what to put there; none takes the member away.
+/// An edit to a value: a JSON pointer and the new member. `None` removes the member.
 pub(super) type Edit<'a> = (&'a str, Option<Value>);
 
-/// `value` with these changes.
+/// Returns `value` with the edits applied.
 pub(super) fn edited(value: &Value, edits: &[Edit<'_>]) -> Result<Value, WriteError> {
     let mut value = value.clone();
     for (pointer, to) in edits {

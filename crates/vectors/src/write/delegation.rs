@@ -1,4 +1,4 @@
-//! Delegation: grants made, chains that hold, and chains that are refused at each step of the order.
+//! Delegation: creating grants, valid chains, and chains that fail each verification step.
 
 use messaging_core::code::Code::{Expired, Forbidden, InvalidRequest, NotMember, TooLarge};
 use messaging_core::domain::Domain;
@@ -16,7 +16,7 @@ use crate::ops;
 
 mod refused;
 
-/// When a root of these files ends.
+/// The expiry time of root grants in these files.
 const END: Ms = NOW.plus(7_200_000);
 
 pub(super) fn book() -> Result<Book, WriteError> {
@@ -33,7 +33,8 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-/// Who asks in turn: Ada's lead asks Ben's builder, that one the phone, the phone Ada's helper, and so on.
+/// The delegation sequence: Ada's lead asks Ben's builder, which asks the phone, which asks Ada's
+/// helper, and so on.
 struct Story<'a> {
     cast: &'a Cast,
     sessions: [&'static str; 5],
@@ -53,7 +54,7 @@ impl<'a> Story<'a> {
         Ok(Self { cast, sessions, tasks })
     }
 
-    /// The machine of each session.
+    /// Returns the device of the session at `hop`.
     fn signer(&self, hop: usize) -> &Identity {
         match hop {
             0 | 3 => &self.cast.ada,
@@ -70,7 +71,7 @@ impl<'a> Story<'a> {
         json!(self.tasks.get(hop))
     }
 
-    /// What the sender of a hop chooses, with these members more or instead.
+    /// Returns the fields that a hop's sender chooses, extended or overridden by `more`.
     fn fields(&self, hop: usize, more: &Value) -> Value {
         let mut fields = json!({
             "realm": self.cast.realm, "task": self.task(hop), "from": self.session(hop),
@@ -103,7 +104,7 @@ impl<'a> Story<'a> {
         Ok(made("grant", result)?["grant"].clone())
     }
 
-    /// A chain whose hops add these members.
+    /// Builds a chain with one grant per element of `hops`, which gives the grant's extra members.
     fn chain(&self, hops: &[Value]) -> Result<Vec<Value>, WriteError> {
         let mut chain: Vec<Value> = Vec::new();
         for (hop, more) in hops.iter().enumerate() {
@@ -112,7 +113,7 @@ impl<'a> Story<'a> {
         Ok(chain)
     }
 
-    /// `grant` with members set or taken away, signed again by the machine of its hop.
+    /// Returns `grant` with members set or removed, re-signed by the device of its hop.
     fn forged(
         &self,
         hop: usize,
@@ -122,7 +123,7 @@ impl<'a> Story<'a> {
         signed(edited(grant, edits)?, self.signer(hop))
     }
 
-    /// The arguments of a verification for the hop on which such a chain arrives.
+    /// Returns the arguments for verifying `chain` as it arrives on `hop`.
     fn verify_input(&self, chain: &Value, hop: usize) -> Value {
         json!({
             "chain": chain, "view": self.cast.team, "now": NOW,
@@ -132,7 +133,7 @@ impl<'a> Story<'a> {
     }
 }
 
-/// `grant` with a signature by `who`, whatever stood there.
+/// Signs `grant` as `who`, replacing any existing signature.
 fn signed(mut grant: Value, who: &Identity) -> Result<Value, WriteError> {
     let text = made("grant", jcs::canonical_without(&grant, "sig"))?;
     grant["sig"] = json!(who.signing.sign(Domain::Delegation, &text));
@@ -195,7 +196,7 @@ fn create(book: &mut Book, story: &Story<'_>) -> Writing {
     book.refuses("passing on what has ended", op, late, Expired)
 }
 
-/// Chains that verify, and what is kept of them.
+/// Adds valid chains and the data retained from them.
 fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
     let op = "delegation_verify";
     let none = json!({});
@@ -270,7 +271,7 @@ fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
     Ok(())
 }
 
-/// The same rules where a directory says who is who.
+/// Adds cases for the same rules in a directory realm.
 fn directory(book: &mut Book, story: &Story<'_>) -> Writing {
     let op = "delegation_verify";
     let cast = story.cast;

@@ -1,4 +1,4 @@
-//! Consent grants: signing, verifying, merging, signing anew, the policy they make and what it decides.
+//! Consent grants: signing, verifying, merging, re-signing, the resulting policy and its decisions.
 
 mod decide;
 mod verify;
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::book::{Book, WriteError, Writing, made, text};
 use super::cast::{NOW, edited};
 
-/// Ben's, whose phone is lost and whose desk is not; Ada and Dan are somebody else.
+/// The parties: Ben's desk and lost phone, and the other persons Ada and Dan.
 pub(super) struct Story {
     pub(super) desk: Identity,
     pub(super) phone: Identity,
@@ -35,7 +35,7 @@ impl Story {
         }
     }
 
-    /// What Ben says about a subject, with these levels, before it is signed.
+    /// Returns Ben's unsigned grant about a subject, with these levels.
     pub(super) fn fields(&self, by: &Identity, subject: &Value, levels: &Value) -> Value {
         let mut fields = json!({
             "v": "messaging/1", "realm": self.realm, "id": self.id, "person": "ben", "by": by.machine(),
@@ -63,7 +63,7 @@ impl Story {
     }
 }
 
-/// `value` with a signature by `who`, whatever stood there.
+/// Signs `value` as `who`, replacing any existing signature.
 pub(super) fn signed(
     mut value: Value,
     who: &Identity,
@@ -87,7 +87,7 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-/// Two or three copies for one subject, in both orders, and the one that counts.
+/// Adds cases that merge two or three grants for one subject, in both orders.
 fn merging(book: &mut Book, story: &Story) -> Writing {
     let (low, high) = if story.desk.machine() < story.phone.machine() {
         (&story.desk, &story.phone)
@@ -143,7 +143,7 @@ fn merging(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-/// The phone is lost: the desk signs anew what it said.
+/// Adds cases in which the desk re-signs the grants of the lost phone.
 fn resigning(book: &mut Book, story: &Story) -> Writing {
     let when: Ms = NOW.plus(3_600_000);
     let until = json!(NOW.plus(7_200_000));

@@ -87,7 +87,7 @@ fn usable(book: &mut Book) -> Writing {
             book.refuses(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
         }
     }
-    // y = p to 2^255 - 1: each is another name for a y below 19.
+    // y = p to 2^255 - 1: each is a non-canonical encoding of a y below 19.
     for above in 0..19_u8 {
         for (sign, top) in [("", 0x7f), (", sign bit set", 0xff)] {
             let bytes = with(0xff, 0xed + above, top);

@@ -1,4 +1,4 @@
-//! Person views, heads and successions: what a directory that keeps its word serves, and its lies.
+//! Person views, heads and successions, from an honest directory and from a lying one.
 
 use messaging_core::code::Code::{self, BindingInvalid, DirectoryInconsistent, InvalidRequest};
 use messaging_core::directory::testing::{Realm, device};
@@ -151,7 +151,7 @@ fn lies(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     forks(book, realm, at)
 }
 
-/// Another directory of the same persons, for a client that saw the first one.
+/// Adds cases in which a client that saw this directory is served a fork of it.
 fn forks(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     let mut other = Realm::new();
     other.epoch();

@@ -169,7 +169,7 @@ fn jcs(book: &mut Book) -> Writing {
                      Small Letter O With Diaeresis\",\"\u{20ac}\":\"Euro Sign\",\"\u{1f600}\":\"Emoji: \
                      Grinning Face\",\"\u{fb33}\":\"Hebrew Letter Dalet With Dagesh\"}";
     book.gives("RFC 8785 section 3.2.3", KIND, json!({"text": text}), hashed(canonical))?;
-    // Appendix B gives the bits of a double and its text; those past 2^53 are not the protocol's.
+    // Appendix B lists doubles and their text. The protocol excludes those beyond 2^53.
     for (bits, expected) in [
         (0x0000_0000_0000_0000, "0"),
         (0x8000_0000_0000_0000, "0"),
@@ -214,7 +214,7 @@ fn hashed(canonical: &str) -> Value {
     json!({"canonical": canonical, "hash": hash})
 }
 
-/// Bytes that a standard prints in hexadecimal, in base64url.
+/// Converts a standard's hexadecimal bytes to base64url.
 fn b64u(hex: &str) -> String {
     text(&hex_decode(hex).unwrap_or_default())
 }

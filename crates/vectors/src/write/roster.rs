@@ -1,4 +1,4 @@
-//! The roster: a team's story, and everything that must not extend it.
+//! The roster: a team's history, and invalid entries that must not extend it.
 
 mod authority;
 mod connection;
@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 use super::book::{Book, WriteError, Writing, made};
 
-/// When the team of this file was founded.
+/// The creation time of this file's team.
 const START: Ms = Ms(1_790_000_000_000);
 
 pub(super) fn book() -> Result<Book, WriteError> {
@@ -41,10 +41,10 @@ pub(super) fn book() -> Result<Book, WriteError> {
     Ok(book)
 }
 
-/// A team that has seen every kind of entry.
+/// A team whose roster has every kind of entry.
 ///
-/// Ada founds it and stays its admin; Ben joins by an invite and is rekeyed twice; Cyn is added
-/// and becomes an admin; Dan is added and removed; a second invite is revoked. Eve is a stranger.
+/// Ada creates it and stays an admin. Ben joins by an invite and is rekeyed twice. Cyn is added and
+/// becomes an admin. Dan is added and removed. A second invite is revoked. Eve is a stranger.
 struct Story {
     ada: Identity,
     ben: Identity,
@@ -134,20 +134,20 @@ impl Story {
         ticket(&self.roster, person, now, &mut self.rng)
     }
 
-    /// A ticket of a minute, with an id that the story never used.
+    /// Returns a ticket that is valid for a minute, with an ID that the story never used.
     fn unused(&self) -> Result<InviteTicket, WriteError> {
         let invite_id = made("id", "01KZZZZZZZZZZZZZZZZZZZZZZZ".parse())?;
         let expires = self.now().plus(60_000);
         Ok(InviteTicket { invite_id, expires, ..self.ticket.clone() })
     }
 
-    /// The arguments of an apply on the first `seq` entries.
+    /// Returns the arguments for applying `entry` after the first `seq` entries.
     fn on(&self, seq: usize, entry: &Value) -> Value {
         let before: Vec<&Value> = self.entries.iter().take(seq).collect();
         json!({"entries": before, "entry": entry})
     }
 
-    /// Each entry of the story applies to those before it, and all of them replay.
+    /// Adds cases that apply each entry after its predecessors and replay the whole chain.
     fn chain(&self, book: &mut Book) -> Writing {
         for (seq, entry) in self.entries.iter().enumerate() {
             let kind = match self.roster.entries().get(seq) {
@@ -164,13 +164,13 @@ impl Story {
         book.pins("signing an entry", "roster_sign", input)
     }
 
-    /// An entry that applies to the whole story.
+    /// Adds a case for an entry that applies after the whole story.
     fn applies(&self, book: &mut Book, name: &str, who: &Identity, op: &Op) -> Writing {
         let entry = self.next(who, op)?;
         book.pins(name, "roster_apply", self.on(self.entries.len(), &entry))
     }
 
-    /// An entry that does not.
+    /// Adds a case for an entry that is refused after the whole story.
     fn fails(&self, book: &mut Book, name: &str, who: &Identity, op: &Op, code: Code) -> Writing {
         let entry = self.next(who, op)?;
         self.fails_raw(book, name, &entry, code)
@@ -241,7 +241,7 @@ fn drop_member(value: &mut Value, name: &str) {
     }
 }
 
-/// The entry signed again by `who`, whatever it says now.
+/// Re-signs an entry as `who`, without validating it.
 fn sign_again(mut entry: Value, who: &Identity) -> Result<Value, WriteError> {
     drop_member(&mut entry, "sig");
     let sig = made("entry", who.signing.sign_value(Domain::Roster, &entry))?;

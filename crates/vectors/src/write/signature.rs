@@ -1,4 +1,4 @@
-//! Signing and verifying: every prefix, and every way in which a signature does not hold.
+//! Signing and verifying: every prefix, and every way for a signature to be invalid.
 
 use messaging_core::code::Code::BadSignature;
 use messaging_core::domain::Domain;
@@ -140,7 +140,7 @@ fn tampering(book: &mut Book, key: &SigningKey, other: &SigningKey) -> Writing {
     Ok(())
 }
 
-/// The same 64 bytes in a text that is not canonical.
+/// Returns a non-canonical encoding of the same 64 bytes.
 fn unused_bits(sig: &Sig) -> String {
     let mut text = sig.as_str().to_owned();
     let last = text.pop();
@@ -188,7 +188,8 @@ fn forgeries(book: &mut Book, key: &SigningKey) -> Writing {
         &identity,
         "709i-EeXM62HnPrO08ianDndT8eV7y76HD6v5NcpoIE5MAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
     )?;
-    // A key with a part of order 8 is usable; its signatures hold without the cofactor, or not.
+    // A key with an order-8 component is usable. Its signatures are verified without the cofactor,
+    // so only some are valid.
     let mixed = made("key", MachineId::parse("t-HuaI6SKEV1AvYju8DO5qrwhKybGtc77NfI-2YtLNc"))?;
     book.pins("a key with a part of order 8 is usable", "usable_key", json!({"key": mixed}))?;
     book.pins(
@@ -209,7 +210,8 @@ fn forgeries(book: &mut Book, key: &SigningKey) -> Writing {
     )
 }
 
-/// The signature with the order of the group added to S: the same S to a lax reader.
+/// Returns the signature with the group order added to S, which a lax verifier treats as the same
+/// S.
 fn plus_order(sig: &[u8; 64]) -> Vec<u8> {
     let (r, s) = sig.split_at(32);
     let mut out = r.to_vec();

@@ -128,7 +128,7 @@ fn json_texts(book: &mut Book) -> Writing {
     Ok(())
 }
 
-/// Texts that no JSON string can hold.
+/// Adds inputs that a JSON string cannot represent.
 fn json_bytes(book: &mut Book) -> Writing {
     let cases: [(&str, &[u8]); 8] = [
         ("a byte that UTF-8 never has", b"\"\xff\""),

@@ -1,4 +1,4 @@
-//! The executable that the packages hold: how it is built, and what it says about itself.
+//! Builds the executable for the packages, and reads its version information.
 //! Spec: §8.10
 
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ const STATIC: [&str; 5] = [
 pub(super) struct Executable {
     pub(super) path: PathBuf,
     pub(super) about: About,
-    /// Cargo's arguments; `None` when the executable was built by somebody else.
+    /// Cargo's arguments, or `None` for a prebuilt executable.
     pub(super) flags: Option<Vec<&'static str>>,
 }
 
@@ -72,7 +72,7 @@ impl Executable {
             output(Command::new("codesign").args(["--force", "--sign", "-"]).arg(&path))?;
         }
         if platform != Platform::host()? {
-            // It cannot run here, so the checkout speaks for it.
+            // A cross-compiled executable cannot run here, so take the values from this checkout.
             let version = env!("CARGO_PKG_VERSION").to_owned();
             let protocol = "messaging/1".to_owned();
             let store_schema = messaging_daemon_engine::LAYOUT.schema.into();
@@ -84,7 +84,7 @@ impl Executable {
         Ok(Self { path, about, flags })
     }
 
-    /// A command that runs it as `messaging`.
+    /// Builds a command that runs the executable as `messaging`.
     pub(super) fn command(&self) -> Command {
         // Completion scripts call the program by this name.
         named(&self.path, "messaging")

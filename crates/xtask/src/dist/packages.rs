@@ -26,7 +26,7 @@ pub(super) enum Format {
 }
 
 impl Format {
-    /// The formats of a platform.
+    /// Returns the formats that a platform supports.
     pub(super) fn all(platform: Platform) -> Vec<Self> {
         match platform.os {
             "linux" => vec![Self::Tar, Self::Deb, Self::Npm],
@@ -35,7 +35,7 @@ impl Format {
         }
     }
 
-    /// The formats that a comma-separated list names.
+    /// Parses a comma-separated list of formats.
     pub(super) fn select(list: &str, platform: Platform) -> Result<Vec<Self>, String> {
         let mut formats = Self::all(platform);
         let valid: Vec<&str> = formats.iter().map(|format| format.name()).collect();
@@ -82,7 +82,7 @@ impl Format {
     }
 }
 
-/// An archive with one folder, which can be unpacked over a prefix such as `~/.local`.
+/// Builds a tar archive with one folder, which can be unpacked over a prefix such as `~/.local`.
 fn tar(release: &Release, work: &Path) -> Result<String, String> {
     let folder =
         format!("messaging-{}-{}", release.executable.about.version, release.platform.name());
@@ -100,7 +100,8 @@ fn tar(release: &Release, work: &Path) -> Result<String, String> {
     Ok(name)
 }
 
-/// An archive with one folder for `PATH`. Each program is a copy, because Windows has no links for ordinary users.
+/// Builds a zip archive with one folder for `PATH`. Each program is a copy, because ordinary
+/// Windows users cannot create links.
 fn zip(release: &Release, work: &Path) -> Result<String, String> {
     let folder =
         format!("messaging-{}-{}", release.executable.about.version, release.platform.name());
@@ -119,7 +120,7 @@ fn zip(release: &Release, work: &Path) -> Result<String, String> {
 /// The tool that writes a zip file, and its options. The `tar` of Windows chooses the format by the file's name.
 const ZIP: [&str; 2] = if cfg!(windows) { ["tar", "-acf"] } else { ["zip", "-qrX"] };
 
-/// A Debian package without maintainer scripts: installing it starts and enables nothing.
+/// Builds a Debian package without maintainer scripts, so installing it starts and enables nothing.
 fn deb(release: &Release, work: &Path) -> Result<String, String> {
     let root = work.join("deb");
     fill_prefix(release, &root.join("usr"), "vendor-completions")?;
@@ -135,7 +136,8 @@ fn deb(release: &Release, work: &Path) -> Result<String, String> {
     system::write(&root.join(settings), read("deploy/relay/messaging-relay.env")?)?;
     system::write(&root.join("DEBIAN/conffiles"), format!("/{settings}\n"))?;
 
-    // To Debian a hyphen starts the revision, and a tilde sorts a prerelease before its release.
+    // In a Debian version, a hyphen starts the revision, and a tilde sorts a prerelease before its
+    // release.
     let version = release.executable.about.version.replace('-', "~");
     let architecture = release.platform.debian_architecture();
     let size = output(Command::new("du").arg("-sk").arg(&root))?;
@@ -163,9 +165,9 @@ The executable includes the GNU C Library, under the LGPL 2.1 or later
 (/usr/share/common-licenses/LGPL-2.1), and the Rust crates listed in the source's Cargo.lock.
 ";
 
-/// The template of `messaging daemon install`, for every user of a machine.
+/// Fills in the template of `messaging daemon install`, as a unit for all users of a machine.
 fn daemon_unit(template: &str) -> Result<String, String> {
-    // Without its heading, which says that the command wrote the file.
+    // Drop the heading, which says that the command wrote the file.
     let unit = from_first_section(template)
         .replace("@EXECUTABLE@", "/usr/bin/messaging")
         .replace("@HOME@", "%h/.messaging");
@@ -177,7 +179,7 @@ fn daemon_unit(template: &str) -> Result<String, String> {
     }
 }
 
-/// The relay's unit without its instructions for installing by hand.
+/// Returns the relay's unit without its manual installation instructions.
 fn relay_unit(unit: &str) -> String {
     from_first_section(unit).replace("/usr/local/bin/", "/usr/bin/")
 }
@@ -186,7 +188,7 @@ fn from_first_section(unit: &str) -> &str {
     unit.find("[Unit]").and_then(|start| unit.get(start..)).unwrap_or(unit)
 }
 
-/// An npm package without scripts or dependencies. npm creates the four links on PATH.
+/// Builds an npm package without scripts or dependencies. npm creates the four links on PATH.
 fn npm(release: &Release, work: &Path) -> Result<String, String> {
     let Release { platform, executable, .. } = release;
     let root = work.join("npm");
@@ -241,7 +243,8 @@ fn fill_prefix(release: &Release, prefix: &Path, zsh_folder: &str) -> Result<(),
     copy_documents(&share.join("doc/messaging"))
 }
 
-/// zsh loads the file at the first Tab, so the file has to call the function that it registers.
+/// Adapts the completion script for autoloading. zsh loads the file at the first Tab, so the file
+/// must call the function that it registers.
 fn autoloaded(script: &str) -> String {
     let function = script.lines().find_map(|line| line.strip_prefix("compdef ")?.split(' ').next());
     let call = function.map(|name| format!("{name} \"$@\"\n")).unwrap_or_default();

@@ -17,7 +17,7 @@ pub(super) struct Source {
     commit: Option<String>,
     /// Whether there are uncommitted changes.
     dirty: Option<bool>,
-    /// The commit's time in seconds, which the packaged files get.
+    /// The commit's time in seconds, used as the modification time of packaged files.
     pub(super) time: Option<String>,
 }
 
@@ -82,7 +82,7 @@ fn sha256(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
 }
 
-/// The hash as npm writes it.
+/// Returns the hash in npm's integrity format.
 fn integrity(bytes: &[u8]) -> String {
     format!("sha512-{}", b64::encode_standard(&Sha512::digest(bytes)))
 }

@@ -8,9 +8,9 @@ use std::process::{Command, Stdio};
 /// An operating system and a processor for which packages are built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Platform {
-    /// As npm names it: `linux`, `darwin` or `win32`.
+    /// The operating system, as npm names it: `linux`, `darwin` or `win32`.
     pub(super) os: &'static str,
-    /// As npm names it: `x64` or `arm64`.
+    /// The processor, as npm names it: `x64` or `arm64`.
     pub(super) cpu: &'static str,
 }
 
@@ -21,7 +21,7 @@ impl Platform {
         Self::of(std::env::consts::OS, std::env::consts::ARCH)
     }
 
-    /// The platform that Rust calls `os` and `arch`.
+    /// Returns the platform for Rust's `os` and `arch` names.
     pub(super) fn of(os: &str, arch: &str) -> Result<Self, String> {
         let known_os = match os {
             "linux" => Some("linux"),
@@ -39,7 +39,7 @@ impl Platform {
         })
     }
 
-    /// The platform of this name, if `self` can build for it: itself, or Windows.
+    /// Returns the platform with this name, if `self` can build for it: itself, or Windows.
     pub(super) fn target(self, name: &str) -> Result<Self, String> {
         let found = [self, Self::WINDOWS].into_iter().find(|platform| platform.name() == name);
         found.ok_or_else(|| {
@@ -51,7 +51,7 @@ impl Platform {
         self == Self::WINDOWS
     }
 
-    /// The file name of a program.
+    /// Returns a program's file name on this platform.
     pub(super) fn program(self, name: &str) -> String {
         format!("{name}{}", if self.is_windows() { ".exe" } else { "" })
     }
@@ -60,7 +60,7 @@ impl Platform {
         self.os == "linux"
     }
 
-    /// The target's name in file names and in `provenance.json`.
+    /// Returns the target's name in file names and in `provenance.json`.
     pub(super) fn name(self) -> String {
         format!("{}-{}{}", self.os, self.cpu, if self.is_linux() { "-gnu" } else { "" })
     }
@@ -84,7 +84,7 @@ pub(super) fn output(command: &mut Command) -> Result<String, String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Names the file in an error.
+/// Returns a function that adds `path` to an I/O error.
 pub(super) fn at(path: &Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }

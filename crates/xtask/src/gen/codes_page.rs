@@ -1,4 +1,4 @@
-//! `docs/codes.md`: every error code, as `core::code` has it.
+//! Generates `docs/codes.md`: every error code in `core::code`.
 
 use super::Page;
 use messaging_core::code::Code;

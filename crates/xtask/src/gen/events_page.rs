@@ -1,4 +1,4 @@
-//! `docs/events.md`: every line that the daemon can write to its log, as `daemon-engine::events` has it.
+//! Generates `docs/events.md`: every daemon log event in `daemon-engine::events`.
 
 use super::Page;
 use messaging_daemon_engine::events::LogEvent;

@@ -1,4 +1,4 @@
-//! The help of the servers inside their pages: what a program prints stands between two marks.
+//! Inserts the servers' `--help` output into their doc pages, between two markers.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use super::Page;
 use crate::tree;
 
-/// The pages that show help. Each says by its marks whose: a program, or a program and one of its commands.
+/// The pages that embed help. Each marker names a program, optionally with one of its commands.
 const PAGES: [&str; 5] =
     ["docs/sign-in.md", "docs/relay.md", "docs/daemon.md", "docs/audit.md", "docs/load.md"];
 
@@ -36,13 +36,13 @@ pub(super) fn pages(faults: &mut Vec<String>) -> Vec<Page> {
     pages
 }
 
-/// The commands whose help a page shows.
+/// Lists the commands whose help a page shows.
 fn marks(page: &str) -> impl Iterator<Item = &str> {
     page.lines().filter_map(|line| line.strip_prefix("<!-- help: ")?.strip_suffix(" -->"))
 }
 
-/// Builds everything, as the tests do: a program by itself would compile the libraries again for its own features. Returns
-/// the folder of the programs, which is this one's.
+/// Builds the whole workspace as the tests do, because building one program would recompile the
+/// libraries with its own features. Returns the programs' folder, which also holds this program.
 fn build() -> Result<PathBuf, String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let built = Command::new(cargo)
@@ -72,7 +72,7 @@ fn help(programs: &Path, command: &str) -> Result<String, String> {
     Ok(lines.join("\n").trim().to_owned())
 }
 
-/// Puts the help between the marks.
+/// Inserts the help between its markers.
 fn insert(page: &str, program: &str, help: &str) -> Result<String, String> {
     let begin = format!("<!-- help: {program} -->\n");
     let missing = || format!("the marks around the help of {program} are missing");

@@ -1,4 +1,4 @@
-//! `docs/methods.md`: the method table of the daemon's sockets, as `ipc::methods` has it.
+//! Generates `docs/methods.md`: the method table of the daemon's sockets, from `ipc::methods`.
 
 use std::fmt::Write as _;
 

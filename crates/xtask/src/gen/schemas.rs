@@ -1,9 +1,10 @@
-//! `spec-vectors/schemas/`: a JSON Schema for each shape that travels, from the types themselves.
+//! Generates `spec-vectors/schemas/`: a JSON Schema for each wire and IPC type.
 
 use super::Page;
 use serde_json::Value;
 
-/// One page for each shape of the wire, and one for each method and message of the daemon's sockets.
+/// Returns one page for each wire type, and one for each method and message of the daemon's
+/// sockets.
 pub(super) fn pages() -> Vec<Page> {
     let wire = messaging_core::schema::schemas()
         .into_iter()

@@ -1,8 +1,8 @@
-//! The sections of the specification, and how a module's `Spec:` line names them.
+//! The sections of the specification, and the parser for the `Spec:` lines that cite them.
 
 use std::fmt;
 
-/// The text with the sections of the protocol: `§ title`.
+/// The list of the protocol's sections, one `§ title` per line.
 const SECTIONS: &str = include_str!("../../spec-sections.txt");
 
 /// A section's number: `8`, or `8.2`.
@@ -13,7 +13,7 @@ pub(crate) struct Section {
 }
 
 impl Section {
-    /// Reads `§8.2`; `None` when `docs/protocol` has no such section.
+    /// Parses a reference such as `§8.2`. Returns `None` if `docs/protocol` has no such section.
     pub(crate) fn parse(token: &str) -> Option<Self> {
         let (chapter, article) = bare(token.strip_prefix('§')?)?;
         Some(Self { chapter, article })
@@ -35,7 +35,7 @@ pub(crate) struct Listed {
 }
 
 impl Listed {
-    /// Whether it is only the heading of numbered articles, which are listed on their own.
+    /// Whether the section is only a heading for numbered articles, which are listed separately.
     pub(crate) fn is_heading(&self) -> bool {
         let under = |other: &Listed| {
             other.section.chapter == self.section.chapter && other.section.article.is_some()
@@ -44,7 +44,7 @@ impl Listed {
     }
 }
 
-/// Every section of the protocol, in order.
+/// Lists every section of the protocol, in order.
 pub(crate) fn listed() -> impl Iterator<Item = Listed> {
     SECTIONS.lines().filter(|line| line.starts_with('§')).filter_map(|line| {
         let (number, title) = line.trim_start_matches('§').split_once(' ')?;
@@ -54,7 +54,7 @@ pub(crate) fn listed() -> impl Iterator<Item = Listed> {
     })
 }
 
-/// The words of a file's `Spec:` lines that look like sections; a line without any gives itself.
+/// Returns the section references in a file's `Spec:` lines. A line without any is returned whole.
 pub(crate) fn tokens(text: &str) -> Vec<String> {
     let mut tokens = Vec::new();
     for line in text.lines().take_while(|line| line.starts_with("//!")) {
@@ -75,7 +75,8 @@ pub(crate) fn tokens(text: &str) -> Vec<String> {
     tokens
 }
 
-/// A letter and a number also count, so that a citation of another document is a fault.
+/// Whether a word looks like a section reference. A letter and a number also count, so that a
+/// citation of another document is reported.
 fn looks_like_a_section(word: &str) -> bool {
     let mut letters = word.chars();
     match letters.next() {
@@ -85,7 +86,7 @@ fn looks_like_a_section(word: &str) -> bool {
     }
 }
 
-/// Writes a span out: `§6.1-6.3` and `§6.1–6.3` are three sections.
+/// Expands a range: `§6.1-6.3` and `§6.1–6.3` are three sections.
 fn span(word: &str) -> Vec<String> {
     let Some((first, last)) = word.split_once(['-', '–']) else {
         return vec![word.to_owned()];

@@ -14,7 +14,7 @@ const HEAD: &str = "\
 The modules that implement each section of the [protocol](protocol/README.md).
 ";
 
-/// Makes the page; a section that should have code and has none is a fault.
+/// Generates the page. A section that should have code but has none is reported as a fault.
 pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
     let modules = modules(files);
     let mut text = HEAD.to_owned();
@@ -49,7 +49,8 @@ fn links(paths: &BTreeSet<String>) -> String {
     links.join(", ")
 }
 
-/// `crates/core/src/roster.rs` is shown as `core/roster`, a crate's root as `core`.
+/// Shortens a path for display: `crates/core/src/roster.rs` becomes `core/roster`, and a crate's
+/// root becomes `core`.
 fn short(path: &str) -> String {
     let path = path.trim_start_matches("crates/").trim_end_matches(".rs").replace("/src/", "/");
     path.trim_end_matches("/lib").trim_end_matches("/mod").to_owned()

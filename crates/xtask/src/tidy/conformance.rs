@@ -1,13 +1,13 @@
-//! The conformance page names tests that exist, and each rule once.
+//! Checks that the conformance page names existing tests, and lists each rule once.
 
 use std::collections::BTreeSet;
 
 use crate::tree::TextFile;
 
-/// Where the page stands.
+/// The path of the conformance page.
 const PAGE: &str = "docs/conformance.md";
 
-/// Holds the page against the tests of the repository.
+/// Checks the page against the repository's tests.
 pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
     let Some(page) = files.iter().find(|file| file.path == PAGE) else {
         faults.push(format!("{PAGE}: it is missing"));
@@ -37,7 +37,7 @@ pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
     }
 }
 
-/// The cells of a row about a rule: its number or letter comes first.
+/// Returns the cells of a rule's table row, which starts with the rule's id.
 fn row(line: &str) -> Option<[&str; 3]> {
     let cells: Vec<&str> = line.strip_prefix("| ")?.strip_suffix(" |")?.split(" | ").collect();
     let &[rule, short, held] = cells.as_slice() else { return None };
@@ -45,7 +45,7 @@ fn row(line: &str) -> Option<[&str; 3]> {
     digits.starts_with(|c: char| c.is_ascii_digit()).then_some([rule, short, held])
 }
 
-/// The names of a file's functions.
+/// Lists the names of a file's functions.
 fn functions(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices("fn ").filter_map(|(at, _)| {
         let rest = text.get(at + 3..)?;

@@ -1,12 +1,12 @@
-//! A file says what it is for, and its name says it too.
+//! Checks that each file has a purpose comment and a meaningful name.
 
 use crate::tree::TextFile;
 
-/// Names that say nothing about what a module holds.
+/// Module names that are too vague.
 const BANNED: [&str; 8] =
     ["util", "utils", "common", "helper", "helpers", "manager", "misc", "stuff"];
 
-/// Every Rust file opens with one sentence of purpose.
+/// Checks that a Rust file opens with a sentence that states its purpose.
 pub(super) fn purpose(file: &TextFile, faults: &mut Vec<String>) {
     let first = file.text.lines().next().unwrap_or("");
     let sentence = first.strip_prefix("//! ").unwrap_or("").trim();
@@ -17,12 +17,12 @@ pub(super) fn purpose(file: &TextFile, faults: &mut Vec<String>) {
     }
 }
 
-/// A purpose may run over several lines.
+/// Whether the purpose continues on a second line.
 fn continues(text: &str) -> bool {
     text.lines().nth(1).is_some_and(|line| line.starts_with("//! "))
 }
 
-/// No module is called by a name that means nothing.
+/// Checks that no part of a file's path is a banned name.
 pub(super) fn name(file: &TextFile, faults: &mut Vec<String>) {
     for part in file.path.trim_end_matches(".rs").split('/') {
         if BANNED.contains(&part) {

@@ -15,7 +15,7 @@ const SOURCES: &str = "crates/daemon-engine/src/";
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Rules {
-    /// Lowest first.
+    /// The layers, lowest first.
     layer: Vec<Layer>,
     /// Maps a reason to the items that lower layers may use for it.
     exceptions: BTreeMap<String, Vec<String>>,

@@ -1,15 +1,16 @@
-//! A file past the limit has a written reason.
+//! Checks that every file over the length limit has a documented reason.
 
 use crate::tree::{TextFile, shipped_part};
 use std::collections::BTreeMap;
 
-/// Lines of code in one file; blank lines, comments and the test module at the foot do not count.
+/// The maximum lines of code in one file. Blank lines, comments and the trailing test module do not
+/// count.
 const LIMIT: usize = 500;
 
-/// The same in a file of tests, which is read one test at a time.
+/// The limit for a test file, which is higher because it is read one test at a time.
 const TEST_LIMIT: usize = 800;
 
-/// Compares every Rust file with the limit and with the excuses of `long-files.txt`.
+/// Checks every Rust file against the limit and the exceptions in `long-files.txt`.
 pub(super) fn check(files: &[TextFile], excuses: &str, faults: &mut Vec<String>) {
     let mut excused = BTreeMap::new();
     for line in excuses.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {

@@ -1,9 +1,9 @@
-//! The `Spec:` lines, which say where a rule of the specification lives, are well formed.
+//! Checks the `Spec:` lines, which link modules to sections of the specification.
 
 use crate::r#gen::spec::{self, Section};
 use crate::tree::TextFile;
 
-/// A `Spec:` line names known sections, and stands in the opening comment.
+/// Checks that the `Spec:` lines in a file's opening comment name known sections.
 pub(super) fn check(file: &TextFile, faults: &mut Vec<String>) {
     for token in spec::tokens(&file.text) {
         if Section::parse(&token).is_none() {

@@ -1,8 +1,8 @@
-//! Words that do not belong into a committed file.
+//! Checks for words that must not be committed.
 
 use crate::tree::{TextFile, shipped_part};
 
-/// Folders of one particular machine; an example in a text writes `~` or `$HOME`.
+/// Machine-specific paths. Examples must use `~` or `$HOME` instead.
 const MACHINE: [&str; 6] = [
     concat!("/wo", "rk/"),
     concat!("/ro", "ot/"),
@@ -12,11 +12,11 @@ const MACHINE: [&str; 6] = [
     concat!("C:\\", "Users"),
 ];
 
-/// Work that was put off without an issue, or that somebody switched off.
+/// Markers of work postponed without an issue, and of disabled tests.
 const PUT_OFF: [&str; 4] =
     [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:"), concat!("#[ign", "ore")];
 
-/// Checks of any text file.
+/// Runs the checks for any text file.
 pub(super) fn any(file: &TextFile, faults: &mut Vec<String>) {
     if matches!(file.path.as_str(), "Cargo.lock" | "LICENSE-APACHE" | "LICENSE-MIT") {
         return;
@@ -30,7 +30,7 @@ pub(super) fn any(file: &TextFile, faults: &mut Vec<String>) {
     }
 }
 
-/// Checks of a Rust file.
+/// Runs the checks for a Rust file.
 pub(super) fn rust(file: &TextFile, faults: &mut Vec<String>) {
     for (number, line) in numbered(&file.text) {
         for word in PUT_OFF {
@@ -64,7 +64,7 @@ fn numbered(text: &str) -> impl Iterator<Item = (usize, &str)> {
     text.lines().enumerate().map(|(index, line)| (index + 1, line))
 }
 
-/// How long a line sleeps, in milliseconds, when that can be read off.
+/// Returns how long a line sleeps, in milliseconds, if the duration is a literal.
 fn slept(line: &str) -> Option<u64> {
     let call = line.get(line.find("sleep(")?..)?;
     let unit = |name: &str, factor: u64| {

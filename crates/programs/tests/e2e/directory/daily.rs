@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Town, arrives, person, settled};
 use crate::harness::{Machine, failure, wait};
 
-/// Runs a command that succeeds, and checks that one of its two outputs has these words.
+/// Runs a command that must succeed, and checks that its stdout or stderr contains `words`.
 #[track_caller]
 fn says(machine: &Machine, args: &[&str], words: &str) {
     let ran = machine.run(args);

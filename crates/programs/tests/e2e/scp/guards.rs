@@ -1,4 +1,4 @@
-//! Refusals: that they are whole, rightly named and audited.
+//! Tests that refusals are atomic, have the right code and are audited.
 
 use serde_json::{Value, json};
 

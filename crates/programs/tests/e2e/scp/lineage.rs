@@ -84,7 +84,8 @@ fn a_worker_that_lost_its_token_is_placed_by_the_process_that_its_grant_names() 
     assert_eq!([&further["parent"], &further["scope"]], ["me/tests", "none"]);
 }
 
-/// Writes a program that says each `hello` on a connection of its own, and prints the bound address or the error's code.
+/// Writes a program that sends each `hello` on a separate connection, and prints the bound address
+/// or the error code.
 fn prober(folder: &Path, server: &Server, hellos: &[Value]) -> String {
     let source = format!(
         "import json, os, socket\n\

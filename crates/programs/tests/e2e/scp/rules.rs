@@ -47,7 +47,7 @@ fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
     assert_eq!(lead.call("rules_lift", lift)["preset"], "open");
     assert_eq!(refusal(&mut a, "other"), None);
 
-    // No agent undoes what the person has set.
+    // An agent cannot undo a limit that the person has set.
     alice.ok(&["workers", "scope", "a", "none", "--yes"]);
     let cap = lead.call("rules", json!({"endpoint": "a"}))["caps"][0].take();
     assert_eq!(cap["by"], "human");

@@ -44,7 +44,8 @@ fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
     let (_house, alice, mut server) = alone();
     let shared = server.socket.with_file_name("broker.lock");
     let own = alice.home().join("scp/kyora-relay.lock");
-    // Process 1 is older than any line, and this process is younger than the first.
+    // Process 1 started before any lock's timestamp, and this process started after the first
+    // lock's.
     for (line, files) in [
         (format!("{}:1", std::process::id()), &[&shared][..]),
         ("1:9999999999".to_owned(), &[&shared, &own]),

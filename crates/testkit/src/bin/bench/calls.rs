@@ -1,8 +1,9 @@
-//! Measures what a person waits for at the command line, and an agent's program at the daemon's socket.
+//! Measures the latency of CLI commands and of calls on the daemon's socket.
 //!
-//! Beside a start stands what a process costs that does nothing (`true`, or `trivial` with `clap`), beside a call what an answer
-//! of its size costs that is ready: sent by the thread that read the question, or by a second one, as the engine's are. All are
-//! taken in turns, so that a busy machine slows them alike.
+//! Startup is compared with a process that does nothing (`true`, or `trivial` with `clap`). A call
+//! is compared with a precomputed response of the same size, sent either by the thread that read
+//! the request or, as in the engine, by a second thread. The measurements are interleaved, so that
+//! load on the host slows them equally.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixStream;
@@ -14,7 +15,8 @@ use std::time::{Duration, Instant};
 use messaging_loadgen::steal::Ticks;
 use messaging_testkit::programs::{Daemon, Problem, Process};
 
-/// Calls of one kind before the next has its turn. Taken singly, each pays for what the one before it does after its answer.
+/// Consecutive calls of one kind. If kinds alternated on every call, each would pay for the work
+/// that the previous one does after responding.
 const IN_A_ROW: usize = 20;
 
 #[derive(clap::Args)]
@@ -68,7 +70,8 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     Ok(())
 }
 
-/// A program of the same build: how an executable starts depends on everything that is linked into it.
+/// Returns the path of a program from the same build. An executable's startup time depends on
+/// everything linked into it.
 fn beside(name: &str) -> Result<PathBuf, Problem> {
     let path = std::env::current_exe()?.with_file_name(name);
     if path.exists() { Ok(path) } else { Err(format!("build it with `--bin {name}` too").into()) }
@@ -76,7 +79,8 @@ fn beside(name: &str) -> Result<PathBuf, Problem> {
 
 type Measured<'a> = (&'static str, &'a mut dyn FnMut() -> Result<(), Problem>);
 
-/// Takes the times of several things in turns, so many in a row, and prints them beside the first's.
+/// Times several operations in interleaved batches of `in_a_row`, and prints each result relative
+/// to the first.
 fn compare((turns, in_a_row): (usize, usize), what: &mut [Measured<'_>]) -> Result<(), Problem> {
     let mut taken = vec![Vec::with_capacity(turns * in_a_row); what.len()];
     for _ in 0..turns {
@@ -113,7 +117,7 @@ fn start(command: &mut Command) -> Result<(), Problem> {
     if status.success() { Ok(()) } else { Err(format!("a program ended with {status}").into()) }
 }
 
-/// A connection that asks the same question again and again.
+/// A connection that repeats one request.
 struct Line {
     socket: BufReader<UnixStream>,
     question: String,
@@ -126,7 +130,7 @@ impl Line {
         Self { socket: BufReader::new(socket), question, answer: String::new() }
     }
 
-    /// A connection to a daemon, behind its hello.
+    /// Connects to a daemon and reads its hello.
     fn greeted(home: &Path, question: &str) -> Result<Self, Problem> {
         let mut line = Self::new(UnixStream::connect(home.join("run/admin.sock"))?, question);
         line.socket.read_line(&mut line.answer)?;
@@ -141,7 +145,7 @@ impl Line {
     }
 }
 
-/// A socket on which every line gets `answer`. Its threads end with it.
+/// Returns a socket that replies to every line with `answer`. Its threads exit when it closes.
 fn echo(answer: String, handed_over: bool) -> std::io::Result<UnixStream> {
     let (ours, mut theirs) = UnixStream::pair()?;
     let mut questions = BufReader::new(theirs.try_clone()?).lines().map_while(Result::ok);

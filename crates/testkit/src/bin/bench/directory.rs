@@ -1,8 +1,9 @@
-//! Measures a key directory of very many persons on this machine: its start, an epoch, and who is served meanwhile.
+//! Benchmarks a very large key directory: startup, building an epoch, and lookup latency during the
+//! epoch.
 //!
-//! Each binding waits for its own sync, so a store is made fastest in a folder that is kept in memory. It takes about 4 KB a
-//! person. Lookups come at their own pace, whatever the directory does, and their time counts from when they were due.
-//! What must be hashed in any case is timed beside the epoch.
+//! Each binding waits for its own fsync, so filling a store is fastest on an in-memory file system.
+//! It needs about 4 KB per person. Lookups are scheduled at a fixed rate, and their latency counts
+//! from the scheduled time. The unavoidable hashing is timed as a baseline for the epoch.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -15,11 +16,11 @@ use messaging_testkit::crowd::{Crowd, Line, People, Problem, run};
 use messaging_testkit::dice::Dice;
 use sha2::{Digest as _, Sha256};
 
-/// Who asks. A device may ask 120 times a minute.
+/// The number of devices that send lookups. Each may send 120 per minute.
 const ASKERS: u32 = 300;
-/// Between two lookups.
+/// The interval between lookups.
 const PACE: Duration = Duration::from_millis(2);
-/// How long a directory without an epoch is watched.
+/// How long to measure the directory while it builds no epoch.
 const CALM: Duration = Duration::from_secs(10);
 
 #[derive(clap::Subcommand)]
@@ -50,7 +51,8 @@ fn wall() -> Result<Ms, Problem> {
     Ok(Ms(u64::try_from(since.as_millis())?))
 }
 
-/// Fills a store. Its clock is its own, and a day behind: each line takes 2 ms of it, and the epochs come when they are due.
+/// Fills a store. Uses a simulated clock that is a day behind and advances 2 ms per `Line`. Epochs
+/// are built when due on that clock.
 fn make(db: &Path, persons: u32) -> Result<(), Problem> {
     let start = Now { wall: wall()?.minus(86_400_000), mono: Mono(0) };
     let at = move |line: u32| {
@@ -91,7 +93,7 @@ fn make(db: &Path, persons: u32) -> Result<(), Problem> {
 /// The answer to an errand, and how long it took.
 type Done = (Answer, Duration);
 
-/// The directory in real time, but for while its clock is stopped.
+/// The directory, running in real time except while its clock is paused.
 struct Live {
     crowd: Crowd,
     start: Now,
@@ -102,7 +104,7 @@ struct Live {
     asked: u64,
     way_back: Sender<Done>,
     answers: Receiver<Done>,
-    /// The latest epoch's hashing, and the turn that stored it.
+    /// Durations of the latest epoch's hashing and of the turn that stored it.
     hashed: Duration,
     stored: Duration,
 }
@@ -121,7 +123,7 @@ impl Live {
         Now { wall: self.start.wall.plus(ms), mono: self.start.mono.plus(ms) }
     }
 
-    /// Serves, and looks persons up at a pace, until `over`.
+    /// Runs the directory and sends lookups at a fixed rate until `over` returns true.
     fn serve(&mut self, over: impl Fn(&Self, Duration) -> bool) -> Result<Watched, Problem> {
         let mut seen = Watched::default();
         let began = Instant::now();
@@ -224,7 +226,7 @@ fn measure(db: &Path, changes: u32) -> Result<(), Problem> {
     };
     tell("while nothing changes", &live.serve(|_, time| time > CALM)?);
 
-    // The clock stands still while they are bound: one epoch commits them all.
+    // Freeze the clock while binding the devices, so that one epoch commits them all.
     let now = live.now();
     let device = u8::try_from(epochs % 200)?.saturating_add(1);
     let step = persons / changes.max(1);
@@ -272,7 +274,7 @@ fn tell(when: &str, seen: &Watched) {
     );
 }
 
-/// How long the hashes take that so many changes of a large map cannot do without, one after the other.
+/// Times the minimum sequential hashing needed for `changes` changes to a large map.
 fn chain(changes: u32) -> Duration {
     let depth = 257.9 - f64::from(changes.max(1)).log2();
     let began = Instant::now();
@@ -289,7 +291,7 @@ fn chain(changes: u32) -> Duration {
     began.elapsed()
 }
 
-/// The memory that this process has in use, bytes; 0 where the system does not say.
+/// Returns this process's resident memory in bytes, or 0 if the OS does not report it.
 fn resident() -> u64 {
     messaging_runtime::process::resident_bytes().unwrap_or(0)
 }

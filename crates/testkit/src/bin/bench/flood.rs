@@ -24,32 +24,32 @@ use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio_tungstenite::tungstenite::Message;
 
-/// What a flood came to.
+/// The results of a flood.
 #[derive(Clone, Debug)]
 pub(crate) struct Report {
     messages: usize,
-    /// How long the relay took for them.
+    /// How long the relay took to accept the messages.
     flood: Duration,
-    /// Answers of `daemon.health`, sorted, before the flood and while it lasted.
+    /// Sorted `daemon.health` response times, before and during the flood.
     quiet: Vec<Duration>,
     busy: Vec<Duration>,
-    /// Memory of the recipient's daemon, KiB: before, and the most that was seen.
+    /// Memory of the recipient's daemon in KiB: initial and peak.
     memory: (u64, u64),
-    /// Of the flood: in the inbox, still at the relay, refused by the relay.
+    /// Message counts: in the inbox, still queued at the relay, and refused by the relay.
     taken: usize,
     waiting: usize,
     refused: usize,
-    /// Items that stand in another order than they were sent in.
+    /// The number of inbox items that are out of send order.
     out_of_order: usize,
 }
 
-/// The bar for an answer of `daemon.health`.
+/// The limit on the `daemon.health` response time.
 const BAR: Duration = Duration::from_millis(50);
-/// How long the daemon is watched when the relay has everything.
+/// How long to keep polling the daemon after the relay has received everything.
 const AFTER: Duration = Duration::from_secs(20);
 
 impl Report {
-    /// Whether everything holds.
+    /// Whether all checks passed.
     pub(crate) fn holds(&self) -> bool {
         self.taken + self.waiting + self.refused == self.messages
             && self.out_of_order == 0
@@ -89,7 +89,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// Floods a daemon with `messages`, in a folder of `store`.
+/// Floods a daemon with `messages`, using a temporary folder under `store`.
 ///
 /// Errors: something could not be started, or the connection broke.
 pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, Problem> {
@@ -116,7 +116,7 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, Problem> {
     let writer = member_of_both(&mut alice, &bob, &url)?;
     let roster = roster_of(alice.home())?;
     let recipient = member(&roster, "bob")?;
-    // A terminal's mailbox: the loop guard is not what is measured.
+    // Use a terminal session's mailbox, so that the loop guard does not affect the measurement.
     let mut reader = bob.ipc()?;
     let key = "k".repeat(22);
     ask(&mut reader, "session.register", &json!({"key": key, "agent": "cli", "name": "reader"}))?;
@@ -150,14 +150,15 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, Problem> {
     })
 }
 
-/// Makes a team of the two machines, and takes the keys of the first, whose daemon ends.
+/// Creates a team of the two devices, stops the first one's daemon and returns its keys.
 fn member_of_both(alice: &mut Daemon, bob: &Daemon, url: &str) -> Result<Machine, Problem> {
     let create = json!({"relay": url, "team": "flood", "person": "alice", "label": "laptop"});
     ask(&mut alice.ipc()?, "team.create", &create)?;
     let invited = ask(&mut alice.ipc()?, "team.invite", &json!({"person": "bob"}))?;
     let join = json!({"ticket": invited["ticket"], "label": "desk"});
     ask(&mut bob.ipc()?, "team.join", &join)?;
-    // Otherwise the first message waits for its person, and the others behind it: the inbox is what is measured.
+    // Otherwise the first message would wait for approval and block the rest. This benchmark
+    // measures the inbox.
     let open = json!({"subject": {"person": "alice"}, "ask": "open"});
     ask(&mut bob.ipc()?, "grant.set", &open)?;
     let mut ipc = alice.ipc()?;
@@ -178,7 +179,7 @@ fn member(roster: &Roster, person: &str) -> Result<Member, Problem> {
     Ok(found.ok_or("a member is missing")?)
 }
 
-/// The roster as a home that no daemon has open holds it.
+/// Reads the roster from a home that no daemon has open.
 fn roster_of(home: &Path) -> Result<Roster, Problem> {
     let store = Store::open(&home.join("messaging.db"), &messaging_daemon_engine::LAYOUT, &[])?;
     let entries: Vec<String> =
@@ -188,7 +189,8 @@ fn roster_of(home: &Path) -> Result<Roster, Problem> {
     Ok(Roster::from_entries(&entries)?)
 }
 
-/// Sends everything as fast as the relay takes it. Gives how long that took, and how many it refused.
+/// Sends all messages as fast as the relay accepts them. Returns the elapsed time and the number
+/// refused.
 async fn flood(
     url: &str,
     roster: &Roster,
@@ -232,8 +234,8 @@ async fn flood(
     Ok((began.elapsed(), refused?))
 }
 
-/// Asks for the health of a daemon over and over, until `going` ends and `after` has passed. Gives the sorted times, and the
-/// most memory that was seen.
+/// Polls a daemon's health until `going` is cleared and `after` has passed. Returns the sorted
+/// response times and the peak memory.
 fn watch(
     daemon: &Daemon,
     after: Duration,
@@ -260,12 +262,12 @@ fn watch(
     }
 }
 
-/// What of a process is in memory, KiB; zero where the system does not tell.
+/// Returns a process's resident memory in KiB, or 0 if the OS does not report it.
 fn memory(pid: u32) -> u64 {
     messaging_runtime::process::resident_bytes_of(pid).unwrap_or(0) / 1_024
 }
 
-/// How many items there are, and how many stand before one that was sent earlier.
+/// Returns the number of inbox items, and how many of them are out of order.
 fn inbox(ipc: &mut Ipc, key: &str) -> Result<(usize, usize), Problem> {
     let mut texts: Vec<usize> = Vec::new();
     let mut params = json!({"key": key, "limit": 200});
@@ -283,7 +285,7 @@ fn inbox(ipc: &mut Ipc, key: &str) -> Result<(usize, usize), Problem> {
     Ok((texts.len(), wrong))
 }
 
-/// What a relay that has ended still holds for a machine.
+/// Counts the envelopes queued for a device in a stopped relay's database.
 fn queued(db: &Path, to: &Member) -> Result<usize, Problem> {
     let store = Store::open(db, &messaging_relay_engine::TEAM_RELAY, &[])?;
     let sql = format!("SELECT count(*) FROM queue WHERE recipient = '{}'", to.machine);

@@ -1,9 +1,10 @@
-//! Measures what a hook costs an agent at each of its steps, and what many of them leave behind.
+//! Measures the hook's overhead on each agent step, and checks many calls for leaks.
 //!
-//! A relay, a daemon and an agent's server run as real programs; this process is the harness. It calls the real `messaging
-//! hook` as a harness does, a process each time: with the daemon up, stopped (SIGSTOP) and gone. Beside the hook stands what a
-//! process costs that does nothing (`messaging version`). What `--calls` hooks leave is counted at the daemon (open files,
-//! memory) and in the folder of the seats; a leak is a failure.
+//! A relay, a daemon and an agent's server run as real programs, and this process acts as the
+//! harness. Like a harness, it starts a new `messaging hook` process for each call: with the daemon
+//! running, stopped (SIGSTOP) and gone. The baseline is a process that does nothing (`messaging
+//! version`). After `--calls` hooks, it counts the daemon's open files and memory and the files in
+//! the seats folder. A leak is a failure.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -15,7 +16,7 @@ use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, Problem, Process, Relay
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-/// A leak of so many bytes a call is none.
+/// Memory growth of up to this many bytes per call does not count as a leak.
 const NOISE: u64 = 1_024;
 
 #[derive(clap::Args)]
@@ -38,7 +39,7 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     ipc.call("team.create", &create)??;
     let server = Server::start(&executable, daemon.home())?;
     let bench = Bench { executable: &executable, home: daemon.home().to_owned() };
-    // On a busy machine a hook that is late says nothing: it is asked again.
+    // On a busy host the hook can time out and print nothing, so retry.
     until("a hook that knows its server", PATIENCE, || {
         let (_, said) = bench.hook("SessionStart", &json!({"source": "startup"}))?;
         Ok(said.contains("You are").then_some(()))
@@ -137,7 +138,7 @@ struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    /// One hook: how long it took, and what it said.
+    /// Runs one hook and returns its duration and output.
     fn hook(&self, event: &str, more: &Value) -> Result<(Duration, String), Problem> {
         let mut input = json!({"session_id": "c1", "cwd": "/x", "hook_event_name": event});
         if let (Some(input), Some(more)) = (input.as_object_mut(), more.as_object()) {
@@ -164,7 +165,7 @@ impl Bench<'_> {
             .stdout(Stdio::piped())
             .spawn()?;
         if let Some(mut stdin) = child.stdin.take() {
-            // One that reads nothing is done with it.
+            // Ignore write errors: the hook may exit without reading its input.
             let _ = stdin.write_all(input);
         }
         let output = child.wait_with_output()?;
@@ -194,7 +195,7 @@ fn report(what: &str, times: &[Duration]) {
     println!("{what:<28} p50 {:>7.2} ms   p99 {:>7.2} ms   ({})", at(50), at(99), times.len());
 }
 
-/// What is there of a daemon and beside its sessions.
+/// The daemon's resource usage and the number of seat files.
 struct Left {
     files: usize,
     memory: u64,
@@ -218,7 +219,7 @@ impl std::fmt::Display for Left {
     }
 }
 
-/// An agent's server, started by this process as by a harness.
+/// An agent's MCP server, started the way a harness would start it.
 struct Server(Child);
 
 impl Server {

@@ -1,15 +1,17 @@
-//! Measures how long mail takes between two real daemons and a relay on this machine, beside what its disk can do at all.
+//! Measures mail latency between two real daemons through a local relay, compared with the disk's
+//! raw latency.
 //!
-//! One message at a time: sent, shown to the recipient's agent, read by it at once. Told are the times from the call to the
-//! sender's events that the relay has it, that it was delivered and that it was read, and to the recipient's event, as their
-//! clients see them. A delivery waits for five commits one
-//! behind the other (the sender's outbox, the relay's queue, the recipient's inbox with its receipt, the relay's queue, the
-//! sender's record), a reading for the same five of the mail and three more of its receipt. What one commit and one bare
-//! write with a sync cost is taken before and after, on the same disk.
+//! Messages are sent one at a time, and the recipient's agent reads each immediately. The report
+//! gives the time from the call to the sender's relayed, delivered and read events, and to the
+//! recipient's event, as seen by their clients. A delivery waits for five sequential commits (the
+//! sender's outbox, the relay's queue, the recipient's inbox with its receipt, the relay's queue,
+//! the sender's record). A read waits for the same five plus three for its receipt. One commit and
+//! one raw synced write are timed before and after the run, on the same disk.
 //!
-//! A member's budget is a number of messages a minute, so they go back to back in rounds, each with programs of its own. With
-//! `--rested` each follows a second of silence instead, as an agent's do: caches and the disk are cold then, and those of the
-//! yardsticks and the [`skeleton`] are not.
+//! Members are rate limited per minute, so messages are sent back to back in rounds, each with
+//! fresh processes. With `--rested`, each message follows one idle second, as is typical for an
+//! agent. Caches and the disk are then cold, but they stay warm for the baselines and the
+//! [`skeleton`].
 //!
 //! With `--agents` it measures the throughput among the agents of one daemon instead; each sends `--messages`.
 
@@ -74,21 +76,22 @@ pub(crate) fn run(args: Args) -> Result<String, Problem> {
     Ok(if as_json { report.json() } else { report.text() })
 }
 
-/// How long each message took: until its sender knew, and until its recipient did.
+/// Per-message latencies, as seen by the sender and by the recipient.
 #[derive(Default)]
 struct Times {
     relayed: Vec<Duration>,
-    /// At the recipient's own socket.
+    /// The time until the event arrives on the recipient's socket.
     shown: Vec<Duration>,
     delivered: Vec<Duration>,
     read: Vec<Duration>,
-    /// Of a call that does nothing.
+    /// The duration of a no-op call.
     call: Vec<Duration>,
-    /// Of the skeletons of `relayed` and of `shown`, after each round.
+    /// The skeleton timings for `relayed` and `shown`, measured after each round.
     skeletons: [Vec<Bounds>; 2],
 }
 
-/// What `relayed` and `shown` would take if there were nothing but bare commits, cryptography and one call. The goal is twice that.
+/// Returns lower bounds for `relayed` and `shown`: only raw commits, cryptography and one call. The
+/// target is twice the bound.
 fn floors(yardsticks: &Yardsticks, call: Duration) -> Result<[Duration; 2], Problem> {
     let keys = Identity::from_secrets([1; 32], [2; 32]);
     let text = jcs::canonical(&json!("x".repeat(1_100)))?;
@@ -127,13 +130,13 @@ fn measure(
     sender.call("team.create", &create)??;
     let invited = sender.call("team.invite", &json!({"person": "bob"}))??;
     reader.call("team.join", &json!({"ticket": invited["ticket"], "label": "b"}))??;
-    // Nobody asks first whether alice may write.
+    // Let alice's messages through without approval.
     let open = json!({"subject": {"person": "alice"}, "ask": "open"});
     until("the sender to be known", PATIENCE, || {
         Ok(reader.call("grant.set", &open)?.is_ok().then_some(()))
     })?;
     for (ipc, key) in [(&mut sender, SENDER), (&mut reader, READER)] {
-        // The sessions of terminals are no agents to the loop guard.
+        // The loop guard does not count terminal sessions as agents.
         ipc.call("session.register", &json!({"key": key, "agent": "cli", "name": "bench"}))??;
         ipc.call("events.subscribe", &json!({"key": key}))??;
     }
@@ -180,7 +183,7 @@ fn send_everything(
     Ok(())
 }
 
-/// Waits for a stage of an envelope.
+/// Waits until an envelope reaches `stage`.
 fn reaches(ipc: &mut Ipc, id: &Value, stage: &str, start: Instant) -> Result<Duration, Problem> {
     loop {
         let event = ipc.event(PATIENCE)?.ok_or("a message did not come through")?;
@@ -211,7 +214,7 @@ fn read_everything(
 }
 
 impl Times {
-    /// The middle round of each skeleton.
+    /// Returns each skeleton's median over the rounds.
     fn bounds(&self) -> [Bounds; 2] {
         self.skeletons.each_ref().map(|rounds| {
             let (one_row, indexed): (Vec<_>, Vec<_>) =
@@ -239,7 +242,7 @@ struct Report {
 }
 
 impl Report {
-    /// The floor and the skeleton of `relayed`, then of `shown`.
+    /// Returns the floor and the skeleton timing of `relayed`, then of `shown`.
     fn least(&self) -> impl Iterator<Item = (Duration, Bounds)> {
         self.floors.into_iter().zip(self.times.bounds())
     }
@@ -298,7 +301,7 @@ impl Report {
     }
 }
 
-/// The time within which so many of a hundred were done.
+/// Returns the given percentile of `times`.
 fn percentile(times: &[Duration], percent: usize) -> Duration {
     let mut times = times.to_vec();
     times.sort_unstable();

@@ -1,5 +1,5 @@
-//! What must hold of persons in the end: their machines agree, nothing that was refused is anywhere, and a channel that is
-//! changed step by step is the same for everybody.
+//! Final checks for persons: their devices agree, no refused message is stored, and a channel that
+//! is changed sequentially is the same for everyone.
 //! Spec: §6.8 "Receiver rules", "Delivery", §6.9 "Merging", "Signers"
 
 use super::super::Scenario;
@@ -10,14 +10,14 @@ use messaging_store::params;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The channel that nobody changes but one after the other.
+/// The channel that is only changed sequentially.
 const CALM: &str = "calm";
 
-/// Who each person takes for a member of the calm channel; nobody while they are not in it.
+/// Each person's view of the calm channel's members. Empty for a person who is not in the channel.
 type Views = BTreeMap<String, BTreeSet<String>>;
 
 impl Scenario {
-    /// What must hold of grants, lines and channels.
+    /// Checks grants, chat messages and channels.
     pub(super) fn verify_persons(&self, chain: &Chain, found: &mut Vec<String>) {
         if self.profile.circle {
             self.verify_grants(chain, found);
@@ -26,7 +26,7 @@ impl Scenario {
         }
     }
 
-    /// The machines of each person that are in the team.
+    /// Returns each person's member devices.
     fn machines(&self, chain: &Chain) -> BTreeMap<String, Vec<usize>> {
         let mut machines: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (number, seat) in self.seats.iter().enumerate() {
@@ -41,7 +41,8 @@ impl Scenario {
         self.rows(seat).map(|rows| Grant::all(&rows)).unwrap_or_default()
     }
 
-    /// A person's machines hold the same grants: the last that was said, and of what a removed machine said what restricts.
+    /// Checks that a person's devices have the same grants: the latest one, reduced to its
+    /// restrictions if a removed device set it.
     fn verify_grants(&self, chain: &Chain, found: &mut Vec<String>) {
         let machines = self.machines(chain);
         for (person, seats) in &machines {
@@ -84,7 +85,8 @@ impl Scenario {
             let holds = held.as_ref().filter(|held| held.place == *place);
             let is_fair = match holds {
                 Some(held) => held.levels == stays,
-                // Nothing is left of it; what it replaced may keep out again, and lets in nothing.
+                // The grant lapsed entirely. The one it replaced may restrict again, but must allow
+                // nothing.
                 None => {
                     let older = held.as_ref();
                     is_lost
@@ -100,7 +102,7 @@ impl Scenario {
         }
     }
 
-    /// What was refused is filed nowhere, and what was confirmed is filed.
+    /// Checks that refused messages are stored nowhere and confirmed messages are stored.
     fn verify_lines(&self, found: &mut Vec<String>) {
         for line in self.circle.lines().iter().filter(|line| line.fate == Fate::Refused) {
             for seat in 0..self.seats.len() {
@@ -129,7 +131,8 @@ impl Scenario {
                     continue;
                 };
                 let is_there = self.line_at(to, &line.token).is_some();
-                // Who left may have filed it before; who is out of a channel has nothing of it.
+                // A device may have stored the message before it left. A non-member of a channel
+                // stores nothing from it.
                 let has_left = matches!(code.as_str(), "not_member" | "unknown_device");
                 if state == "rejected" && !has_left && is_there {
                     found
@@ -142,7 +145,8 @@ impl Scenario {
         }
     }
 
-    /// Wherever a channel is held, it is the same channel, of persons who can be in one, this machine's among them.
+    /// Checks that every copy of a channel has the same identity, and that its members are valid
+    /// and include the device's own person.
     fn verify_channels(&self, chain: &Chain, found: &mut Vec<String>) {
         let machines = self.machines(chain);
         let mut known: BTreeMap<String, (String, String)> = BTreeMap::new();
@@ -168,7 +172,7 @@ impl Scenario {
                 if distinct.len() != persons.len() {
                     found.push(format!("machine {seat} holds {id} with somebody twice"));
                 }
-                // In a directory somebody without a device is still somebody.
+                // In a directory, a person without devices still exists.
                 let is_there = |person: &String| {
                     machines.contains_key(person) || chain.logs.contains_key(person)
                 };
@@ -182,8 +186,8 @@ impl Scenario {
         }
     }
 
-    /// When everything has settled the persons sit together: one channel, one change at a time. Everybody who does not block
-    /// who changes it comes to the same, and every line goes where it should.
+    /// Changes one channel step by step after the system has settled. Everyone who does not block
+    /// the author of a change must converge, and every message must reach the right readers.
     pub(in crate::scenario) fn sit_together(&mut self) {
         if !self.profile.circle {
             return;
@@ -236,7 +240,7 @@ impl Scenario {
         self.dice.pick(&seats).copied()
     }
 
-    /// Who blocks this person.
+    /// Returns the persons who block `by`.
     fn blocked(&self, machines: &BTreeMap<String, Vec<usize>>, by: &str) -> BTreeSet<String> {
         let blocks = |seat: usize| {
             self.grants(seat)
@@ -266,7 +270,7 @@ impl Scenario {
         None
     }
 
-    /// Every machine holds the calm channel as its person should see it.
+    /// Checks that every device's copy of the calm channel matches its person's expected view.
     fn compare(&mut self, machines: &BTreeMap<String, Vec<usize>>, views: &Views, step: &str) {
         let mut found = Vec::new();
         for (person, seats) in machines {
@@ -296,7 +300,8 @@ impl Scenario {
         }
     }
 
-    /// A line is filed by everybody who should read it and by nobody else, and its writer knows.
+    /// Checks that exactly the intended readers stored a message, and that the sender shows the
+    /// right state.
     fn compare_line(
         &mut self,
         machines: &BTreeMap<String, Vec<usize>>,
@@ -318,7 +323,7 @@ impl Scenario {
         }
         let members = views.get(by).cloned().unwrap_or_default();
         let expected = if members.len() < 2 {
-            // Nobody is there to whom it could come.
+            // The message has no recipients.
             None
         } else if members.is_subset(readers) {
             Some("delivered")
@@ -335,7 +340,7 @@ impl Scenario {
     }
 }
 
-/// One thing that somebody does with the calm channel.
+/// One operation on the calm channel.
 #[derive(Clone, Copy, Debug)]
 enum Step<'a> {
     Create(&'a String),
@@ -346,7 +351,7 @@ enum Step<'a> {
 }
 
 impl Step<'_> {
-    /// What everybody sees afterwards; `false` when this person cannot do it.
+    /// Updates everyone's expected view. Returns `false` if `by` cannot perform this step.
     fn apply(&self, by: &String, views: &mut Views, blocks: &BTreeSet<String>) -> bool {
         if let Step::Create(other) = self {
             let members: BTreeSet<String> = [by.clone(), (*other).clone()].into();
@@ -356,7 +361,8 @@ impl Step<'_> {
             return true;
         }
         let Some(members) = views.get(by).cloned() else { return false };
-        // Members who hear of a change: they do not block who makes it, and take them for a member.
+        // A change reaches the members who do not block its author and consider the author a
+        // member.
         let hears = |person: &&String| {
             *person == by
                 || (!blocks.contains(*person)
@@ -405,7 +411,7 @@ impl Step<'_> {
     }
 }
 
-/// Who files a line of this person.
+/// Returns the persons who should store a message from `by`.
 fn readers(by: &str, views: &Views, blocks: &BTreeSet<String>) -> BTreeSet<String> {
     let Some(members) = views.get(by) else { return BTreeSet::new() };
     let reads = |person: &&String| {

@@ -1,4 +1,5 @@
-//! What must hold of a key directory in the end: every device sees its persons as they are, and accuses nobody.
+//! Final checks for a key directory: every device has an accurate view of its persons and raises no
+//! alarm.
 //! Spec: §15.9
 
 use super::{Chain, has, texts};
@@ -7,7 +8,7 @@ use messaging_store::View;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// What the directory has of a person.
+/// The directory's record of a person.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Log {
     /// The entries, in order.
@@ -17,7 +18,7 @@ pub(super) struct Log {
 }
 
 impl Chain {
-    /// The directory as it is: its current devices with a key are the members.
+    /// Reads the directory's state. Current devices that have a key count as members.
     pub(super) fn of_directory(world: &World) -> Self {
         let mut chain = Self::default();
         let Some(rows) = world.relay().rows() else { return chain };
@@ -46,8 +47,8 @@ impl Chain {
         chain
     }
 
-    /// Persons whom a device holds otherwise than the directory has them. Of somebody who was looked up before the directory had
-    /// them it holds nothing, and is told nothing.
+    /// Returns the persons whose record on a device differs from the directory's. A device stores
+    /// nothing and gets no updates for a person it looked up before the directory knew them.
     pub(super) fn behind(&self, rows: &View<'_>) -> impl Iterator<Item = &str> {
         let held = rows.rows("SELECT person, log, keys FROM dir_persons", (), |row| {
             let json = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();
@@ -76,7 +77,7 @@ impl Log {
     }
 }
 
-/// What a device says against an honest directory, or against itself.
+/// Returns the alarms that a device raised about an honest directory or about itself.
 pub(super) fn alarms(rows: &View<'_>) -> impl Iterator<Item = &'static str> {
     let accuses = has(rows, "SELECT 1 FROM kv WHERE key = ?1", "dir.alarm");
     let own = texts(rows, "SELECT value FROM kv WHERE key = 'dir.own'");
@@ -99,7 +100,7 @@ pub(in crate::scenario) fn knows_its_removal(rows: &View<'_>) -> bool {
     entries.any(|entry| entry["op"] == "unbind" && entry["device"] == device)
 }
 
-/// The epochs of a directory that lies, as it tells them now.
+/// The epochs that a lying directory currently serves.
 pub(in crate::scenario) struct LyingDirectory {
     roots: BTreeMap<u64, String>,
 }
@@ -114,8 +115,8 @@ impl LyingDirectory {
         Self { roots: roots.collect() }
     }
 
-    /// What is wrong with a device that believes another history than the directory tells, and accuses nobody. One that knows that
-    /// it was removed asks nothing any more.
+    /// Returns a violation if a device accepted a different history than the directory serves, yet
+    /// raised no alarm. A device that knows it was removed is exempt, because it no longer queries.
     pub(in crate::scenario) fn deceived(&self, rows: &View<'_>) -> Option<String> {
         if knows_its_removal(rows) {
             return None;

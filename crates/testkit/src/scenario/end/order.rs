@@ -1,4 +1,4 @@
-//! What one agent wrote to another arrives in the order in which it was written.
+//! Checks that messages from one agent to another arrive in send order.
 //! Spec: §7 "Delivery"
 
 use super::super::Scenario;
@@ -7,14 +7,16 @@ use super::{sent_row, texts};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The numbers of the messages that were written while a call was open, beginning with its own.
+/// The indices of the messages sent while a call was pending, starting with its own.
 type Call = Range<usize>;
 
 impl Scenario {
-    /// What waited for the person comes when they let it in, and whoever asked again after a lost answer may have been answered in
-    /// another order. A relay that could not store one message, and took those behind it, has it after them.
+    /// Checks the delivery order, with three exceptions. A message that waits for approval arrives
+    /// when approved. A retry after a lost response may be reordered. A message that the relay
+    /// failed to store lands after later ones that it accepted.
     ///
-    /// Calls of one connection run side by side (§8.2): one that waits for a directory may be passed until it is answered.
+    /// Calls on one connection run concurrently (§8.2), so a call that waits for a directory may be
+    /// overtaken until it is answered.
     pub(super) fn verify_order(&self, found: &mut Vec<String>) {
         if self.profile.store_faults > 0 {
             return;
@@ -49,7 +51,7 @@ impl Scenario {
     }
 }
 
-/// Whether nothing came after what was written once it was answered.
+/// Whether no message was overtaken by one that was sent after its call had been answered.
 fn keeps_order(came: &[Call]) -> bool {
     let mut newest = 0;
     came.iter().all(|call| {

@@ -1,4 +1,4 @@
-//! What must hold of tasks: what their agents are told is true, and in the end both sides say the same.
+//! Checks for tasks: agents receive true updates, and both sides agree in the end.
 //! Spec: §6.1 `followUps`, §6.2, §6.3, §6.7
 
 use super::super::jobs::Job;
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 struct Record {
     state: String,
     status: Value,
-    /// Whether a requester ended the task without the executor's word.
+    /// Whether the requester ended the task without confirmation from the executor.
     ended_here: bool,
     follow_ups: Vec<String>,
     /// Each artifact's texts, the artifacts in the order in which they began.
@@ -25,7 +25,7 @@ struct Record {
 }
 
 impl Scenario {
-    /// An update is told once.
+    /// Checks that an agent receives each update only once.
     pub(in crate::scenario) fn check_update(&mut self, agent: usize, event: &Value) {
         let update = &event["update"];
         if !update.is_object() || self.profile.is_away_for_long() {
@@ -41,7 +41,7 @@ impl Scenario {
         }
     }
 
-    /// The stages that a record names of further messages are true, and go forward.
+    /// Checks that the follow-up stages in a task record are true and never regress.
     pub(in crate::scenario) fn check_follow_ups(&mut self, agent: usize, record: &Value) {
         for said in record["followUps"].as_array().into_iter().flatten() {
             let id = said["envelopeId"].as_str().unwrap_or_default();
@@ -51,7 +51,7 @@ impl Scenario {
                     .watch
                     .violation(format!("agent {agent}: {id} is listed as {stage} again"));
             }
-            // What the relay remembers of an envelope ends with the envelope.
+            // The relay forgets an envelope when it expires.
             if !self.is_true(id, stage) && !self.profile.is_away_for_long() {
                 self.world
                     .watch
@@ -60,7 +60,8 @@ impl Scenario {
         }
     }
 
-    /// Both sides of every task say the same, and every chain is narrower than the one it goes on from.
+    /// Checks that both sides of every task agree, and that no delegation chain is wider than its
+    /// parent.
     pub(super) fn verify_tasks(&self, chain: &Chain, found: &mut Vec<String>) {
         for (number, job) in self.jobs.all().iter().enumerate() {
             let Some(request) = self.ledger.message(job.request) else { continue };
@@ -98,7 +99,8 @@ impl Scenario {
             if self.parted(chain, from) || self.parted(chain, to) {
                 continue;
             }
-            // A block withdraws the results that have not left, and only the state is told. Blocks happen in circles.
+            // A block withdraws unsent results, so only the state is reported. Blocks occur only in
+            // circles.
             let is_withheld = self.profile.circle && asked.state == done.state;
             for fault in asked.differs(&done).into_iter().filter(|_| !is_withheld) {
                 found.push(format!("task {number} ({task}) from machine {from} to {to}: {fault}"));
@@ -108,8 +110,9 @@ impl Scenario {
         self.verify_timeouts(found);
     }
 
-    /// Every task can be ended: after each person has canceled what their agents asked for, and then what those were
-    /// asked by devices that are gone, none is open on either side.
+    /// Checks that every task can be ended. Each person cancels the tasks that their agents
+    /// requested, then those requested by devices that are gone. No task may remain open on either
+    /// side.
     pub(in crate::scenario) fn end_every_task(&mut self) {
         let chain = self.chain();
         let members: Vec<usize> =
@@ -148,7 +151,7 @@ impl Scenario {
         }
     }
 
-    /// The tasks of a machine that have not ended, each with the device at its other end.
+    /// Returns a device's open tasks, each with its peer device.
     fn open_tasks(&self, seat: usize, role: &str) -> Vec<(String, String)> {
         let sql = "SELECT id, peer_device FROM tasks WHERE role = ?1 AND state NOT IN
                    ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')";
@@ -162,7 +165,7 @@ impl Scenario {
         self.seats.iter().position(|seat| seat.machine.as_deref() == Some(machine))
     }
 
-    /// A chain is what its parent is, or less.
+    /// Checks that a delegation chain is no wider than its parent.
     fn verify_chain(&self, number: usize, job: &Job, asked: &Record, found: &mut Vec<String>) {
         let Some(parent) = job.parent.and_then(|parent| self.jobs.get(parent)) else { return };
         let held = &parent.chain;
@@ -196,7 +199,7 @@ impl Scenario {
         }
     }
 
-    /// The executor's record holds the further messages that arrived, each once, and no others.
+    /// Checks that the executor's record lists exactly the follow-ups that arrived, each once.
     fn verify_follow_ups(
         &self,
         number: usize,
@@ -223,14 +226,14 @@ impl Scenario {
             let stage = self.rows(from).and_then(|rows| sent_row(&rows, id)).map(|sent| sent.stage);
             let arrived = stage.is_some_and(|stage| (2..=6).contains(&rank(&stage)));
             let holds = times.contains_key(message.token.as_str());
-            // Receipts do not live longer than the envelopes that they are about.
+            // Receipts expire no later than the envelopes that they refer to.
             if arrived != holds && !(holds && self.profile.is_away_for_long()) {
                 found.push(format!("task {number} at machine {to}: {} {arrived}", message.token));
             }
         }
     }
 
-    /// Nobody waits for an answer for longer than a day.
+    /// Checks that no task waits for an answer for longer than a day.
     fn verify_timeouts(&self, found: &mut Vec<String>) {
         for machine in 0..self.seats.len() {
             let (Some(rows), Some(now)) = (self.rows(machine), self.world.wall(machine)) else {
@@ -268,7 +271,7 @@ impl Record {
         rows.row(sql, params![task, role], read).ok().flatten()
     }
 
-    /// What the two sides do not agree on.
+    /// Returns the differences between the two sides' records.
     fn differs(&self, done: &Self) -> Vec<String> {
         let mut faults = Vec::new();
         // An executor reports nothing about an approved request until an agent takes it.

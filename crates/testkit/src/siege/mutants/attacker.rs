@@ -1,4 +1,5 @@
-//! Somebody who sends what is nearly right: in half of its lives a stranger, in the others a member.
+//! A client that sends mutated frames, as a stranger on half of its connections and as a member on
+//! the rest.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,8 +22,8 @@ use super::{PATIENCE, Realm, Report, Target};
 use crate::dice::Dice;
 use crate::party::{Problem, Socket, dial};
 
-/// Frames that one connection sends as a member.
-const A_LIFE: u64 = 200;
+/// The number of frames that one connection sends as a member.
+const FRAMES_PER_CONNECTION: u64 = 200;
 
 pub(super) struct Attacker {
     who: usize,
@@ -31,15 +32,15 @@ pub(super) struct Attacker {
     address: SocketAddr,
     rng: SeededRandom,
     dice: Dice,
-    /// Whose turn it is among the kinds of frames.
+    /// The index of the next kind of frame.
     turn: usize,
-    /// Whether it is always the same one's.
+    /// Whether to keep sending the same kind.
     stays: bool,
     report: Report,
 }
 
 impl Attacker {
-    /// `kind`: the only kind of frames that it sends.
+    /// Creates an attacker. If `kind` is set, it sends only that kind of frame.
     pub(super) fn new(
         who: usize,
         realm: Arc<dyn Realm>,
@@ -63,7 +64,7 @@ impl Attacker {
     pub(super) async fn attack(mut self, until: Instant) -> Report {
         while Instant::now() < until {
             self.report.connections += 1;
-            // A connection that is closed under it is what an attacker expects.
+            // Ignore errors: the relay is expected to close an attacker's connection.
             let _ = match self.dice.below(10) {
                 0 => self.bytes().await,
                 1..=4 => self.stranger().await,
@@ -73,7 +74,7 @@ impl Attacker {
         self.report
     }
 
-    /// Before `hello`, where eight frames are allowed.
+    /// Attacks before `hello`, when eight frames are allowed.
     async fn stranger(&mut self) -> Result<(), Problem> {
         let (mut socket, challenge) = dial(&self.url).await?;
         for _ in 0..8 {
@@ -82,11 +83,11 @@ impl Attacker {
         self.hear(&mut socket).await
     }
 
-    /// After `hello`.
+    /// Attacks after `hello`.
     async fn member(&mut self, until: Instant) -> Result<(), Problem> {
         let (mut socket, challenge) = dial(&self.url).await?;
         socket.send(Message::text(self.realm.hello(self.who, &challenge)?)).await?;
-        for _ in 0..A_LIFE {
+        for _ in 0..FRAMES_PER_CONNECTION {
             if Instant::now() >= until {
                 break;
             }
@@ -100,7 +101,7 @@ impl Attacker {
         self.turn += usize::from(!self.stays);
         *self.report.frames.entry(kind).or_default() += 1;
         let bent = bend(&frame, &mut self.dice);
-        // As it is, UTF-8 or not.
+        // Send the raw bytes, even if they are not UTF-8.
         let raw = Frame::message(bent, OpCode::Data(Data::Text), true);
         socket.send(Message::Frame(raw)).await?;
         while let Some(said) = socket.next().now_or_never() {
@@ -109,7 +110,7 @@ impl Attacker {
         Ok(())
     }
 
-    /// Everything that the relay still says: a ping ends it, or the relay does.
+    /// Reads the relay's remaining output, until it answers a final ping or closes the connection.
     async fn hear(&mut self, socket: &mut Socket) -> Result<(), Problem> {
         socket.send(Message::text(r#"{"t":"ping","id":"the end"}"#)).await?;
         loop {
@@ -128,7 +129,7 @@ impl Attacker {
         }
     }
 
-    /// Whatever is sent, what comes back is a frame.
+    /// Checks that a message from the relay is a valid frame.
     fn judge(&mut self, said: Message) -> Result<(), Problem> {
         match said {
             Message::Text(text) => {
@@ -142,7 +143,7 @@ impl Attacker {
         }
     }
 
-    /// Below the frames: a handshake and a masked frame, with changes in either.
+    /// Attacks the WebSocket layer with a mutated handshake or masked frame.
     async fn bytes(&mut self) -> Result<(), Problem> {
         *self.report.frames.entry("websocket").or_default() += 1;
         let mut socket = TcpStream::connect(self.address).await?;
@@ -157,7 +158,7 @@ impl Attacker {
             bytes.extend([0x81, 0x80 | 12, 0, 0, 0, 0]);
             bytes.extend(br#"{"t":"ping"}"#);
         }
-        // Mostly behind the handshake: a request that is none is soon refused.
+        // Mostly mutate after the handshake, because a malformed request is refused early.
         let first = if self.dice.chance(80) { upgrade } else { 0 };
         for _ in 0..=self.dice.below(4) {
             let at = first + self.dice.index(bytes.len() - first).unwrap_or(0);

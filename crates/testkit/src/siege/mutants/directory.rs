@@ -1,4 +1,4 @@
-//! Hosted persons and their key directory, and every frame that is for one.
+//! Fuzzing setup for a key directory: its hosted persons and every kind of frame that it accepts.
 
 use std::path::Path;
 
@@ -33,12 +33,12 @@ pub(super) struct Directory {
     head: TreeHead,
 }
 
-/// A person's device, which is bound.
+/// A person's bound device.
 struct Device {
     identity: Identity,
     account: String,
     person: HostedPerson,
-    /// Its first entry.
+    /// The log head after the entry that bound the device.
     bound: LogHead,
 }
 
@@ -49,7 +49,7 @@ struct AccountService {
     published: JoinHandle<()>,
 }
 
-/// Frames that a directory knows in a form of its own.
+/// The frames that have a directory-specific form.
 const HOSTED: [&str; 3] = ["hosted hello", "hosted send", "hosted presence"];
 
 /// Starts a directory, and binds a device for each member: the first two are one person's.
@@ -116,7 +116,7 @@ impl Directory {
         })
     }
 
-    /// The next entry of a device's log, by itself.
+    /// Signs the next entry of a device's log with the device's own key.
     fn entry(&self, device: &Device, op: &LogOp, authority: Authority) -> Result<Value, Problem> {
         let key = &device.identity.signing;
         let act = (op, key.machine(), authority);
@@ -124,7 +124,7 @@ impl Directory {
         Ok(sign_log_entry(&self.realm, &device.person, head, act, now()?, key)?.to_value()?)
     }
 
-    /// What a request says, beside its name and its number.
+    /// Builds a request's fields, other than its type and ID.
     fn request(
         &self,
         t: &str,
@@ -137,7 +137,7 @@ impl Directory {
         let key = &own.identity.signing;
         Ok(match t {
             "dir.bind" => {
-                // A person whom nobody knows yet.
+                // A person who is new to the directory.
                 let new = SigningKey::from_seed(&random::bytes(rng));
                 let account = format!("n{}", random::ulid(now()?, rng));
                 let entry = self.service.bind(&self.realm, &account, None, &new)?;
@@ -169,7 +169,7 @@ impl Directory {
             "dir.erase" => {
                 let op = LogOp::Unbind { reason: UnbindReason::Itself };
                 let entry = self.entry(own, &op, Authority::Itself)?;
-                // It is another person's word, so it is read to the end and refused.
+                // The token is another person's, so the request is fully parsed and then refused.
                 let word = self.service.token(&victim.account, key.machine())?;
                 let Authority::Jelly { token } = word else { return Err("no token".into()) };
                 json!({"entries": [entry], "token": token})
@@ -249,7 +249,7 @@ impl AccountService {
         );
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("http://{}", listener.local_addr()?);
-        // Whatever is asked, the answer is the keys.
+        // Respond to every request with the keys.
         let published = tokio::spawn(async move {
             while let Ok((mut socket, _)) = listener.accept().await {
                 let _ = socket.read(&mut [0; 4_096]).await;

@@ -1,4 +1,4 @@
-//! A team, and every frame that its machines can send.
+//! Fuzzing setup for a team: its devices and every kind of frame that they can send.
 
 use std::path::Path;
 
@@ -21,7 +21,7 @@ pub(super) struct Team {
     roster: Roster,
 }
 
-/// Starts a relay and founds a team there.
+/// Starts a relay and creates a team on it.
 pub(super) async fn found(
     folder: &Path,
     rng: &mut SeededRandom,
@@ -67,7 +67,7 @@ impl Realm for Team {
     ) -> Result<(&'static str, String), Problem> {
         let team = *self.roster.team_id().ok_or("no team")?;
         let victim = self.machine(1)?;
-        // A relay's own frame, said back to it, is the last.
+        // The last kind is a frame that only a relay should send.
         let names = ClientFrame::NAMES.into_iter().chain(["nack"]);
         let t = names.cycle().nth(turn % (ClientFrame::NAMES.len() + 1)).ok_or("no frames")?;
         let frame = match t {
@@ -80,7 +80,7 @@ impl Realm for Team {
             }
             "roster.append" => {
                 let op = Op::MemberRemove { machine: self.machine(who)?.member.machine };
-                // Only an admin may.
+                // Only an admin may sign this entry.
                 let entry = self.roster.sign_next(&op, now()?, &victim.identity.signing)?;
                 ClientFrame::RosterAppend(RosterAppend { req: Req::parse("r")?, entry }).print()
             }

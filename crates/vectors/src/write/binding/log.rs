@@ -1,4 +1,4 @@
-//! A device log that saw every kind of entry, and what must not extend it.
+//! A device log with every kind of entry, and invalid entries that must not extend it.
 
 use messaging_core::code::Code::{self, BindingInvalid, InvalidRequest, LogConflict};
 use messaging_core::directory::testing::Realm;
@@ -50,7 +50,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
     forbidden(book, &context_of)
 }
 
-/// One member changed: all are signed.
+/// Adds cases that change one member of an entry. Every member is signed.
 fn changed(book: &mut Book, context_of: &Value, all: &[Value]) -> Writing {
     let none = Hash::from_bytes(&[0; 32]);
     for (number, entry) in all.iter().enumerate().skip(1) {
@@ -75,7 +75,8 @@ fn changed(book: &mut Book, context_of: &Value, all: &[Value]) -> Writing {
     Ok(())
 }
 
-/// Well signed, and not for its signer to do. The second device was approved by link.
+/// Adds correctly signed entries whose signer lacks the authority. The second device was approved
+/// by link.
 fn forbidden(book: &mut Book, context_of: &Value) -> Writing {
     let mut realm = Realm::new();
     realm.bind("ada", 1);

@@ -1,4 +1,4 @@
-//! Tokens: good ones, and every claim that spoils one.
+//! Tokens: valid ones, and each claim that can make one invalid.
 
 use messaging_core::code::Code::BindingInvalid;
 use messaging_core::directory::testing::{ISSUER, RESOURCE, Realm, device, host_claims};

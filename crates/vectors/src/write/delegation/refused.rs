@@ -1,4 +1,4 @@
-//! Chains that are refused: shape, then each step of the order at each grant, then the order itself.
+//! Refused chains: bad shape, each verification step at each grant, and the order of the steps.
 
 use messaging_core::code::Code::{
     self, BadSignature, Expired, Forbidden, InvalidRequest, NotMember, TooLarge,
@@ -21,7 +21,7 @@ pub(super) fn write(book: &mut Book, story: &Story<'_>) -> Writing {
     order(book, story)
 }
 
-/// A refusal of a chain that arrives on hop `hop`.
+/// Adds a case for a chain that is refused when it arrives on `hop`.
 fn refuse(
     book: &mut Book,
     story: &Story<'_>,
@@ -92,7 +92,7 @@ fn shape(book: &mut Book, story: &Story<'_>) -> Writing {
     Ok(())
 }
 
-/// Each grant for itself, as a root and as the second of two.
+/// Adds cases for faults within one grant, as the root and as the second of two.
 fn grants(book: &mut Book, story: &Story<'_>) -> Writing {
     let two = story.chain(&[json!({}), json!({})])?;
     let cast = story.cast;
@@ -157,7 +157,7 @@ fn grants(book: &mut Book, story: &Story<'_>) -> Writing {
         let chain = put(edited(&later, &[("/later", None)])?);
         let name = format!("{which}: an unknown member taken away");
         refuse(book, story, &name, &chain, 1, BadSignature)?;
-        // The same key, the same text, another purpose.
+        // The same key and text, signed under another domain.
         let text = made("text", jcs::canonical_without(grant, "sig"))?;
         let sig = story.signer(at).signing.sign(Domain::Grant, &text);
         let chain = put(edited(grant, &[("/sig", Some(json!(sig)))])?);
@@ -166,7 +166,7 @@ fn grants(book: &mut Book, story: &Story<'_>) -> Writing {
     Ok(())
 }
 
-/// How a grant follows the one before.
+/// Adds cases for how a grant must follow its parent.
 fn places(book: &mut Book, story: &Story<'_>) -> Writing {
     let root = json!({"maxDepth": 3, "scope": ["review", "test"]});
     let hops = [root, json!({}), json!({})];
@@ -210,7 +210,7 @@ fn places(book: &mut Book, story: &Story<'_>) -> Writing {
     Ok(())
 }
 
-/// What only the whole chain shows.
+/// Adds cases for faults that show only in the whole chain.
 fn whole(book: &mut Book, story: &Story<'_>) -> Writing {
     let none = json!({});
     for (name, hops, hop) in [
@@ -257,7 +257,7 @@ fn whole(book: &mut Book, story: &Story<'_>) -> Writing {
     refuse(book, story, "hop: the one after", &cut, 2, Forbidden)
 }
 
-/// Two faults: the first step that fails decides.
+/// Adds cases with two faults, where the first failing step determines the code.
 fn order(book: &mut Book, story: &Story<'_>) -> Writing {
     let two = story.chain(&[json!({}), json!({})])?;
     let (Some(root), Some(second)) = (two.first(), two.get(1)) else { return Ok(()) };

@@ -45,14 +45,15 @@ impl Story {
         made("a head", TreeHead::sign(&sth.realm, sth.size, &sth.root, sth.ts, key))
     }
 
-    /// The head of a size, by the key of its time.
+    /// Returns the tree head of this size, signed by the key valid at that size.
     fn good(&self, size: u64) -> Result<TreeHead, WriteError> {
         let changed = FROM.iter().filter(|from| **from <= size).count();
         let key = made("a key", self.keys.get(changed).ok_or("none"))?;
         self.head(size, &key.signing)
     }
 
-    /// What a client that trusts the key of `held`, or the first one, is asked to adopt.
+    /// Returns the arguments for adopting a head of `size`, for a client that trusts the key of
+    /// `held` or else the first key.
     fn ask(&self, held: Option<u64>, size: u64) -> Result<Value, WriteError> {
         let applied = FROM.iter().filter(|from| held.is_some_and(|held| **from <= held)).count();
         let known = FROM.iter().filter(|from| **from <= size).count();

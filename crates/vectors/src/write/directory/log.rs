@@ -1,4 +1,4 @@
-//! The epoch log as a Merkle tree: sizes that are no powers of two.
+//! The epoch log as a Merkle tree, with sizes that are not powers of two.
 
 use messaging_core::code::Code::DirectoryInconsistent;
 use messaging_core::directory::{MerkleLog, NodeHash, leaf_hash};

@@ -74,7 +74,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
     Ok(())
 }
 
-/// Proofs that are none.
+/// Adds malformed proofs.
 fn spoilt(book: &mut Book, claim: &Value) -> Writing {
     let bitmap = |byte: u8| json!(Hash::from_bytes(&[byte; 32]));
     for (name, member, value) in [

@@ -1,4 +1,5 @@
-//! The edges of what is taken: times, views, keys, members of a later version; and signed heads.
+//! Edge cases that are accepted: times, views, keys and members from a later version. Also signed
+//! heads.
 
 use messaging_core::ids::Hash;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};

@@ -1,4 +1,5 @@
-//! What each type and meaning looks like, from its sender's payload to what its receiver reads.
+//! One example of each envelope type and meaning, from the sender's payload to what the receiver
+//! reads.
 
 use messaging_core::consent::{AskLevel, ConsentGrant};
 use messaging_core::domain::Domain;

@@ -1,4 +1,4 @@
-//! What holds for a sender, and what becomes of what they send.
+//! The policy for a sender, and the decision on each thing that they send.
 
 use serde_json::{Value, json};
 
@@ -108,7 +108,7 @@ fn policies(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-/// What arrives, and the name under which it is told.
+/// Returns each kind of incoming item, with its name for case titles.
 fn kinds() -> [(&'static str, Value); 6] {
     [
         ("an answer", json!({"kind": "answer"})),
@@ -128,7 +128,7 @@ fn decide_input(relation: &str, said: Option<&Value>, what: &Value) -> Value {
     input
 }
 
-/// Every relation, for each thing that may be said, and everything that may arrive.
+/// Adds the decision table: every combination of relation, grant and incoming item.
 fn table(book: &mut Book, story: &Story) -> Writing {
     let guarded = json!({"deliver": "guarded"});
     let silent = json!({"deliver": "guarded", "silent": true});

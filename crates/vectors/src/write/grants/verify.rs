@@ -1,4 +1,4 @@
-//! Grants that hold, and grants that are refused at each step of the order.
+//! Valid grants, and grants that fail each verification step.
 
 use messaging_core::code::Code::{self, BadSignature, InvalidRequest, TooLarge};
 use messaging_core::domain::Domain;
@@ -53,7 +53,7 @@ fn holds(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-/// A grant about Ada with these changes, signed again.
+/// Adds a refusal case for a re-signed grant about Ada with these edits.
 fn refuse(
     book: &mut Book,
     story: &Story,
@@ -100,7 +100,7 @@ fn shape(book: &mut Book, story: &Story) -> Writing {
     ] {
         refuse(book, story, name, &[(pointer, Some(member))], InvalidRequest)?;
     }
-    // It has no canonical form, so nobody can sign it.
+    // This value has no canonical form, so it cannot be signed.
     let past = edited(&whole, &[("/later", Some(json!(9_007_199_254_740_992_u64)))])?;
     let input = story.verify_input(&past);
     book.refuses("refused: a whole number past 2^53", OP, input, InvalidRequest)
@@ -180,7 +180,7 @@ fn signature(book: &mut Book, story: &Story) -> Writing {
         ("another realm", "/realm", json!(Hash::from_bytes(&[1; 32]))),
         ("another person", "/person", json!("dan")),
     ] {
-        // Before the signature: this one would not hold either.
+        // The signature is also invalid, but this check comes first.
         let changed = edited(&grant, &[(pointer, Some(member))])?;
         book.refuses(format!("refused: {name}"), OP, story.verify_input(&changed), InvalidRequest)?;
     }

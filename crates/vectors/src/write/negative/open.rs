@@ -1,4 +1,4 @@
-//! Envelopes that do not open: the seal, and the text inside.
+//! Envelopes that fail to open because of the seal or the plaintext.
 
 use messaging_core::code::Code::{BadSignature, InvalidRequest};
 use messaging_core::ids::{EncKey, Hash};
@@ -91,7 +91,7 @@ fn seals(book: &mut Book, cast: &mut Cast) -> Writing {
     book.refuses("open: presence", "envelope_open", cast.open_input(&presence), InvalidRequest)
 }
 
-/// 32 bytes, the first of them given.
+/// Returns 32 bytes that are zero except for the first.
 fn first(byte: u8) -> [u8; 32] {
     let mut bytes = [0; 32];
     bytes[0] = byte;
@@ -131,7 +131,7 @@ fn texts(book: &mut Book, cast: &mut Cast) -> Writing {
     Ok(())
 }
 
-/// Mail from Ben with this inside.
+/// Builds mail from Ben with this plaintext.
 fn forged(cast: &mut Cast, plaintext: Vec<u8>) -> Result<Value, super::super::book::WriteError> {
     let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
     fields["class"] = json!("contact");

@@ -1,4 +1,4 @@
-//! Payloads that are not what their envelope says: shapes, and the rules of each meaning.
+//! Payloads that do not match their envelope: bad shapes, and violations of each meaning's rules.
 
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
     others(book, cast)
 }
 
-/// The ends of an envelope: the class, and who writes to whom.
+/// An envelope's class, sender and recipient.
 #[derive(Clone, Copy)]
 enum Ends {
     Agents,

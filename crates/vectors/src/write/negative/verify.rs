@@ -1,4 +1,4 @@
-//! Envelopes that do not verify: shape, then each step of the order, then the order itself.
+//! Envelopes that fail verification: bad shape, each verification step, and the order of the steps.
 
 use messaging_core::code::Code::{
     self, BadSignature, Expired, InvalidRequest, NotMember, TooLarge, UnknownDevice,
@@ -21,12 +21,13 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
     order(book, cast)
 }
 
-/// A refusal of an envelope by Ada now.
+/// Adds a case in which Ada refuses an envelope.
 fn refuse(book: &mut Book, cast: &Cast, name: &str, envelope: &Value, code: Code) -> Writing {
     book.refuses(format!("verify: {name}"), "envelope_verify", cast.verify_input(envelope), code)
 }
 
-/// Each member missing, and each of another type or form. What cannot be signed keeps its signature.
+/// Adds cases with each member missing or malformed. A value that cannot be signed keeps the old
+/// signature.
 fn members(book: &mut Book, cast: &mut Cast) -> Writing {
     let mail = cast.mail()?;
     for name in [
@@ -226,7 +227,7 @@ fn presence(book: &mut Book, cast: &mut Cast) -> Writing {
     )
 }
 
-/// Each step after the shape.
+/// Adds a case for each verification step after the shape check.
 fn steps(book: &mut Book, cast: &mut Cast) -> Writing {
     let mail = cast.mail()?;
     let other = json!(Hash::from_bytes(&[0x46; 32]));
@@ -357,7 +358,7 @@ fn directory(book: &mut Book, cast: &mut Cast) -> Writing {
     )
 }
 
-/// Two faults in one envelope: the earlier step's code is the answer.
+/// Adds cases with two faults, where the earlier step determines the code.
 fn order(book: &mut Book, cast: &mut Cast) -> Writing {
     let mail = cast.mail()?;
     let steps: [(&str, Edit<'_>, Code); 6] = [

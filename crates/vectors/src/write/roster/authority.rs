@@ -1,4 +1,4 @@
-//! Who may do what to whom.
+//! Authorization rules for roster entries.
 
 use messaging_core::code::Code::{BadSignature, Forbidden, InviteInvalid};
 use messaging_core::roster::{Member, Op, Role, sign_genesis};

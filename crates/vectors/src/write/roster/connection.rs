@@ -165,7 +165,8 @@ fn answered(hello: &Value, now: Ms) -> Value {
     json!({"hello": hello, "relay": relay, "nonce": nonce, "now": now})
 }
 
-/// What holds for a hello of either form. `changes` break the signature of this one.
+/// Adds the cases common to both forms of hello. Each of `changes` must invalidate this one's
+/// signature.
 fn hello(
     book: &mut Book,
     title: &str,

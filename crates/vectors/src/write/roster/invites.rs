@@ -1,4 +1,4 @@
-//! Invites: their life, their use, and the proof of holding the secret.
+//! Invites: lifetime, redemption, and the proof of knowing the secret.
 
 use messaging_core::code::Code::{Expired, Forbidden, InviteInvalid};
 use messaging_core::domain::Domain;
@@ -57,7 +57,7 @@ fn life(book: &mut Book, story: &Story) -> Writing {
     story.fails(book, "invite: revoking an unknown one", &story.ada, &op, InviteInvalid)
 }
 
-/// The redeem of `ticket` as `member`, with a proof over exactly that member.
+/// Builds the operation that redeems `ticket` as `member`, with a proof over exactly that member.
 fn redeem(ticket: &InviteTicket, member: Member) -> Result<Op, WriteError> {
     let secret = SigningKey::from_seed(&ticket.secret.to_bytes());
     let proof =

@@ -68,7 +68,7 @@ fn values(book: &mut Book, story: &Story, entry: &Value) -> Writing {
         let entry = changed(entry, name, value, &story.ada)?;
         story.fails_raw(book, &format!("shape: {name} is {shown}"), &entry, InvalidRequest)?;
     }
-    // What is not I-JSON cannot be signed either; it fails before the signature is looked at.
+    // A value that is not I-JSON cannot be signed, and fails before the signature check.
     for (name, value) in [
         ("2^53", json!(9_007_199_254_740_992_u64)),
         ("a double past -2^53", json!([-9.1e15])),

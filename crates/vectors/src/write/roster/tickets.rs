@@ -31,7 +31,7 @@ fn encoding(book: &mut Book, ticket: &Value) -> Writing {
     Ok(())
 }
 
-/// The text of any value, as a ticket's.
+/// Encodes any value in the ticket format.
 fn text_of(value: &Value) -> String {
     format!("messaging1.{}", text(value.to_string().as_bytes()))
 }

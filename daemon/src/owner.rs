@@ -202,7 +202,8 @@ impl Owner {
         });
     }
 
-    /// Updates the transfers' copy if the relay, the realm, the key or the link has changed.
+    /// Publishes new [`Access`] values to the file transfer tasks if the relay, the realm, a key or
+    /// the connection state has changed.
     pub(crate) fn lend_file_access(&self) {
         let now = self.engine.machine().file_access();
         let is_connected = self.health.borrow().relay == RelayState::Connected;

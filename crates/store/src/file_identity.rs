@@ -116,7 +116,8 @@ fn remove(path: &Path) -> Result<(), StoreError> {
 pub(crate) fn sync(path: &Path) -> Result<(), StoreError> {
     // A bare file name has an empty parent, which means the current directory.
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-    // Windows syncs only what is open for writing, which a folder cannot be in this way.
+    // Skip folders on Windows: a sync needs write access there, and `File` cannot open a folder for
+    // writing.
     if cfg!(windows) && path.is_dir() {
         return Ok(());
     }

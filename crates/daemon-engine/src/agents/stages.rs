@@ -47,7 +47,8 @@ pub(crate) fn advance(
         || matches!(stage, Stage::Read | Stage::Replied)
         || (stage == Stage::Delivered && !is_message);
     sent::set_stage(cx.tx, &row, settled.then_some(at))?;
-    // A failed cancel ends its task, so the task's end is reported instead.
+    // Do not report an undelivered cancel here: `cancel_failed` below ends the task, and that is
+    // reported instead.
     if stage.is_final() && row.r#type != SealedType::TaskCancel {
         news::undelivered(cx, &row)?;
     }

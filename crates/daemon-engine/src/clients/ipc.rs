@@ -136,8 +136,8 @@ impl Ipc {
 
     /// Binds a session's key to this connection.
     pub(crate) fn hold(&mut self, conn: ConnId, key: SessionKey, row: &SessionRow) {
-        // Only on the agent socket: on the admin socket, a person's own program may also act for a
-        // session.
+        // Record the client's parent as a harness only on the agent socket. On the admin socket,
+        // the client may be the person's own program.
         let agent =
             self.connections.get(&conn).filter(|it| it.tier == Tier::Agent && !row.is_cli());
         if let Some(host) = agent.and_then(|connection| connection.lineage.host) {
@@ -205,8 +205,8 @@ impl Ipc {
             && !self.is_in_agents_shell(conn)
     }
 
-    /// Whether the client shows no sign of an agent, and has a terminal or visible parent processes
-    /// (R30).
+    /// Whether the client uses the admin socket, was not started by an agent, and has a terminal or
+    /// a visible parent process.
     pub(crate) fn is_positively_person(&self, conn: ConnId) -> bool {
         let is_seen = |it: &Connection| it.lineage.has_terminal || it.lineage.host.is_some();
         self.connections.get(&conn).is_some_and(|it| it.tier == Tier::Admin && is_seen(it))
@@ -321,7 +321,8 @@ pub(crate) fn opened(
     cx.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
 }
 
-/// Forgets a connection. Sessions that no other connection holds become kept.
+/// Removes a closed connection. A session that no other connection holds is kept for a day; see
+/// [`sessions::keep`].
 pub(crate) fn closed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

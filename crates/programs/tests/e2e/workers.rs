@@ -209,7 +209,8 @@ fn every_descendant_ends_however_it_has_left_its_parent() {
             format!("(setsid {tail} &)"),
             format!("setsid env -i {tail} &"),
         ];
-        // Without its keeper, nothing ties such a process to the worker.
+        // Skip this case when the keeper is killed: an orphan with an empty environment can be
+        // found only as the keeper's child.
         escapes.extend((ending != "lost").then(|| format!("(setsid env -i {tail} &)")));
         let count = format!("pgrep -cf '^{tail}'");
         let last = if ending == "exit" { "true" } else { FOR_EVER };
@@ -266,7 +267,8 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
         let name = format!("w{round}");
         let marker = house.path().join(format!("marker{round}"));
         std::fs::write(&marker, "").unwrap();
-        // The command leaves a child behind, and ends by itself within the range of the kill.
+        // The command starts a background child, then exits after a short loop, so the kill may
+        // come before or after its exit.
         let script = format!(
             "tail -f {} & echo out; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done",
             marker.display()

@@ -26,7 +26,8 @@ use crate::store::{epochs, feed, jelly_keys, logs, persons, statements};
 /// The two documents that a directory serves under `/.well-known/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Documents {
-    /// `messaging.json`: what a home pins of the realm.
+    /// `messaging.json`: the realm's id, URL, issuer, first key and other values that a device
+    /// pins.
     pub realm: String,
     /// `jwks.json`: the public service keys.
     pub keys: String,
@@ -71,7 +72,8 @@ impl RelayEngine {
     /// and all must be on disk before any client is served. `witnessed` is the line of the largest
     /// head in the file.
     ///
-    /// A new directory makes its first epoch here. Cost: about a hash a person, when the store holds the map's edges.
+    /// Creates the first epoch of a new directory. Cost: about one hash per person, if the map's
+    /// stored edge hashes are valid.
     /// Errors: [`DirectoryRefused`].
     pub fn load_directory(
         config: Config,
@@ -103,8 +105,8 @@ impl RelayEngine {
         Directory::load(config, directory, rows, now)?.hear(&rows, witnessed)
     }
 
-    /// Returns the lines of the heads after the `last` witnessed one, at most `most`, since a busy
-    /// year has millions.
+    /// Returns up to `most` witness lines for the tree heads after `last`. The limit bounds memory,
+    /// because millions may be missing.
     ///
     /// Errors: [`DirectoryRefused`].
     pub fn unwitnessed(
@@ -143,7 +145,8 @@ impl Directory {
         if record("issuer")? != directory.issuer {
             return Err(DirectoryRefused::OtherRealm("issuer"));
         }
-        // Every token in the stored logs names the old resource, so every person would be refused.
+        // The resource must not change: the stored tokens name the old one, so none of them would
+        // verify.
         if record("resource")? != directory.resource {
             return Err(DirectoryRefused::OtherRealm("resource"));
         }
@@ -180,7 +183,8 @@ impl Directory {
         };
         let mut marked = logs::with_waiting(&rows)?;
         marked.extend(statements::with_waiting(&rows)?);
-        // A person who had no devices left when erased has no pending entry.
+        // Also mark erased persons who have no tombstone in the map yet. One who had no devices has
+        // no pending log entry.
         let map = served.as_ref().map(|served| &served.map);
         marked.extend(persons::erased(&rows)?.into_iter().filter(|person| {
             map.is_some_and(|map| map.get(&MapKey::of(person)) != Some(tombstone()))

@@ -14,7 +14,7 @@ use crate::input::{ConnId, Out};
 use crate::store::Party;
 
 impl RelayEngine {
-    /// Answers a member with the entries after a number.
+    /// Sends a member one page of the roster entries after sequence number `after`.
     pub(crate) fn sync(
         &mut self,
         turn: &Turn<'_>,
@@ -32,7 +32,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Sends the entries after a number to a client that proves an open invite.
+    /// Sends one page of the roster entries after `join.after` to a client that proves that it
+    /// holds an open invite.
     ///
     /// One code for an unknown team, a closed invite and a bad proof: a stranger learns nothing of the team.
     pub(crate) fn join(

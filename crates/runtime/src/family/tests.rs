@@ -71,7 +71,8 @@ impl Table for Chain {
     }
 }
 
-/// Checks the host and the agent's host of the last process, which is called `me`.
+/// Appends a process `me` to the chain `names`, and checks the results of its `host` and
+/// `agents_host_in`.
 #[track_caller]
 fn check(names: &[&str], host: Option<&str>, agents_host: Option<&str>) {
     let chain = Chain::of(&[names, &["me"]].concat());

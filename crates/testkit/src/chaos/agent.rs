@@ -22,7 +22,8 @@ pub(super) struct Ledger {
     pub(super) told: BTreeMap<String, Vec<String>>,
     /// How often each incoming message was shown by an event.
     pub(super) shown: BTreeMap<String, u32>,
-    /// The messages that the agent asked to mark, recorded before each call.
+    /// The IDs of the messages that the agent tried to mark as read. Each is recorded before the
+    /// call, whose response may be lost.
     pub(super) read: BTreeSet<String>,
     pub(super) handed: BTreeSet<String>,
     /// The invites that the agent created, and whether each is open or revoked. Invites with an
@@ -257,8 +258,8 @@ impl Agent {
         }
     }
 
-    /// Makes a call that must succeed. Returns `None` if the daemon refuses it because it is
-    /// stopping or its store is failing.
+    /// Makes a call that must succeed. If the daemon refuses it, records a violation and returns
+    /// `None`.
     fn call(
         &mut self,
         ipc: &mut Ipc,

@@ -27,9 +27,9 @@ struct Item {
 /// The stages of a sent message and their timestamps, as its daemon reports them.
 type History = Vec<(Stage, u64)>;
 
-/// The longest that an envelope may take to arrive. A device accepts sixty per minute from another,
-/// the relay redelivers unaccepted envelopes within a minute, and receipts wait for the relay's
-/// rate limit.
+/// The longest that an envelope may take to arrive. A device accepts 60 envelopes per minute from
+/// each other device, the relay redelivers the rest within a minute, and the relay's rate limit
+/// delays receipts.
 const ARRIVAL: Duration = Duration::from_secs(300);
 
 impl Side {

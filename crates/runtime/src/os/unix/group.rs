@@ -70,7 +70,8 @@ impl Group {
         }
     }
 
-    /// Returns false: no other worker's keeper ends with this process.
+    /// Always false on Unix. On Windows, the keepers of other workers may be in this job, and would
+    /// be killed when this process exits.
     #[must_use]
     pub const fn has_dependents(self) -> bool {
         false
@@ -109,7 +110,8 @@ static ADOPTS: AtomicBool = AtomicBool::new(false);
 /// that have cleared their environment.
 pub fn adopt_orphans() {
     ADOPTS.store(true, Ordering::Relaxed);
-    // If this fails, orphans are still found by their variable.
+    // If this fails, orphans are still found by the environment variable `VARIABLE`, which they
+    // inherit.
     #[cfg(target_os = "linux")]
     let _ = process::set_child_subreaper(Some(process::getpid()));
 }

@@ -10,15 +10,6 @@ use messaging_harness::shell::Shell;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-const ALL: [Harness; 7] = [
-    Harness::ClaudeCode,
-    Harness::Codex,
-    Harness::Gemini,
-    Harness::Opencode,
-    Harness::Cursor,
-    Harness::Vscode,
-    Harness::Zed,
-];
 
 struct Machine {
     folder: TempDir,
@@ -120,7 +111,7 @@ fn there_and_back(machine: &Machine, harness: Harness, scope: &Scope) {
 
 #[test]
 fn a_fresh_machine_gets_files_and_loses_them_again() {
-    for harness in ALL {
+    for &harness in Harness::EVERY {
         let machine = Machine::new();
         there_and_back(&machine, harness, &Scope::User);
         assert!(!machine.places.user.exists(), "{harness:?}: the folders that were made are gone");
@@ -133,7 +124,7 @@ fn a_fresh_machine_gets_files_and_loses_them_again() {
 
 #[test]
 fn files_with_comments_keep_every_line_and_come_back_byte_for_byte() {
-    for harness in ALL {
+    for &harness in Harness::EVERY {
         let machine = Machine::new();
         for path in machine.targets(harness) {
             machine.write(&path, &fixture(&path));
@@ -158,7 +149,7 @@ fn files_with_comments_keep_every_line_and_come_back_byte_for_byte() {
 
 #[test]
 fn what_a_person_changed_since_then_stays_when_ours_is_taken_out() {
-    for harness in ALL {
+    for &harness in Harness::EVERY {
         let machine = Machine::new();
         for path in machine.targets(harness) {
             machine.write(&path, &fixture(&path));
@@ -185,7 +176,7 @@ fn what_a_person_changed_since_then_stays_when_ours_is_taken_out() {
 
 #[test]
 fn a_file_that_is_malformed_is_named_and_no_file_is_touched() {
-    for harness in ALL {
+    for &harness in Harness::EVERY {
         let machine = Machine::new();
         let targets = machine.targets(harness);
         let last = targets.last().unwrap();
@@ -212,7 +203,7 @@ fn json_of(path: &Path) -> Value {
 #[test]
 fn each_harness_finds_the_server_in_its_own_form() {
     let machine = Machine::new();
-    for harness in ALL {
+    for &harness in Harness::EVERY {
         machine.set_up(harness, &want(harness));
     }
     machine.set_up(Harness::Opencode, &Want { hook: None, ..want(Harness::Opencode) });
@@ -256,7 +247,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
 
 #[test]
 fn an_option_that_is_left_out_is_taken_out() {
-    for harness in ALL.into_iter().filter(|harness| harness.runs_unattended()) {
+    for harness in Harness::EVERY.iter().copied().filter(|harness| harness.runs_unattended()) {
         let machine = Machine::new();
         machine.set_up(harness, &want(harness));
         let plain = machine.texts(harness, &Scope::User);
@@ -291,7 +282,7 @@ fn settings_that_a_user_wrote_outlive_the_options() {
 
 #[test]
 fn allow_never_approves_spawning() {
-    for harness in ALL.into_iter().filter(|harness| harness.runs_unattended()) {
+    for harness in Harness::EVERY.iter().copied().filter(|harness| harness.runs_unattended()) {
         let machine = Machine::new();
         let mut workers = want_all(harness);
         // An earlier run may have approved the whole server.

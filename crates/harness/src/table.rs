@@ -1,7 +1,7 @@
 //! The table of harnesses: every fact about one harness is in its row, in its own file.
 //! Spec: §11 "Clients"
 //!
-//! To add a harness, add a file in `table/` and a line to the list below.
+//! `CONTRIBUTING.md` has the steps to add a harness.
 
 use std::path::PathBuf;
 

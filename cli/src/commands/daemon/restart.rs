@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
+use crate::commands::config::examine;
 use crate::context::Context;
 use crate::control;
+use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::render::Report;
 
@@ -25,6 +27,9 @@ pub(crate) struct Restart {
 
 impl Restart {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        // The daemon would not start again, so it is left running.
+        examine(&context.home()?.join("config.json"))
+            .map_err(|fault| Fault { exit: Exit::Failed, ..fault })?;
         control::stop(context).await?;
         let starting = control::start(context, Duration::from_secs(self.wait));
         let started = context.step("starting the daemon", starting).await?;

@@ -120,12 +120,12 @@ settings! {
     /// The most messages from one other device that the inbox holds. Between sessions of this daemon: the most unread
     /// messages that one session may have from one sender.
     QUOTA_ITEMS = "inbound.quota.items", "1000", limit("", 100_000);
-    /// The same limit, on their size.
+    /// The most that those messages may total.
     QUOTA_BYTES = "inbound.quota.bytes", "67108864", limit(" of bytes", 1 << 40);
     /// What the team and the relay may read about a session.
     SHARE = "presence.share", "[]", Other(r#"a list of "repo", "branch" and "doing", such as '["repo"]'"#);
-    /// Whether to wake a session that registered a `host` through OpenCode's `service.json`. OpenCode 1.19.5 has no
-    /// such service, and our plugin does not need it.
+    /// Whether to wake an agent through an OpenCode service that `service.json` names. Leave it: our
+    /// OpenCode plugin wakes its agent by itself, and OpenCode 1.19.5 has no such service.
     WAKE_BRIDGE = "wake.bridge", "true", Switch;
     /// The [commands that start agents](daemon.md#start-an-agent-when-mail-arrives) when mail arrives.
     WAKE_HOSTS = "wake.hosts", "{}", Other(r#"for each agent name, {"kind": "command", "argv": ["/absolute/path", …]}"#);
@@ -138,8 +138,8 @@ settings! {
     /// `rate_limited`. Task updates and cancellations are not counted.
     PER_MINUTE = "local.perMinute", "240", limit("", 1_000_000);
     /// How many messages one agent may send in ten minutes to one other agent of the same daemon; more is
-    /// `loop_guard`. The default allows a ring of 50 agents 200 messages a minute. `outbound.causalLimit` applies
-    /// too, so raise it for agents that work for long without a prompt.
+    /// `loop_guard`. The default is enough for 200 messages a minute among 50 agents.
+    /// `outbound.causalLimit` applies too, so raise it for agents that work for long without a prompt.
     PAIR_LIMIT = "local.pairLimit", "60", limit("", 1_000_000);
     /// How many [workers](workers.md) may run at once.
     MAX_WORKERS = "workers.max", "16", Number { unit: "", min: 0, max: 100, zero: Some("to forbid workers") };
@@ -186,7 +186,8 @@ settings! {
     IDENTITY_STORE = "identity.store", r#""file""#, Other("file, or keychain on macOS");
     /// Whether the keychain asks before every read.
     IDENTITY_PROMPT = "identity.prompt", "false", Switch;
-    /// The keychain to use instead of the default one.
+    /// The keychain to use instead of the default one. It is read only while `identity.store` is
+    /// `keychain`.
     IDENTITY_KEYCHAIN = "identity.keychain", "null", Other("the absolute path of a keychain file");
     /// How often to [rotate the encryption key](daemon.md#encryption-key-rotation).
     ROTATE_DAYS = "identity.rotateEncDays", "7", Number { unit: " of days", min: 2, max: 90, zero: Some("for never") };

@@ -224,14 +224,18 @@ fn lines_are_found_by_what_they_hold_and_a_query_is_no_language() {
 #[test]
 fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
     let house = House::new();
-    let (mut alice, bob) = house.two();
+    let (mut alice, mut bob) = house.two();
     alice.ok(&["send", "bob", "before"]);
     let following = Following::of(&alice, &["chat", "bob", "--follow"]);
     let says = |text: &'static str| move |told: &Value| told["line"]["text"] == text;
     following.until("the first line", says("before"));
     bob.ok(&["send", "alice", "live"]);
     following.until("a live line", says("live"));
+    // Bob is down until the message is shown, because one that is already delivered gets no state change.
+    bob.kill();
     alice.ok(&["send", "bob", "mine"]);
+    following.until("the sent line", says("mine"));
+    bob.start();
     let told = following
         .until("a mark", |told| told["change"] == "state" && told["line"]["text"] == "mine");
     assert_eq!(told["line"]["state"], "delivered");

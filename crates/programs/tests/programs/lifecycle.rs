@@ -72,6 +72,19 @@ fn a_status_that_is_watched_goes_on_after_a_restart() {
 }
 
 #[test]
+fn a_restart_with_invalid_settings_leaves_the_daemon_running() {
+    let home = private_home();
+    let home = home.path();
+    let _running = Running(home);
+    let pid = on(home, &["daemon", "start", "--json"]).json()["pid"].clone();
+    for (text, cause) in [(r#"{"workers":{"max":300}}"#, "up to 100"), ("{", "not JSON")] {
+        std::fs::write(home.join("config.json"), text).unwrap();
+        assert!(on(home, &["daemon", "restart"]).stderr.contains(cause), "{text}");
+        assert_eq!(on(home, &["status", "--json"]).json()["status"]["pid"], pid);
+    }
+}
+
+#[test]
 fn a_home_that_cannot_be_used_is_refused_in_the_daemons_own_words() {
     let home = private_home();
     std::fs::write(home.path().join("config.json"), r#"{"log":{"level":"loud"}}"#).unwrap();

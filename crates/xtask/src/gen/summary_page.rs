@@ -28,7 +28,10 @@ pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
         }
         let first_column = line.split('|').nth(1).unwrap_or_default();
         for (path, _) in first_column.split("](").skip(1).filter_map(|rest| rest.split_once(')')) {
-            let Some(page) = pages.remove(path) else { continue };
+            let outside = files.iter().find(|file| path.strip_prefix("../") == Some(&file.path));
+            let Some(page) = pages.remove(path).or(outside.map(|file| file.text.as_str())) else {
+                continue;
+            };
             let _ = writeln!(text, "- [{}]({path})", title(page));
             let folder =
                 format!("{}/", path.trim_end_matches("/README.md").trim_end_matches(".md"));

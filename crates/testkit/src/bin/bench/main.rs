@@ -26,7 +26,7 @@ use messaging_testkit::programs::{self, Problem};
 #[derive(Parser)]
 #[command(name = "bench")]
 enum Benchmark {
-    /// Starting a command, and a call to the daemon. Needs `messaging` and `trivial` from the same build.
+    /// Starting a command, and a call to the daemon. Needs `messaging` and the baseline program `trivial` from the same build.
     Calls(calls::Args),
     /// A key directory of a million persons.
     #[command(subcommand)]
@@ -37,8 +37,8 @@ enum Benchmark {
         #[arg(long, default_value_t = 10_000)]
         messages: usize,
         /// The folder for the databases.
-        #[arg(long, default_value_os_t = std::env::temp_dir())]
-        store: PathBuf,
+        #[arg(long, alias = "store", default_value_os_t = std::env::temp_dir())]
+        folder: PathBuf,
     },
     /// The cost of a hook, and what many of them leave behind.
     Hooks(hooks::Args),
@@ -71,8 +71,8 @@ fn run(benchmark: Benchmark) -> Result<(), Problem> {
     match benchmark {
         Benchmark::Calls(args) => calls::run(args),
         Benchmark::Directory(action) => directory::perform(action),
-        Benchmark::Flood { messages, store } => {
-            let report = flood::run(messages, &store)?;
+        Benchmark::Flood { messages, folder } => {
+            let report = flood::run(messages, &folder)?;
             println!("{report}");
             if report.holds() { Ok(()) } else { Err("the run failed its checks".into()) }
         }

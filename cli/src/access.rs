@@ -17,12 +17,13 @@ use crate::prompt;
 enum Access {
     /// Any caller: the command shows no mail and changes none of the person's data.
     Anyone,
-    /// The person, or an agent acting as its own session and within the limits of its tools.
+    /// The person, or an agent. An agent acts as its own session, with the same limits as its
+    /// messaging tools.
     Agent,
     /// Any caller except an agent. [`admit_call`] also checks each call to the daemon.
     Person,
-    /// Only a caller that is detected as the person, or declares so, because the command acts
-    /// without the daemon.
+    /// Only a caller that is detected as the person, or that explicitly claims to be. These
+    /// commands act without the daemon, so it cannot check them.
     Confirmed,
 }
 
@@ -207,7 +208,7 @@ fn access(command: &str) -> Option<Access> {
     TABLE.iter().find(|(_, commands)| commands.contains(&command)).map(|(access, _)| *access)
 }
 
-/// Checks that the caller may run a command, which is named as in `task send`.
+/// Checks that the caller may run a command. `command` is its full name, such as `task send`.
 ///
 /// Errors: `forbidden`.
 pub(crate) fn admit(context: &Context, command: &str) -> Result<(), Fault> {
@@ -227,8 +228,8 @@ pub(crate) fn admit(context: &Context, command: &str) -> Result<(), Fault> {
     }
 }
 
-/// Checks that the caller may call a method. The daemon repeats the check for agents, but cannot
-/// tell other callers apart.
+/// Checks that the caller may call a method. The daemon repeats this check for agents, but it
+/// cannot distinguish the person from an unidentified caller.
 ///
 /// Errors: `forbidden`.
 pub(crate) fn admit_call(context: &Context, method: Method) -> Result<(), Fault> {
@@ -238,8 +239,9 @@ pub(crate) fn admit_call(context: &Context, method: Method) -> Result<(), Fault>
 
 /// Checks that the caller is the person.
 ///
-/// Errors: `forbidden` for an agent. An unidentified caller needs `--yes` and `MESSAGING_AS_PERSON=1`. A terminal is enough
-/// only if the process table can be read.
+/// Errors: `forbidden` for an agent. An unidentified caller needs `--yes` and
+/// `MESSAGING_AS_PERSON=1`. If the process table is readable and only the parent process is hidden,
+/// having a terminal is enough.
 pub(crate) fn require_person(context: &Context) -> Result<(), Fault> {
     match context.caller() {
         Caller::Person => Ok(()),
@@ -263,7 +265,7 @@ pub(crate) fn require_person(context: &Context) -> Result<(), Fault> {
 mod tests {
     use super::*;
 
-    /// Lists the commands that can be run, as `task send`.
+    /// Lists the full names of all runnable commands, such as `task send`.
     fn runnable(command: &clap::Command, path: &str) -> Vec<String> {
         let below = command
             .get_subcommands()

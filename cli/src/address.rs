@@ -2,7 +2,8 @@
 //! `#<channel>`.
 //! Spec: §11
 //!
-//! In a team, a person is addressed by name. In a directory, by handle, full email address or id.
+//! In a team, a person is addressed by name. In a key directory, a person is addressed by handle,
+//! full email address or id.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
@@ -78,11 +79,13 @@ impl Recipient {
         named.map(Self::Named).map_err(|_| fault())
     }
 
-    /// Reads the address of an agent. A bare name means one of the person's own, if they have an agent of that name.
+    /// Parses an agent's address. A bare name refers to the person's own agent of that name, if
+    /// there is one.
     pub(crate) async fn parse_agent(context: &Context, text: &str) -> Result<Self, Fault> {
         let parsed = Self::parse(text)?;
         let Self::Named(Target::Person(name)) = &parsed else { return Ok(parsed) };
-        // Without a daemon, the caller reports that this is not an agent's address.
+        // Without a daemon the name cannot be checked. Return it as a person, which the caller
+        // rejects as not an agent's address.
         let Ok(link) = context.connect().await else { return Ok(parsed) };
         let known = link.call::<call::ContactsList>(&Nothing {}).await.map(|it| it.entries);
         let own = known
@@ -104,7 +107,8 @@ impl Recipient {
 
     /// Returns the conversation that the address names.
     ///
-    /// Errors: usage for an agent, which has a mailbox and no conversation with the person.
+    /// Errors: a usage error for an agent's address, because an agent has a mailbox rather than a
+    /// chat with the person.
     pub(crate) async fn room(self, link: &Link<'_>) -> Result<Room, Fault> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(Room::Dm(person)),
@@ -118,7 +122,8 @@ impl Recipient {
 
     /// Resolves the address to the subject of a grant.
     ///
-    /// Errors: usage for an agent, because a grant to a person covers all their agents.
+    /// Errors: a usage error for an agent's address, because a grant to a person covers all their
+    /// agents.
     pub(crate) async fn subject(self, link: &Link<'_>) -> Result<Subject, Fault> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(Subject { person: Some(person), channel: None }),
@@ -132,7 +137,7 @@ impl Recipient {
 
     /// Resolves the address to a person.
     ///
-    /// Errors: usage for an agent or a channel.
+    /// Errors: a usage error for the address of an agent or a channel.
     pub(crate) async fn person(self, link: &Link<'_>) -> Result<PersonId, Fault> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(person),
@@ -211,8 +216,8 @@ async fn lookup(
     }
 }
 
-/// Searches the directory. If it does not answer, the result has only the persons known on this device, and comes with the
-/// directory's failure. Spec: §11
+/// Searches the directory. If it does not answer, returns only the matches known on this device,
+/// together with the directory's error. Spec: §11
 pub(crate) async fn search(
     link: &Link<'_>,
     query: PeopleQuery,
@@ -251,7 +256,8 @@ fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result
         .next(format!("use one of {}.", choices.join(", "))))
 }
 
-/// Checks the person or channel of a filter that matched nothing, so that a typo does not look like an empty result.
+/// Checks that the person or channel in a filter exists. Called when the filter matched nothing, so
+/// that a typo does not look like an empty result.
 ///
 /// Errors: `not_found`.
 pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Result<(), Fault> {
@@ -277,7 +283,8 @@ pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Resul
     Err(Fault::new(Code::NotFound, message).next("check the name with `messaging contact list`."))
 }
 
-/// Names the person in a `not_found` failure if the team has no such member, and suggests a similar name.
+/// Improves a `not_found` error: if the team has no member called `typed`, says so and suggests a
+/// similar name.
 pub(crate) async fn or_teammate(link: &Link<'_>, fault: Fault, typed: &str) -> Fault {
     let Ok(team) = link.call::<call::TeamShow>(&Nothing {}).await else { return fault };
     let members = || team.members.iter().map(|member| member.person.as_str());

@@ -149,10 +149,13 @@ fn text_of(bytes: Vec<u8>) -> Result<String, Fault> {
     })
 }
 
-/// Returns the tools' limits on `--file` for an agent, because its harness's file rules do not apply to this command.
+/// If the caller is an agent, returns the limits on which files `--file` may attach. They are the
+/// same as for the messaging tools, and are needed because the harness's own file rules do not
+/// apply to this command.
 fn limits(context: &Context) -> Result<Option<Attachable>, Fault> {
     let Caller::Agent(agent) = context.caller() else { return Ok(None) };
-    // Use the server's working folder, because the model can choose this command's.
+    // Use the working folder of the agent's MCP server, because the model can choose this command's
+    // working folder.
     let limits = Attachable::new(
         agent.cwd.as_deref(),
         context.environment.user.as_deref(),

@@ -43,7 +43,7 @@ pub(crate) struct Context {
     /// The properties of stdout.
     pub(crate) screen: Screen,
     caller: OnceLock<Caller>,
-    /// The fences that this command put around untrusted text.
+    /// The fences (marker tags) that this command put around untrusted text.
     pub(crate) fences: Fences,
 }
 
@@ -96,7 +96,8 @@ impl Context {
         other
     }
 
-    /// Returns the home that contains the given `run/` folder, if this user owns it.
+    /// Returns the home that contains the socket folder from `--run` or `MESSAGING_RUN`, if that
+    /// folder is named `run/` and this user owns the home.
     fn home_around_run(&self) -> Option<PathBuf> {
         let run = self.globals.run.as_ref().or(self.environment.run.as_ref())?;
         let run = absolute(run.clone()).ok()?;
@@ -286,7 +287,8 @@ impl Link<'_> {
         status.is_ok_and(|status| status.is_offline())
     }
 
-    /// Lists the agents' permission prompts. A daemon that is older, or under a host, has none.
+    /// Lists the agents' permission prompts. An older daemon, or one run by a supervising host, has
+    /// none.
     pub(crate) async fn approvals(&self) -> Approvals {
         self.call::<call::ApprovalList>(&Nothing {}).await.unwrap_or_default()
     }

@@ -33,8 +33,8 @@ pub(crate) struct Environment {
     pub(crate) claude: Option<PathBuf>,
     /// `CODEX_HOME`: Codex's settings folder.
     pub(crate) codex: Option<PathBuf>,
-    /// `MESSAGING_AS_PERSON` is `1`: the caller declares itself the person, although it cannot be
-    /// identified.
+    /// `MESSAGING_AS_PERSON` is `1`: a caller that cannot be identified declares that it is the
+    /// person, not an agent.
     pub(crate) as_person: bool,
     /// `DISPLAY`, `WAYLAND_DISPLAY` or macOS's `__CFBundleIdentifier` is set: this runs on a desktop.
     pub(crate) desktop: bool,

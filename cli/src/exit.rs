@@ -24,7 +24,7 @@ pub(crate) enum Exit {
     NotFound = 6,
     /// A temporary failure: a retry may succeed.
     TryLater = 7,
-    /// A wait timed out before the stage was reached.
+    /// A wait timed out before the requested stage was reached.
     WaitEnded = 8,
     /// `doctor` found a problem.
     Unwell = 9,

@@ -64,8 +64,8 @@ impl Fault {
         Self { remedy: remedy.into(), ..self }
     }
 
-    /// Replaces the next step if the failure has this code. A known cause, such as a refused
-    /// certificate, keeps its step.
+    /// Replaces the next step if the failure has this code. A failure with a known cause, such as a
+    /// refused certificate, keeps its own next step.
     pub(crate) fn next_if(self, code: Code, remedy: impl Into<Cow<'static, str>>) -> Self {
         let has_cause = messaging_daemon_engine::cause_of(&self.message).is_some();
         if self.code == code && !has_cause { self.next(remedy) } else { self }

@@ -91,8 +91,8 @@ pub(crate) fn with_values_joined(args: &[OsString]) -> Vec<OsString> {
 }
 
 fn is_value_of(option: &OsString, word: &str) -> bool {
-    // The last three and durations are invalid. They are joined anyway, so that the error lists the
-    // valid values.
+    // The last three words are invalid values, and so are durations. They are joined to the option
+    // anyway, so that the error lists the valid values.
     const STAGES: [&str; 6] = ["delivered", "read", "replied", "delivery", "reply", "relayed"];
     if option == "--wait" {
         STAGES.iter().any(|stage| word.eq_ignore_ascii_case(stage))

@@ -228,8 +228,8 @@ async fn inbox(
     link.call::<call::InboxList>(&list).await
 }
 
-/// Whether to search all agents' tasks after the mailbox could not find or cancel one. Only the
-/// person may do that.
+/// Whether to search all agents' tasks after a task could not be found or canceled in this mailbox.
+/// Only the person may search them all.
 pub(crate) fn is_elsewhere(link: &Link<'_>, fault: &Fault) -> bool {
     matches!(fault.code, Code::NotFound | Code::InvalidState) && !link.caller().is_agent()
 }

@@ -105,7 +105,8 @@ impl Mailbox {
                 .next("omit --as to use the agent's own inbox."));
             }
             Caller::Person | Caller::Unseen => {}
-            // The daemon cannot identify this caller either, so it would not refuse an agent.
+            // The daemon cannot identify this caller either, so it would not refuse an agent. Check
+            // here instead.
             _ => link.require_person()?,
         }
         let key = self.key()?;

@@ -48,8 +48,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
         Ok(cli) => cli,
         Err(error) => {
             let status = usage::say(&error, &args);
-            // A hook must exit with success, because a harness treats its failure as the person's.
-            // Finding the command's name builds every command, so skip that for requested help.
+            // A hook must exit with success, because a harness treats a failed hook as the person's
+            // own failure. Finding the command's name builds every command, so skip that when the
+            // user only asked for help.
             let is_hook = status != Exit::Done && usage::command_of(&args) == "messaging hook";
             return if is_hook { Exit::Done } else { status }.into();
         }

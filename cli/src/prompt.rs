@@ -20,7 +20,8 @@ pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
     Ok(is_yes(&ask(&question(sentence)).await?))
 }
 
-/// Asks the same question on the controlling terminal, for a command whose standard input is a pipe. `None` without one.
+/// Asks a yes/no question on the controlling terminal, for a command whose standard input is a
+/// pipe. Returns `None` if there is no terminal.
 pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
     let terminal =
         std::fs::File::open(KEYBOARD).ok().filter(|_| std::io::stderr().is_terminal())?;

@@ -30,7 +30,7 @@ pub(crate) use messaging_harness::table::Harness;
 pub(crate) use plan::{Action, Plan, Trouble};
 pub(crate) use trust::Blocked;
 
-/// Returns a file problem's description, which follows the file's name, and the next step.
+/// Returns the description of a file problem, worded to follow the file's name, and the next step.
 pub(crate) const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
     match problem {
         files::Problem::Unreadable => ("cannot be read", "check its owner and permissions."),

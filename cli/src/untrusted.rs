@@ -1,4 +1,5 @@
-//! Marks another agent's text as untrusted: fenced for a model, and sanitized for a terminal.
+//! Marks another agent's text as untrusted. For a model it is fenced (wrapped in marker tags), and
+//! for a terminal it is sanitized.
 //! Spec: §12
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +14,7 @@ use crate::context::Context;
 pub(crate) struct Fences(Arc<Mutex<Vec<String>>>);
 
 impl Fences {
-    /// Fences a text, and remembers the fence as ours.
+    /// Wraps a text in a fence, and records the fence's tag name as one of ours.
     pub(crate) fn around(
         &self,
         text: &str,

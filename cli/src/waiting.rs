@@ -18,7 +18,8 @@ use crate::screen::Screen;
 const ANSWER: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(10);
 
-/// Returns the waiting state if a directory's relay deferred the message that was just sent.
+/// If a directory's relay deferred the message that was just sent, returns why it is waiting and
+/// until when.
 pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<Waiting> {
     if !link.is_in_directory().await {
         return None;

@@ -60,8 +60,9 @@ impl Args {
         Ok(Args { is_bare, ..Args::try_parse_from(words)? })
     }
 
-    /// Returns the home and the supervising host, if any. A host is configured by flags, or by
-    /// environment variables when no flag is given.
+    /// Returns the home folder and the settings of the supervising host (a program that runs the
+    /// daemon), if any. A host is configured by flags, or by environment variables when no flag is
+    /// given.
     ///
     /// Errors: a host variable is combined with flags or is set without [`host::ACTION_KEY`], or a
     /// required variable is missing.

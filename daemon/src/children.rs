@@ -1,4 +1,5 @@
-//! Runs the tau hub, the SCP server and a hosted relay as child processes, so that a fault in one never stops local mail.
+//! Runs the servers for the tau and SCP integrations, and a hosted relay, as child processes, so
+//! that a fault in one never stops local mail.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -19,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::daemon::raised;
 use crate::log;
 
-/// The pause before a restart. It doubles while the child lives for less than [`PAUSE`].
+/// The pause before a restart. It doubles each time the child exits in less than [`PAUSE`].
 const RESTART: Backoff = Backoff::new(1_000, 60_000);
 const PAUSE: Duration = Duration::from_millis(RESTART.first_ms());
 
@@ -105,7 +106,8 @@ async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Opt
     std::future::pending().await
 }
 
-/// Whether the settings exist and do not say `"enabled": false`. A hub reports a broken file itself.
+/// Whether tau's settings file exists and does not say `"enabled": false`. A malformed file counts
+/// as enabled, so that the tau hub reports the error itself.
 fn is_enabled(home: &Path) -> bool {
     std::fs::read(home.join("tau/settings.json")).is_ok_and(|bytes| {
         serde_json::from_str::<Value>(&input::text(&bytes).unwrap_or_default()).unwrap_or_default()

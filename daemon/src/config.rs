@@ -26,10 +26,11 @@ pub(crate) fn load(home: &Home) -> Result<(Config, Vec<ConfigKey>), StartError> 
     Config::read(&Value::Object(members)).map_err(StartError::Config)
 }
 
-/// Saves a membership. The file is read again first, so that the user's edits since startup are
-/// kept.
+/// Saves this device's team membership: the relay, the person and the device label. The file is
+/// read again first, so that the user's edits since startup are kept.
 ///
-/// Errors: the file is no longer valid wire JSON, or cannot be written. It is then unchanged.
+/// Errors: the file is no longer valid under the protocol's strict JSON rules, or cannot be
+/// written. It is then unchanged.
 pub(crate) fn save_membership(
     home: &Home,
     relay: &RelayUrl,
@@ -41,7 +42,8 @@ pub(crate) fn save_membership(
     write(home, &Config::with_relay_key(members, relay_key))
 }
 
-/// Saves the names of a personal team, keeping the file's other contents.
+/// Saves the person's name and the device label for a personal team, keeping the file's other
+/// contents.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_names(home: &Home, person: &PersonId, label: &Label) -> Result<(), StartError> {
@@ -62,7 +64,7 @@ pub(crate) fn save_realm(home: &Home, realm: &Pins) -> Result<(), StartError> {
     write(home, &Config::with_realm(&read(home)?, realm))
 }
 
-/// Marks a home as run by a host, and saves the host's realm if the home has none yet.
+/// Marks a home as run by a supervising host, and saves the host's realm if the home has none yet.
 ///
 /// Errors: as [`save_membership`].
 pub(crate) fn save_host(home: &Home, realm: Option<&Pins>) -> Result<(), StartError> {

@@ -69,15 +69,15 @@ pub struct Daemon {
     stopping: watch::Receiver<bool>,
     health: watch::Receiver<DaemonHealth>,
     deployment: Option<Deployment>,
-    /// The servers that may run: none under a host.
+    /// The child servers that may run. Empty under a supervising host.
     servers: Vec<Server>,
 }
 
 impl Daemon {
     /// Starts a daemon in the order of §8.1: it writes nothing to a home that is not ours, and
-    /// reads nothing from a home that another daemon owns. Must be called in a tokio runtime. It
-    /// awaits only a key directory, on a host's first start, and has written nothing if it is
-    /// cancelled there.
+    /// reads nothing from a home that another daemon owns. Must be called in a tokio runtime. Its
+    /// only await point is a request to the key directory, on the first start under a supervising
+    /// host. If it is cancelled there, it has written nothing.
     ///
     /// Errors: the first step that failed. Everything acquired until then is released.
     pub async fn start(options: &Options) -> Result<Daemon, StartError> {

@@ -26,9 +26,11 @@ pub mod status {
     pub const ALREADY_OWNED: u8 = 69;
     /// An internal error or a system failure.
     pub const FATAL: u8 = 70;
-    /// The first start under a host could not find its realm. The next start tries again.
+    /// The first start under a supervising host could not confirm the host's realm. The next start
+    /// tries again.
     pub const TRY_AGAIN: u8 = 75;
-    /// Home, `run/`, a key file or a group is not private.
+    /// The home, `run/` or a key file is not private, or the daemon's user is not in the configured
+    /// group.
     pub const FORBIDDEN: u8 = 77;
     /// `config.json` or the identity is invalid.
     pub const CONFIG: u8 = 78;
@@ -150,7 +152,8 @@ impl PrivacyRule {
             PrivacyRule::WritableByOthers if what == "home" => {
                 "run chmod go-w on the home folder".into()
             }
-            // These are outside the home, at a path that the caller chose.
+            // A name that starts with "the" describes something outside the home, at a path that
+            // the caller chose.
             PrivacyRule::WritableByOthers if what.starts_with("the ") => {
                 format!("run chmod go-w on {what}")
             }

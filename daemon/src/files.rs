@@ -69,7 +69,8 @@ impl Files {
                     Some((permit, stream)) => {
                         let files = Arc::clone(&self);
                         let runtime = tokio::runtime::Handle::current();
-                        // Use a plain thread, because shutdown would wait for one of the runtime's.
+                        // Use a plain thread, because shutdown would wait for one of the runtime's
+                        // blocking threads.
                         let _ = std::thread::Builder::new().name("file".into()).spawn(move || {
                             let _context = (runtime.enter(), permit);
                             serve::client(&files, stream);
@@ -82,7 +83,8 @@ impl Files {
         }
     }
 
-    /// Deletes a file here and at the relay. An unreachable relay deletes it later by itself.
+    /// Deletes a file here and at the relay. If the relay is unreachable, it deletes the file
+    /// itself when the file expires.
     async fn discard(self: Arc<Self>, id: FileId) {
         self.spool.remove(id);
         self.relay.delete(id).await;

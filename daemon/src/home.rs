@@ -21,8 +21,8 @@ pub struct Home {
 }
 
 impl Home {
-    /// Checks the home at `path`, creates missing folders, and restricts folders that others can
-    /// only read.
+    /// Checks the home at `path` and creates missing folders. A folder that others can read but not
+    /// write is made private.
     ///
     /// Errors: [`StartError::HomeTooLong`] and [`StartError::NotPrivate`], both before anything
     /// was written.
@@ -143,13 +143,13 @@ impl Home {
         self.root.join("pairing.json")
     }
 
-    /// The agent tier's socket.
+    /// The socket for agents, which serves only the agent permission tier.
     #[must_use]
     pub fn agent_socket(&self) -> PathBuf {
         local::address(&self.run, AGENT_SOCKET)
     }
 
-    /// The admin socket, which serves all tiers.
+    /// The admin socket, which serves all permission tiers.
     #[must_use]
     pub fn admin_socket(&self) -> PathBuf {
         local::address(&self.run, ADMIN_SOCKET)
@@ -234,9 +234,9 @@ fn settle_folder(what: &'static str, folder: &Path, mode: Option<u32>) -> Result
 
 /// The home's folder for locks, and for sockets unless a host specifies another.
 const RUN: &str = "run";
-/// The agent tier's socket in `run/`.
+/// The socket in `run/` for agents, which serves only the agent permission tier.
 pub(crate) const AGENT_SOCKET: &str = "agent.sock";
-/// The admin socket in `run/`, which serves all tiers.
+/// The admin socket in `run/`, which serves all permission tiers.
 pub(crate) const ADMIN_SOCKET: &str = "admin.sock";
 
 const CLOSED: u32 = 0o700;

@@ -1,4 +1,5 @@
-//! Starting the daemon under a supervising host.
+//! Starting the daemon under a supervising host: a program that runs the daemon and approves
+//! actions on the person's behalf.
 //!
 //! Spec: §8.11
 //!
@@ -30,7 +31,7 @@ pub(crate) use variables::{ACTION_KEY, MEANT_FOR_A_HOST, read as by_environment}
 /// The settings that a host passes when it starts the daemon.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Supervision {
-    /// The file with the host's public action key.
+    /// The file with the host's public action key, which verifies the host's approvals of actions.
     pub action_key: PathBuf,
     /// This device's label.
     pub label: Label,
@@ -65,8 +66,8 @@ impl Supervision {
     }
 }
 
-/// Turns a host's name for this device into a label: lowercase, with each run of other characters
-/// replaced by one `-`, and no `-` at either end.
+/// Turns a host's name for this device into a label: lowercase, with each run of characters other
+/// than ASCII letters and digits replaced by one `-`, and no `-` at either end.
 ///
 /// Returns `None` if nothing is left.
 fn label(name: &str) -> Option<Label> {

@@ -1,5 +1,5 @@
-//! Checks that a worker's keeper process is alive, and kills the command that a dead keeper left
-//! behind.
+//! Checks that a worker's keeper (the process that supervises its command) is alive, and kills the
+//! command that a dead keeper left behind.
 //! Spec: §11 "Workers"
 
 use messaging_daemon_engine::ProcessId;
@@ -10,7 +10,7 @@ use messaging_runtime::group::Group;
 /// count as gone on the next call.
 pub(crate) fn is_lost(keeper: ProcessId, command: Option<ProcessId>) -> bool {
     let process = |id: ProcessId| Process { pid: id.pid, start: id.start };
-    // Before the command, the keeper may have started git.
+    // If there is no command yet, the keeper may still have left a git process behind.
     let left = || Group::left_by(process(keeper), process(command.unwrap_or(keeper)));
     !process(keeper).lives() && left().inspect(|group| group.kill()).is_none()
 }

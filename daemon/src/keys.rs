@@ -86,7 +86,8 @@ fn migrate_with(
                 }
             }
         };
-        // The keys have moved, so this is a warning: running the command again would not find the old item.
+        // The keys have already moved, so a failure to delete the old item is only a warning:
+        // running the command again would not find that item.
         left = old.filter(|old| store.keychain.delete(old).is_err());
     }
     let mut report = store.pointer().map_or_else(|| json!({"store": "file"}), Pointer::to_value);
@@ -131,7 +132,8 @@ impl<K: Keychain> IdentityStore<K> {
         };
         let old = match choice {
             Some(choice) => {
-                // A scheduled rotation must not wait for a dialog.
+                // Skip the read-back if reading shows a dialog, because a scheduled key rotation
+                // must not wait for one.
                 let read_back = !choice.prompts();
                 self.write_item(identity, choice, read_back)?
             }
@@ -187,8 +189,8 @@ impl<K: Keychain> IdentityStore<K> {
     }
 }
 
-/// Reads the keys that `pointer` names. A pointer from a backup may name the item that a later save deleted: the keys are
-/// then in its sibling, and the file is corrected.
+/// Reads the keys that `pointer` names. A pointer restored from a backup may name an item that a
+/// later save deleted. The keys are then in the other of the two items, and the file is corrected.
 fn follow(
     home: &Home,
     keychain: &impl Keychain,

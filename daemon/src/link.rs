@@ -38,8 +38,8 @@ pub(crate) enum LinkCommand {
     Close { link: LinkId },
 }
 
-/// Handles commands until their sender is dropped. Reports wait for space in the owner's inbox,
-/// which applies backpressure to the relay.
+/// Handles commands until their sender is dropped. Reports to the engine wait for space in its
+/// inbox, which applies backpressure to the relay.
 pub(crate) async fn serve(
     mut commands: mpsc::UnboundedReceiver<LinkCommand>,
     inbox: Inbox,
@@ -264,7 +264,8 @@ const PING: Duration = Duration::from_secs(20);
 /// The idle timeout: a link without a frame, ping or pong for this long is dead.
 const SILENCE: Duration = Duration::from_secs(50);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The unwritten bytes at which reading pauses. This is more than the outbox's window can hold.
+/// The number of unwritten bytes at which reading pauses. This is more than the engine's outbox can
+/// have in flight at once.
 const BACKLOG: usize = 72 * 1_048_576;
 /// The approximate memory overhead of one queued text.
 const TEXT_COST: usize = 64;

@@ -6,7 +6,8 @@
 //! If a host puts the sockets in a folder outside the home, the daemon locks that folder too, so
 //! that two homes cannot share sockets.
 //!
-//! The home folder itself is locked too, because a sandbox may hide `run/` and show the database.
+//! The home folder itself is locked too, because a sandbox may hide `run/` while leaving the
+//! database visible.
 //!
 //! Only SQLite may open the lock database in this process. Closing any other handle on the file
 //! would drop the lock, because POSIX locks belong to the process and not to the handle.

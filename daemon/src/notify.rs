@@ -1,4 +1,4 @@
-//! Delivers notifications to the desktop and to the person's command.
+//! Delivers notifications to the desktop and to the command that the person configured.
 //!
 //! Spec: §8.5
 //!

@@ -2,10 +2,10 @@
 //!
 //! Spec: §8.1
 //!
-//! Connection tasks and the link put inputs into its bounded inbox. It takes the waiting inputs,
-//! runs one turn, and dispatches the turn's outputs, without ever waiting for a socket. The link is
-//! a task on this thread and runs between turns. Client connections are read on another thread,
-//! which can answer `daemon.health` while a turn is blocked on the disk.
+//! Connection tasks and the relay link put inputs into the thread's bounded inbox. The thread takes
+//! the waiting inputs, runs one turn, and dispatches the turn's outputs, without ever waiting for a
+//! socket. The link is a task on this thread and runs between turns. Client connections are read on
+//! another thread, which can answer `daemon.health` while a turn is blocked on the disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -330,8 +330,8 @@ impl Owner {
         for lines in connections.values() {
             lines.end();
         }
-        // Flush the link before closing the inbox. A frame that hit a closed inbox would end the
-        // link and lose its unwritten frames.
+        // Flush the link before closing the inbox. Otherwise an incoming frame would hit the closed
+        // inbox and end the link, losing the outgoing frames that are not written yet.
         drop(self.link);
         let _ = timeout(FLUSH_TIMEOUT, link).await;
         // A snapshot in progress is cancelled and deleted. Close the inbox first, so that its
@@ -339,7 +339,7 @@ impl Owner {
         self.arrivals.close();
         self.snapshots.end();
         let store = self.engine.into_store();
-        // If the checkpoint fails, the next start applies the log.
+        // If the checkpoint fails, the next start applies the write-ahead log.
         let _ = store.checkpoint();
         drop(store);
         let written = async {

@@ -126,7 +126,7 @@ fn version(as_json: bool) -> String {
     }
 }
 
-/// The limit of open files to ask for: the usual one on Linux.
+/// The open-file limit to request, which is the usual limit on Linux.
 const OPEN_FILES: u64 = 1_024;
 const FATAL_EVENT: &str = "daemon.fatal";
 const PROTOCOL: &str = "messaging/1";

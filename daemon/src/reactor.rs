@@ -6,8 +6,8 @@ use std::io;
 
 use tokio::runtime::{Builder, Runtime};
 
-/// A single-threaded runtime that does not block when dropped. A DNS lookup may still be running,
-/// and a daemon that never ran is dropped inside another runtime.
+/// A single-threaded runtime that does not block when dropped. That matters because a DNS lookup
+/// may still be running, and because a daemon that never ran is dropped inside another runtime.
 pub(crate) struct Reactor(Option<Runtime>);
 
 impl Reactor {

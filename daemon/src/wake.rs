@@ -1,5 +1,6 @@
 //! Wakes idle clients. Each attempt that the engine requests runs in its own task and ends within
-//! 10 s. Also runs the judge, whose command follows the same rules.
+//! 10 s. Also runs the judge (a configured command that screens incoming requests) under the same
+//! rules.
 //!
 //! Spec: §8.6
 //!

@@ -1,8 +1,8 @@
 //! Starts the daemon for `--start-daemon`.
 //! Spec: §11
 //!
-//! It happens once, before the first request. A daemon that the person stops later stays stopped, because repairs and key
-//! migration need that.
+//! The daemon is started only once, before the first request. If the person stops it later, it
+//! stays stopped, because repairs and key migration need a stopped daemon.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -13,8 +13,8 @@ use messaging_runtime::program;
 /// Runs `messaging daemon start`, which does nothing while a daemon answers. A failure goes to standard error, and the server
 /// still starts: its tools then say that the daemon is not running.
 ///
-/// That command exits once the daemon answers, so the daemon is not a descendant of the harness and
-/// outlives it.
+/// That command exits once the daemon answers, so the daemon is not a descendant of the harness
+/// (the program that runs the agent) and outlives it.
 pub(crate) fn start_daemon(home: &Path) {
     let beside = std::env::current_exe().map(|own| own.with_file_name(program::file_name(PROGRAM)));
     let file = beside.ok().filter(|file| file.is_file()).unwrap_or_else(|| PROGRAM.into());
@@ -23,8 +23,8 @@ pub(crate) fn start_daemon(home: &Path) {
     let started = program::named(&file, PROGRAM)
         .args(["daemon", "start", "--quiet", "--wait", WAIT_SECONDS, "--home"])
         .arg(home)
-        // Remove the session name, because wake commands inherit the daemon's environment and are
-        // not this session.
+        // Remove the session name. The commands that wake idle agents inherit the daemon's
+        // environment, and they do not belong to this session.
         .env_remove("MESSAGING_SESSION_NAME")
         .current_dir("/")
         .stdin(Stdio::null())

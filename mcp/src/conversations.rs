@@ -16,7 +16,7 @@ use crate::link::{DaemonLink, Heard};
 /// The tools of one session.
 pub(crate) type SessionTools = Tools<DaemonLink, SystemRandom>;
 
-/// The capacity of the event queue to the tools.
+/// The capacity of the queue that carries events to the tools.
 pub(crate) const HEARD: usize = 256;
 
 /// The server's own session, and the sessions of additional conversations that have made a call.
@@ -35,8 +35,9 @@ impl Conversations {
     pub(crate) async fn tools(&self, conversation: Option<&str>) -> Option<Arc<SessionTools>> {
         let link = self.first.link();
         let first = Some(Arc::clone(&self.first));
-        // Fall back to the first session: without a daemon its tools report the error, and without
-        // seats it is the only one.
+        // Fall back to the first session. If there is no daemon, its tools report the error. If
+        // there are no seats (the records that tie an agent's process to its session), it is the
+        // only session.
         let Some(conversation) = conversation else { return first };
         let Ok(session) = link.session().await else { return first };
         let Some(seat) = link.with_seat(|seat| seat.of_conversation(conversation)) else {

@@ -16,7 +16,7 @@ use messaging_tools::link::{Attachment, LinkError};
 
 /// The folder of saved files, below the working folder. Most build and test tools skip a dot-folder.
 const SAVED: &str = ".messaging-files";
-/// How long a tool call waits for an upload. Harnesses give up on a call after a minute.
+/// How long a tool call waits for an upload. MCP hosts give up on a call after a minute.
 const UPLOAD_WAIT: Duration = Duration::from_secs(20);
 
 pub(crate) async fn store(
@@ -49,7 +49,8 @@ pub(crate) async fn await_uploads(
     .await
 }
 
-/// Saves a message's files in `.messaging-files/ID/`, and returns their paths from the working folder.
+/// Saves a message's files in `.messaging-files/ID/`, and returns their paths relative to the
+/// working folder.
 pub(crate) async fn save(
     place: Place,
     allowed: &Attachable,
@@ -70,8 +71,8 @@ pub(crate) async fn save(
             &place,
             &mut |_| {},
         );
-        // Errors are shown outside the fence for untrusted text, so they must not contain the
-        // sender's file names.
+        // Errors are shown outside the delimiters that mark untrusted text, so they must not
+        // contain the sender's file names.
         let unnamed = |error: Error| {
             let names =
                 entries.iter().map(|entry| messaging_core::peer_text::one_line(&entry.name, 80));

@@ -57,8 +57,8 @@ const USAGE: u8 = 64;
 const SYSTEM: u8 = 71;
 /// The timeout for flushing the last answers.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
-/// The interval and number of polls while a process that is to be replaced waits for its calls to
-/// be answered.
+/// The poll interval and the maximum number of polls, used while this process waits for its calls
+/// to be answered before it is replaced.
 const LOOK: Duration = Duration::from_millis(5);
 const MAX_SETTLE_POLLS: u32 = 2_000;
 
@@ -229,8 +229,8 @@ struct Replacing {
 }
 
 impl Replacing {
-    /// Replaces this process with the program that a call asks for. The call is notified if that
-    /// fails.
+    /// Replaces this process whenever a call asks for it, using the program that the call found.
+    /// The call is notified if the replacement fails.
     async fn run(mut self, mut listening: JoinHandle<Paused>) {
         while let Some((path, failed)) = self.asks.recv().await {
             if self.whole {

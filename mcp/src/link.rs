@@ -56,7 +56,7 @@ pub(crate) struct Wish {
 }
 
 /// The link to the daemon. Its session key lasts as long as the process, or longer if it is stored
-/// in a seat.
+/// in a seat (the record that ties an agent's process to its session).
 pub(crate) struct DaemonLink {
     place: Place,
     wish: Wish,
@@ -71,7 +71,8 @@ pub(crate) struct DaemonLink {
     waiting: Arc<Waiting>,
     /// Wakes the calls that are waiting for an event.
     stirred: Arc<Notify>,
-    /// Notified when the session must be registered again: its connection has ended, or its tier has changed.
+    /// Notified when the session must be registered again: its connection has ended, or its
+    /// delivery tier (push or pull) has changed.
     lapsed: Arc<Notify>,
     began: Instant,
     heard: mpsc::Sender<Heard>,
@@ -96,7 +97,7 @@ impl Open {
 const RECONNECT: Duration = Duration::from_secs(1);
 /// The interval between checks of a working connection.
 const CONNECTED: Duration = Duration::from_secs(30);
-/// The maximum size of a ticket file.
+/// The maximum size of a ticket file, in bytes.
 const TICKET_FILE_BYTES: u64 = 16_384;
 
 impl DaemonLink {
@@ -151,7 +152,8 @@ impl DaemonLink {
         Some(read(&lock(self.seat.get()?.as_ref()?)))
     }
 
-    /// Keeps the session registered without any tool call, while its agent has a window. Returns when the home has been deleted.
+    /// Keeps the session registered, even if no tool is called, for as long as its agent's window
+    /// is open. Returns when the home folder has been deleted.
     pub(crate) async fn stay(&self) {
         let mut tried = None;
         let (window, mut has_window) = watch::channel(true);
@@ -164,7 +166,8 @@ impl DaemonLink {
                 self.open().await
                 && tried.as_ref() != Some(&daemon)
             {
-                // Upgrade now, because an idle agent makes no call that would trigger it.
+                // Upgrade this process now, because an idle agent makes no call that would trigger
+                // the upgrade.
                 self.waiting.wait(&daemon).await;
                 tried = Some(daemon);
             }
@@ -210,20 +213,21 @@ impl DaemonLink {
         self.push.load(Ordering::SeqCst)
     }
 
-    /// Returns the calls that are waiting for a successor of this process.
+    /// Returns the calls that are waiting for this process to be replaced by the daemon's version
+    /// of the program.
     pub(crate) fn waiting(&self) -> &Waiting {
         &self.waiting
     }
 
     /// Returns the session, registering it if possible. Meant for background work, so it never
-    /// waits for a successor.
+    /// waits for this process to be replaced.
     pub(crate) async fn greet(&self) -> Option<Session> {
         // Ignore errors: the next tool call retries and reports them.
         Some(self.open().await.ok()?.session)
     }
 
-    /// Returns the session's key. The first call takes the seat, so call it once a daemon is
-    /// running, because the seat may be in the daemon's home.
+    /// Returns the session's key. The first call claims the seat, which may be stored in the
+    /// daemon's home, so call this only after a daemon has started.
     pub(crate) fn key(&self) -> SessionKey {
         let seat = self.seat.get_or_init(|| {
             let seat = Seat::take(
@@ -327,7 +331,8 @@ impl DaemonLink {
         Ok(Open { client, session, tier })
     }
 
-    /// Reads the current session ticket from the file of the host that started this process.
+    /// Reads the current session ticket from the file provided by the host that started this
+    /// process.
     fn ticket<const MAX: usize>(&self) -> Result<Option<Secret<MAX>>, ClientError> {
         let Some(path) = &self.wish.ticket_file else { return Ok(None) };
         let unreadable = ClientError::Unfit {

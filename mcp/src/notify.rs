@@ -1,5 +1,5 @@
-//! Pushes new inbox items to a host. Those that are still unread are fenced and sent in one
-//! notification.
+//! Pushes new inbox items to a host. Those that are still unread are wrapped in delimiters that
+//! mark them as untrusted, and sent in one notification.
 //! Spec: §11 "Clients", "Model-visible text"
 
 use std::collections::BTreeSet;
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use crate::link::DaemonLink;
 use crate::push::{Gathering, METHOD};
 
-/// The most inbox items to list.
+/// The maximum number of inbox items to list.
 const LOOK: u64 = 200;
 
 /// Pushes items as they arrive, until the `items` channel closes.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 /// The longest line that a host may send, in bytes. The largest message fits even if JSON escapes each of its bytes.
 pub(crate) const LINE_BYTES: usize = 4 * 1_024 * 1_024;
-/// The longest top-level member that can still be the request's id.
+/// The maximum length, in bytes, of a top-level JSON member that is checked for the request's id.
 const MEMBER_BYTES: usize = 256;
 /// JSON-RPC's "Invalid Request".
 const INVALID_REQUEST: i32 = -32_600;
@@ -37,7 +37,7 @@ impl Oversized {
         Some(format!("{}\n", json!({ "jsonrpc": "2.0", "id": id, "error": error })).into_bytes())
     }
 
-    /// Returns the id if this byte ends its member.
+    /// Scans one byte. Returns the request's id if this byte ends the JSON member that holds it.
     fn scan(&mut self, byte: u8) -> Option<Value> {
         match (self.in_string, byte) {
             (true, _) if self.escaped => self.escaped = false,

@@ -13,11 +13,12 @@ use tokio::sync::Notify;
 
 /// The interval between checks of the parent.
 const EVERY: Duration = Duration::from_millis(500);
-/// The number of checks before the current parent counts as the host without any message. This
-/// gives an intermediate launcher time to exit.
+/// If no message arrives within this many checks, the current parent is taken to be the host. The
+/// delay gives an intermediate launcher time to exit.
 const LOOKS: u32 = 20;
 
-/// The parent at the time of the first message, when any intermediate launcher has exited.
+/// The parent process at the time of the first message. Any intermediate launcher has exited by
+/// then.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Met(Arc<OnceLock<Option<i32>>>, Arc<Notify>);
 

@@ -115,8 +115,8 @@ async fn listen(pipes: Arc<Pipes>, mut paused: Paused) -> Paused {
         chunk.reserve(INSIDE);
         tokio::select! {
             biased;
-            // Do not pause inside a discarded line, because a successor would mistake its rest for
-            // a new line.
+            // Do not pause inside a discarded line, because a successor process would mistake the
+            // rest of that line for a new one.
             () = pipes.pause.notified(), if oversized.is_none() => return paused,
             read = paused.reader.read_buf(&mut chunk) => paused.ended = matches!(read, Ok(0) | Err(_)),
         }

@@ -23,7 +23,7 @@ const GATHER: Duration = Duration::from_secs(1);
 /// The rate limit: a host is woken at most `WAKES` times in `WITHIN`.
 const WAKES: usize = 10;
 const WITHIN: Duration = Duration::from_secs(600);
-/// The most items in one batch. Further items just stay in the inbox.
+/// The maximum number of items in one batch. Further items just stay in the inbox.
 const MOST: usize = 200;
 
 /// Whether a host supports channels: it declares the capability, or it is Claude Code.
@@ -31,8 +31,8 @@ pub(crate) fn is_taken_by(host: &InitializeRequestParams) -> bool {
     is_declared(&host.capabilities) || host.client_info.name == "claude-code"
 }
 
-/// Whether a host declares support for channels. Under MCP 2026-07-28 only this counts, because
-/// Claude Code does not support them there.
+/// Whether a host declares support for channels. Under MCP 2026-07-28 only this declaration counts,
+/// because Claude Code does not support channels with that protocol version.
 pub(crate) fn is_declared(capabilities: &ClientCapabilities) -> bool {
     capabilities.experimental.as_ref().is_some_and(|known| known.contains_key(CHANNEL))
 }

@@ -3,7 +3,8 @@
 //! Spec: §8.2 "Hello", §11
 //!
 //! This is needed when the daemon is upgraded while the host keeps running. If the program on disk
-//! has the daemon's version, the process executes it at the next call, which the successor answers.
+//! has the daemon's version, this process executes that program at the next call, and the new
+//! program (the successor) answers the call.
 
 use std::ffi::OsString;
 use std::io::{Seek as _, Write as _};
@@ -24,7 +25,7 @@ use tokio::sync::{mpsc, oneshot};
 pub(crate) const VARIABLE: &str = "MESSAGING_MCP_HANDOVER";
 /// The timeout for a program's `--version`.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The maximum size of a handover file.
+/// The maximum size of a handover file, in bytes.
 const FILE_BYTES: u64 = 256 * 1_024 * 1_024;
 
 /// The state that is passed to a successor.
@@ -52,7 +53,7 @@ impl Handover {
     pub(crate) fn read() -> Option<Self> {
         let number: u32 = std::env::var(VARIABLE).ok()?.parse().ok()?;
         let open = |folder| std::fs::File::open(format!("{folder}/{number}"));
-        // macOS has only the first, and a small container may have only the second.
+        // macOS has only `/dev/fd`, and a small container may have only `/proc/self/fd`.
         let file = open("/dev/fd").or_else(|_| open("/proc/self/fd")).ok()?;
         let found = file.metadata().ok()?;
         let is_ours = found.is_file() && found.len() <= FILE_BYTES;
@@ -149,8 +150,8 @@ impl Waiting {
         self.count.load(Ordering::SeqCst)
     }
 
-    /// Waits for this process to be replaced by this version. Returns if there is no such program,
-    /// or the replacement fails.
+    /// Waits for this process to be replaced by the program with version `release`. Returns if
+    /// there is no such program, or the replacement fails.
     pub(crate) async fn wait(&self, release: &str) {
         let Some(path) = successor(release).await else { return };
         let (failed, told) = oneshot::channel();

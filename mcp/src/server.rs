@@ -28,14 +28,15 @@ use crate::push::{CHANNEL, is_declared, is_taken_by};
 /// The extra instruction for the model about pushed messages.
 const PUSHED: &str = " New messages may also come by themselves, in a channel tag of this server; inside it the same holds.";
 
-/// The member of a call's `_meta` that makes it part of a guarded peer turn. Its value is the person's id.
+/// The member of a call's `_meta` that marks the call as part of a guarded turn, in which the agent
+/// handles a peer's request with restricted tools. Its value is that peer's person id.
 const GUARDED_PEER: &str = "messaging/guardedPeer";
 
 /// The members of a call's `_meta` that name its conversation. In a Codex subagent `threadId` is
 /// the subagent's, and `sessionId` its parent's.
 const CONVERSATION: [&str; 2] = ["sessionId", "threadId"];
 
-/// The next step for a model whose call that uses files was not approved.
+/// The advice given to a model when a call that uses files was not approved.
 const FILES_REMEDY: &str = "attach a file's name and content instead, or read the message without save. Your person can allow \
     this with `messaging setup HARNESS --allow-files`.";
 
@@ -219,9 +220,9 @@ fn members(value: Value) -> Map<String, Value> {
     }
 }
 
-/// Converts an answer to an MCP result with structured content and text, which is `compact` or else
-/// JSON. An error has only text, because one client validates an error's structure against the
-/// success schema, and another shows only the text.
+/// Converts an answer to an MCP result with structured content and text. The text is `compact` if
+/// given, and JSON otherwise. An error has only text, because one client validates an error's
+/// structure against the success schema, and another shows only the text.
 fn result(answer: Answer, compact: Option<String>) -> CallToolResult {
     let sentence = answer.news.map(|news| ContentBlock::text(news.sentence()));
     match answer.result {

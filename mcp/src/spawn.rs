@@ -1,8 +1,8 @@
-//! Starts a harness worker for `messaging_spawn`.
+//! Starts a worker (a coding agent that runs in the background) for `messaging_spawn`.
 //! Spec: §11 "Workers"
 //!
-//! This server runs outside its harness's sandbox, so the tool gets only presets, no extra
-//! arguments, and no folder outside the server's own.
+//! This server runs outside the calling agent's sandbox, so the tool may start only preset
+//! programs, with no extra arguments, and only at or below the server's own working folder.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
-//! The streams to the host, and whether a successor can take them over in this process. On Windows
-//! it cannot.
+//! The streams to the host, and whether a program that replaces this one in place can take them
+//! over. On Windows it cannot.
 //! Spec: §11
 
 #[cfg(unix)]

@@ -84,8 +84,8 @@ fn script(method: &str, params: &Value) -> Step {
     })
 }
 
-/// Parses a command sent as text to `bob/api`, which makes the next call of a method fail with a
-/// code.
+/// Parses a test command, which is sent as a text message to `bob/api`. The command makes the next
+/// call of a method fail with the given code.
 fn order(text: &str) -> Option<(&str, Code)> {
     let (method, code) = text.split_once(' ')?;
     Some((method, Code::parse(code)?))

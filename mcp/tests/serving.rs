@@ -327,7 +327,8 @@ fn a_call_that_may_have_been_carried_out_says_so_and_how_to_go_on() {
         ),
         ("task.cancel", "task_cancel", json!({"taskId": id(1)}), "is safe"),
     ] {
-        // The daemon dies during the call. Afterwards it dies again, or refuses the session.
+        // The daemon dies during the call. On the retry it either dies again or refuses the
+        // session.
         for refuses in [false, true] {
             let died = AtomicBool::new(false);
             let daemon = daemon(move |called, params| match called {
@@ -458,9 +459,9 @@ fn a_signal_ends_it_with_success() {
     }
 }
 
-/// The ways for a parent to end: its setup commands, the signal that it gets, and whether the pipe
-/// to the server closes. A shell gives a background command no input unless it is redirected
-/// explicitly.
+/// The ways for a parent to end. Each has the parent's setup commands, the signal that it gets, and
+/// whether the pipe to the server closes. Note that a shell gives a background command no input
+/// unless the input is redirected explicitly.
 const ENDS: [(&str, &str, bool); 8] = [
     ("", "KILL", true),
     ("", "KILL", false),
@@ -598,8 +599,9 @@ fn upgrade(path: &Path, release: &str, marker: &Path) {
     std::fs::rename(new, path).unwrap();
 }
 
-/// Returns a daemon that reports version 9.9.9 once `newer` is set, except to a program that was
-/// upgraded too. It disconnects when its version changes.
+/// Returns a daemon that reports version 9.9.9 once `newer` is set. After the program has been
+/// upgraded too, the daemon reports a matching version again. It disconnects when its version
+/// changes.
 fn upgrading(newer: &Arc<AtomicBool>, marker: &Path) -> FakeDaemon {
     let said = Arc::clone(newer);
     let is_newer = Arc::clone(newer);
@@ -789,7 +791,7 @@ fn without_the_hosts_or_the_persons_word_nothing_is_pushed_and_senders_are_not_t
 #[test]
 fn a_host_that_is_killed_leaves_no_server_behind_even_when_its_pipes_stay_open() {
     let home = private_home();
-    // The shell is the host. This test keeps the pipes open after the shell ends.
+    // The shell acts as the MCP host. This test keeps the pipes open after the shell ends.
     let script = "exec 3<&0; \"$@\" <&3 & wait";
     let mut command = Command::new("sh");
     command.args(["-c", script, "sh", PROGRAM, "--home"]).arg(home.path());

@@ -176,7 +176,8 @@ impl Door {
         let _ = self.connections.acquire_many(all).await;
     }
 
-    /// Takes the socket over once the answer is written, and serves its connection.
+    /// Takes over the socket once the upgrade response is written, and serves its WebSocket
+    /// connection.
     async fn connect(
         self: Arc<Self>,
         upgrade: OnUpgrade,

@@ -1,5 +1,5 @@
-//! Tracks frames that are about to reach the owner thread, so that a commit can wait briefly for
-//! them.
+//! Tracks frames that are about to reach the owner thread (which runs the engine and writes the
+//! database), so that a commit can wait briefly for them.
 //! Spec: §7 "Group commit"
 //!
 //! A commit costs nearly the same for one envelope as for a hundred. Without the delay, under

@@ -34,7 +34,7 @@ pub struct Config {
     pub listen: Listen,
     /// The database file. Unused if `postgres` is set.
     pub db: PathBuf,
-    /// The PostgreSQL shard that this relay shares with others.
+    /// The PostgreSQL shard that holds this relay's data. Standby relays share it.
     pub postgres: Option<Database>,
     /// The public origin. `None` means `ws://<listen>` (loopback only), or `wss://<listen>` with
     /// TLS.
@@ -53,7 +53,7 @@ pub struct Config {
     pub preauth_per_address: usize,
     /// The key directory's settings, if the relay serves a directory instead of teams.
     pub directory: Option<DirectorySettings>,
-    /// The limit on devices that sign in to a directory from one address in an hour.
+    /// The limit on devices that sign in to a directory from one IP address in an hour.
     pub sign_ins_per_hour: u64,
     /// How many days a sign-in to a directory lasts. `None` means no limit.
     pub max_sign_in_days: Option<u64>,
@@ -299,12 +299,12 @@ impl Config {
     }
 }
 
-/// Where a relay keeps its files and its witness.
+/// Where a relay keeps its stored files and its witness (the record of published tree heads).
 #[derive(Clone, Copy)]
 pub(crate) enum Place<'a> {
     /// Beside this database file, unless flags say otherwise.
     Beside(&'a Path),
-    /// Only at the locations given by flags, under the shard's name.
+    /// In storage that relays share: only at the locations given by flags, under the shard's name.
     Shared(&'a Shard),
 }
 
@@ -320,7 +320,7 @@ pub(crate) struct PostgresFlags {
 }
 
 impl PostgresFlags {
-    /// Returns the shard that `db` names; `None` for a file.
+    /// Returns the PostgreSQL shard that `db` names, or `None` if `db` is a file.
     pub(crate) fn database(&self, db: &Path) -> Result<Option<Database>, Wrong> {
         let text = db.to_string_lossy();
         if Database::is_url(&text) {
@@ -339,7 +339,7 @@ impl PostgresFlags {
     }
 }
 
-/// Whether a database is given as a URL or as libpq's keywords.
+/// Whether `db` is a URL or a libpq keyword string, either of which may contain a password.
 pub(crate) fn may_hold_password(db: &str) -> bool {
     db.contains("://") || db.contains("password=")
 }

@@ -1,9 +1,9 @@
 //! The task that owns one connection's socket for its whole life.
 //! Spec: §7
 //!
-//! The task reads, parses and verifies messages and passes them to the owner thread in order. It
-//! also writes the frames that the owner left in its mailbox. Its only decisions concern the
-//! socket: an oversized message, an idle timeout, or a disconnected peer.
+//! The task reads, parses and verifies messages and passes them in order to the owner thread, which
+//! runs the engine. It also writes the frames that the owner left in its mailbox. Its only
+//! decisions concern the socket: an oversized message, an idle timeout, or a disconnected peer.
 
 use std::io;
 use std::sync::Arc;
@@ -92,8 +92,8 @@ impl Connection {
         let Timings { ping, silence, .. } = self.timings;
         let mut alarm = std::pin::pin!(sleep_until(self.heard + ping));
         loop {
-            // Read the verdict before the mailbox, so that frames queued before a close are written
-            // before it.
+            // Read the owner's verdict before the mailbox, so that frames queued before a close are
+            // written before it.
             match self.line.verdict() {
                 Some(Verdict::Terminate) => return Ok(End::Drop),
                 Some(Verdict::Close(code)) => return Ok(End::Close(code)),
@@ -151,8 +151,8 @@ impl Connection {
                     self.heard = Instant::now();
                     let coming = self.line.coming();
                     let frame = self.preparer.prepare(text.as_bytes());
-                    // Stop reading after a `hello`, because its verdict sets the rules for the
-                    // messages that follow.
+                    // Stop reading after a `hello`, because whether it is accepted sets the rules
+                    // for the messages that follow.
                     let is_hello = self.place.is_some() && frame.t() == "hello";
                     self.reading = !is_hello;
                     // Delay the commit only if more input is already available.

@@ -2,9 +2,9 @@
 //! and the database.
 //! Spec: §6.10
 //!
-//! Each segment is one object, whose name identifies its file and owner. So the store is the only
-//! record: `index` is rebuilt from a listing at each start. `routes` is the HTTP side, and
-//! `objects` the store.
+//! Each segment of a file is one object, whose name identifies the file and its owner. So the
+//! object store is the only record: `index` is rebuilt from a listing at each start. `routes` is
+//! the HTTP side, and `objects` the store.
 
 mod index;
 mod objects;
@@ -91,7 +91,8 @@ impl Files {
         self.index().usage()
     }
 
-    /// Loads the index, then deletes files when they expire or their person is erased. Mail does not wait for any of it.
+    /// Loads the index, then deletes files when they expire or their owner is erased. None of this
+    /// delays mail.
     pub(crate) async fn maintain(&self, mut erasures: watch::Receiver<u64>) -> Infallible {
         let Some(objects) = &self.objects else { return std::future::pending().await };
         while self
@@ -138,7 +139,8 @@ impl Files {
         }
     }
 
-    /// Counts and logs a download of a file that the store lacks. After a restart, nothing else shows a lost store.
+    /// Counts and logs a request to download a file that the store lacks. After a restart, this is
+    /// the only sign that the store's contents were lost.
     fn tell_missing(&self) {
         self.counts.missing.fetch_add(1, Ordering::Relaxed);
         if self.misses.passes(std::time::Instant::now()) {

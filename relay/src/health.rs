@@ -34,8 +34,8 @@ impl Health {
         self.stopping.store(true, Ordering::Relaxed);
     }
 
-    /// Records that the relay does not hold the lease. `store_closed` then means that it is failing
-    /// for a reason other than another holder.
+    /// Records that the relay does not hold the PostgreSQL lease. `store_closed` then means that
+    /// taking the lease fails for a reason other than another relay holding it.
     pub(crate) fn set_standby(&self, is_failing: bool) {
         self.standby.store(true, Ordering::Relaxed);
         self.store_closed.store(is_failing, Ordering::Relaxed);

@@ -1,4 +1,5 @@
-//! The owner thread's inbox: a bounded job queue, and each connection's handle to it.
+//! The inbox of the owner thread, which runs the engine: a bounded job queue, and each connection's
+//! handle to it.
 //! Spec: §7 "Limits"
 
 use std::net::IpAddr;
@@ -48,7 +49,8 @@ pub(crate) enum Job {
     Survey(oneshot::Sender<Survey>),
     /// A request for the membership status of devices. No answer is sent if the database fails.
     Standing(Vec<Owner>, oneshot::Sender<Vec<Standing>>),
-    /// Asks for the devices of a device's person; `None` in a team.
+    /// A request for all devices that belong to the same person as this device. The answer is
+    /// `None` on a team relay.
     Siblings(MachineId, oneshot::Sender<Option<Vec<MachineId>>>),
     /// A request to shut down.
     Stop,
@@ -96,7 +98,8 @@ impl Inbox {
         answered.await.ok()
     }
 
-    /// Asks for the devices of a device's person; `None` in a team.
+    /// Requests all devices that belong to the same person as `device`. Returns `None` on a team
+    /// relay.
     pub(crate) async fn siblings(&self, device: MachineId) -> Result<Option<Vec<MachineId>>, Gone> {
         let (answer, answered) = oneshot::channel();
         self.put(Job::Siblings(device, answer))?;
@@ -178,7 +181,7 @@ impl Line {
         self.mailbox.take()
     }
 
-    /// Returns the owner's verdict on the connection, if any.
+    /// Returns the owner's verdict on the connection (accept, close or terminate), if any.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
         self.mailbox.verdict()
     }
@@ -189,7 +192,7 @@ impl Line {
     }
 
     /// Records bytes written to the socket. The owner sees them in its next turn, and is woken at
-    /// once if deliveries may be paused on them.
+    /// once if paused deliveries may be waiting for them.
     pub(crate) fn wrote(&self, bytes: usize) {
         let waited_for = self.mailbox.wrote(bytes);
         self.inbox.progress.note(self.conn, bytes);

@@ -43,7 +43,8 @@ pub(crate) fn load(
     Ok(Loaded { store, engine, witness: None, lock })
 }
 
-/// Opens the PostgreSQL shard for reading, without its lease. `None` if there is none yet, or the database is a file.
+/// Opens the PostgreSQL shard for reading, without taking its lease. Returns `None` if the shard
+/// does not exist yet, or the database is a file.
 pub(crate) fn snapshot(config: &Config, layout: &Layout) -> Result<Option<Store>, StartError> {
     match config.postgres.as_ref().map(|database| database.snapshot()) {
         None | Some(Err(messaging_postgres::Error::NoShard)) => Ok(None),

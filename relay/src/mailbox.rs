@@ -1,9 +1,9 @@
 //! A connection's outgoing queue: the owner adds frames, and the connection's task takes them out.
 //! Spec: §7 "Limits" (bytes buffered for one socket)
 //!
-//! The engine limits its size: it counts every byte added, learns of every byte written through
-//! [`Progress`], and terminates a connection that exceeds its budget. The owner writes small
-//! amounts itself, which is faster than waking the task (decision 0051).
+//! The engine limits the queue's size: it counts every byte added, learns of every byte written
+//! through [`Progress`], and terminates a connection that exceeds its budget. The owner writes
+//! small amounts to the socket itself, which is faster than waking the task (decision 0051).
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -108,8 +108,8 @@ impl Mailbox {
         text
     }
 
-    /// Counts bytes as written. Returns whether to wake the owner, because deliveries may be
-    /// paused: either many bytes were written since it was last woken, or fewer were and the
+    /// Counts bytes as written. Returns whether to wake the owner so that it can resume paused
+    /// deliveries. That takes many bytes since it was last woken, or a smaller number if the
     /// mailbox is now empty.
     pub(crate) fn wrote(&self, bytes: usize) -> bool {
         let mut contents = self.lock();
@@ -135,14 +135,15 @@ impl Mailbox {
     }
 }
 
-/// The bytes written that wake the owner. This is well below the 1 MiB at which paused deliveries
-/// resume. Spec: §7
+/// The owner is woken after this many bytes are written. This is well below the 1 MiB at which
+/// paused deliveries resume. Spec: §7
 const WAKE_BYTES: usize = 256 * 1024;
-/// The bytes written that wake the owner once the mailbox is empty. Deliveries resume at this level
-/// when all sockets together buffer a lot. Less is not worth a wake-up.
+/// Once the mailbox is empty, the owner is woken if this many bytes were written. Deliveries resume
+/// at this level when the total buffered across all sockets is high. Fewer bytes are not worth a
+/// wake-up.
 const WAKE_BYTES_WHEN_EMPTY: usize = 16 * 1024;
-/// The most bytes that the owner writes itself. Writing them takes about as long as waking a
-/// thread.
+/// The most bytes that the owner writes to a socket itself. Writing them takes about as long as
+/// waking a thread.
 const DIRECT_WRITE_BYTES: usize = 16 * 1024;
 /// The capacity, in frames, that an empty mailbox may keep.
 const KEPT: usize = 8;

@@ -100,10 +100,11 @@ pub(crate) fn start(
     }
 }
 
-/// The number of frames at which to commit without waiting for more. Twice as many would save
-/// little.
+/// The number of frames at which to commit without waiting for more. Batching twice as many would
+/// save little.
 const ENOUGH: usize = 128;
-/// The number of frames that indicates a stream. Fewer may be coincidence, and do not predict more.
+/// This many frames in a batch indicate a steady stream. Fewer may be coincidence, and do not
+/// predict more.
 const STREAM: usize = 4;
 /// The longest wait for frames that are being prepared: a few commits on a fast disk.
 const MOST: Duration = Duration::from_millis(2);
@@ -288,8 +289,8 @@ impl Owner {
         }
     }
 
-    /// Repairs the store before a probe: rewrites a database file that was deleted, and empties the
-    /// write-ahead log, which may be filling the disk.
+    /// Repairs the store before the engine tests it with a probe write: rewrites a database file
+    /// that was deleted, and empties the write-ahead log, which may be filling the disk.
     fn repair_store(&mut self) {
         match self.turns.share(self.layout).and_then(|_| self.turns.put_back(self.layout)) {
             Ok(true) => self.log.write(Level::Warn, "store.put_back", &[]),

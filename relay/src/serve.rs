@@ -53,8 +53,8 @@ struct Front {
     sockets: Sockets,
 }
 
-/// One period in which a relay holds the store, or waits for it on standby. A relay on SQLite has
-/// only one term.
+/// A term: one period in which a relay either holds the store or waits for it on standby. A relay
+/// on SQLite has only one term.
 struct Term {
     door: Arc<Door>,
     /// Changes when a person is erased.
@@ -190,7 +190,7 @@ impl Relay {
 }
 
 impl Front {
-    /// Begins a term with this owner, or on standby.
+    /// Begins a term: an active one if an owner thread was started, otherwise one on standby.
     fn term(&self, started: Option<(Started, Arc<Health>)>) -> Term {
         let Self { config, relay_id, log, .. } = self;
         let door = |parts, health| {
@@ -351,8 +351,8 @@ async fn serve_http(
         let is_standby = door.health.is_standby();
         async move {
             let mut reply = reply.await;
-            // A socket stays tied to this term's `Door`, so close it to make a proxy reconnect and
-            // reach the next term.
+            // A socket stays tied to this term's `Door`, so close it on standby. A proxy then
+            // reconnects, and reaches the relay once it is active.
             if is_standby {
                 reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }

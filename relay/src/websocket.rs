@@ -25,7 +25,7 @@ pub(crate) use stream::Stream;
 
 /// The size of one socket read, in bytes.
 const READ: usize = 32 * 1024;
-/// The most socket reads in one attempt to get a message.
+/// The maximum number of socket reads in one attempt to get a message.
 const READS: usize = 8;
 /// The most bytes to read and discard from a peer after sending a close frame.
 const DRAIN: usize = 4 * 1024 * 1024;

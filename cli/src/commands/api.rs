@@ -69,8 +69,8 @@ impl Api {
     }
 }
 
-/// Adds a next step to the error if the method is unknown, or needs a session on the same
-/// connection, which a single call never has.
+/// Adds a suggested next step to the error if the method is unknown, or if it needs a session
+/// registered on the same connection, which this one-call command never has.
 fn advised(fault: Fault, method: &str) -> Fault {
     match (fault.code, Method::parse(method)) {
         (Code::InvalidRequest, None) => {

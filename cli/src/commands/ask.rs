@@ -227,7 +227,8 @@ async fn report(
                     Some(ItemRead::Received { item, message }) => {
                         if message.is_automatic() {
                             put("automatic", json!(true));
-                            // The notice is the first part, and the agent's text the second.
+                            // An automatic reply has the notice as its first part. The agent's own
+                            // text, if there is any, is the second.
                             exit = if message.parts().count() > 1 {
                                 Exit::Done
                             } else {
@@ -271,7 +272,8 @@ async fn report(
                     exit = Exit::Failed;
                     task::show::report(&context.screen, &names, found).text
                 }
-                // The recipient's refusal comes later, as a receipt.
+                // A refusal in the send's own result must come from this device, because the
+                // recipient's refusal arrives later, as a receipt.
                 _ if posted.result.code == Some(Code::Refused) => {
                     note = Some(JUDGED.to_owned());
                     format!("ended: the judge on this device refused the question to {to}\n")

@@ -203,9 +203,10 @@ async fn view(link: &Link<'_>, room: &Room) -> Result<Option<ConversationView>, 
     Ok(views.into_iter().find(|view| view.conversation == *room))
 }
 
-/// Returns a note if unread messages before `lines` are not shown. Nothing may then be marked as
-/// read, because the cursor would skip them. A page requested with `after` starts directly after
-/// that number. Sequence numbers have gaps, because all conversations share them.
+/// Returns a note if there are unread messages before `lines` that are not shown. In that case
+/// nothing may be marked as read, because the read cursor would skip them. A page requested with
+/// `after` starts directly after that sequence number. A gap in the numbers does not prove that
+/// messages were skipped, because all conversations share one sequence.
 fn skipped(
     view: Option<&ConversationView>,
     after: Option<u64>,
@@ -216,7 +217,8 @@ fn skipped(
     if after.is_some_and(|after| after <= up_to) || lines.first()?.seq <= up_to.saturating_add(1) {
         return None;
     }
-    // The unread count does not include messages that arrived after it was taken.
+    // Ignore messages that arrived after the unread count was taken, because the count does not
+    // include them.
     let is_counted = |line: &&ChatLine| {
         line.direction == Direction::In
             && line.seq > up_to

@@ -192,7 +192,8 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
             );
             Check::warn(id, message, "run `messaging daemon restart`.").coded("daemon_mismatch")
         }
-        // Two builds of one version send the same hello, so check the binary too.
+        // Two builds of the same version send the same hello, so also check whether the running
+        // binary was replaced.
         Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {
             let message =
                 format!("process {} is running a binary that has since been replaced", hello.pid);

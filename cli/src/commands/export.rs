@@ -186,7 +186,7 @@ async fn download(
     Ok(())
 }
 
-/// Writes every message, and returns their stored files.
+/// Writes every message to the output files, and returns the stored attachments of each.
 async fn copy(
     link: &Link<'_>,
     mut ask: ExportMail,
@@ -257,7 +257,7 @@ impl Sinks {
     }
 }
 
-/// Returns the peer's person for mail, or the author of a chat message.
+/// Returns the other party's person for mail, or the author for a chat message.
 fn other(entry: &Held) -> &PersonId {
     match entry {
         Held::Mail(mail) => &mail.peer.person,

@@ -82,7 +82,8 @@ async fn elsewhere(link: &Link<'_>, listed: u64) -> Option<String> {
     waiting_note(&counts)
 }
 
-/// Lists the sender's relation, a required reply and the pre-filter's flags.
+/// Returns an item's labels: the sender's place in the tree of workers, whether a reply is
+/// required, and any prompt injection warnings.
 fn labels(item: &InboxItem) -> Option<PeerText> {
     let mut labels: Vec<&str> = item.relation.iter().map(|relation| relation.as_str()).collect();
     labels.extend((item.require_reply == Some(true)).then_some("reply required"));

@@ -1,7 +1,7 @@
 //! `messaging init`.
 //! Spec: §11
 //!
-//! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
+//! This command goes beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
 //!
 //! The command inspects the device, shows what is missing, asks once, and does only that. Each step
 //! is idempotent, so the next run finishes an interrupted one.
@@ -233,7 +233,7 @@ pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Resul
     })
 }
 
-/// Returns the error for a home state that `init` does not change.
+/// Returns the error for a home in a state that `init` refuses to change.
 fn refusal(message: impl Into<String>, next: &'static str) -> Fault {
     Fault::new(Code::InvalidState, message.into()).next(next)
 }

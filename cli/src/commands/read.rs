@@ -208,7 +208,8 @@ pub(in crate::commands) fn received(
     let Some(relation) = item.relation.filter(|_| context.caller().is_agent()) else {
         return head + &body(&context.screen, message);
     };
-    // A worker recognises its parent's instructions by this fence.
+    // A worker recognises its parent's instructions by the attributes of the fence (the tags around
+    // untrusted text).
     let lineage = Lineage { relation: relation.as_str(), key: item.steer_key.as_deref() };
     let from = item.from.address.as_ref().map_or("unknown", |address| address.as_str());
     let kind = match item.kind {
@@ -233,7 +234,7 @@ fn attached(screen: &Screen, message: &A2aObject) -> String {
     if others.is_empty() { others } else { format!("\nAttachments\n{others}") }
 }
 
-/// Names the pre-filter's flags, if there are any.
+/// Lists the names of the prompt injection warnings, if there are any.
 pub(in crate::commands) fn flags(flags: &[Flag]) -> Option<String> {
     (!flags.is_empty()).then(|| prefilter::names(flags))
 }

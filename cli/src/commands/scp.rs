@@ -1,4 +1,5 @@
-//! `messaging scp`: serves the SCP socket, and reports the running servers.
+//! `messaging scp`: serves the socket of the Swarm Communication Protocol (SCP), and reports the
+//! running servers.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -123,7 +123,7 @@ enum Wanted {
 
 const WAIT: Duration = Duration::from_secs(60);
 const NO_RELAY: &str = "queued until the relay is reachable";
-/// The next step after this device's judge has refused a message.
+/// The next step after this device's judge, an optional message check, has refused a message.
 pub(in crate::commands) const JUDGED: &str =
     "Next: change the message, or see `messaging config get judge`.";
 
@@ -439,8 +439,8 @@ pub(in crate::commands) struct Posted<'a> {
     pub(in crate::commands) result: SendResult,
 }
 
-/// Reports the status of chat message `id` to `head`. While the relay is unreachable, the message
-/// is only queued.
+/// Reports the status of chat message `id`. `head` is the recipient as shown in the report. While
+/// the relay is unreachable, the message is only queued.
 async fn line_report(
     context: &Context,
     link: &Link<'_>,
@@ -474,8 +474,9 @@ async fn stranger(link: &Link<'_>, room: &Room) -> Option<String> {
 /// The hint for checking whether mail was sent.
 pub(in crate::commands) const CHECK_SENT: &str = "look for it with `messaging sent`";
 
-/// Rewrites a send failure if the daemon may have completed the call. The next step is to retry
-/// with the same `key` or, without a key, to `check` first.
+/// Rewrites a send failure if the daemon may have completed the call. The suggested next step is to
+/// retry with the same idempotency `key`. Without a key, it is to follow the `check` hint before
+/// retrying.
 pub(in crate::commands) fn if_unknown(fault: Fault, key: Option<&str>, check: &str) -> Fault {
     let first = match fault.code {
         Code::DaemonUnavailable => "run `messaging daemon start`",

@@ -262,7 +262,8 @@ impl Setup {
         server.extend(place.iter().cloned());
         server.push("--compact".to_owned());
         server.extend(self.workers.then(|| "--workers".to_owned()));
-        // OpenCode's plugin asks by itself, before it calls the server.
+        // `--ask-files` is not needed for OpenCode, whose plugin asks for approval itself before it
+        // calls the server.
         let asks_first = self.harness.row().wake == Some(Wake::Plugin);
         server.extend(self.allow_files.then(|| "--allow-files".to_owned()));
         server.extend(
@@ -349,7 +350,8 @@ pub(super) fn on_path(context: &Context, name: &str) -> Option<PathBuf> {
 /// Returns a program's path. Prefers the first match on PATH, which survives a package upgrade,
 /// over the one beside this program.
 fn found(context: &Context, name: &str) -> Result<String, Fault> {
-    // Harnesses cannot start the batch files that npm puts on PATH on Windows.
+    // Look for the executable's exact file name, because harnesses cannot start the batch files
+    // that npm puts on PATH on Windows.
     let file = messaging_runtime::program::file_name(name);
     let beside =
         || Some(messaging_runtime::program::lasting_path(None, name).ok()?.with_file_name(&file));

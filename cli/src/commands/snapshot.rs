@@ -43,7 +43,7 @@ pub(crate) struct Snapshot {
     release: bool,
 }
 
-/// The reminder that a copy of `identity.json` may be only a pointer.
+/// The reminder that `identity.json` may only point to keys in the macOS keychain.
 const KEYCHAIN: &str = if cfg!(target_os = "macos") {
     "If the keys are in a keychain, identity.json only points to them: back up the keychain too.\n"
 } else {
@@ -178,8 +178,8 @@ impl Staged {
 
 impl Drop for Staged {
     fn drop(&mut self) {
-        // After `keep`, this path no longer exists. Ignore errors: otherwise the backup was already
-        // reported as failed.
+        // After `keep`, this path no longer exists. In any other case the backup was already
+        // reported as failed, so errors can be ignored.
         let _ = fs::remove_dir_all(&self.path);
     }
 }

@@ -97,7 +97,8 @@ fn presets() -> impl TypedValueParser<Value = Preset> {
 impl Spawn {
     pub(super) async fn run(mut self, context: &Context) -> Result<Report, Fault> {
         let is_harness = self.harness.is_some() || self.resume.is_some();
-        // `--group` consumes all following arguments, including the prompt.
+        // `--group` consumes all following arguments, including the prompt, so take the prompt back
+        // from its last value.
         if is_harness && self.prompt.is_none() && self.groups.len() > 1 {
             self.prompt = self.groups.pop();
         }
@@ -138,8 +139,8 @@ impl Spawn {
             let next = format!("Next: `messaging workers wait {}` prints its result.", worker.name);
             return Ok(Report::of(&OneWorker { worker }, text + "\n").noting(next));
         }
-        // A repeated key can return a worker that has ended, whose name may now belong to another
-        // worker.
+        // A repeated idempotency key can return a worker that has ended. Do not wait for it by
+        // name, because the name may now belong to another worker.
         let waited = match worker.result {
             Some(_) => WaitedWorkers { workers: vec![worker.clone()], done: true },
             None => caller.wait(vec![worker.name.clone()], false).await?,
@@ -167,7 +168,8 @@ impl Spawn {
         let cwd = self.cwd.unwrap_or_else(|| ".".into());
         let base = match (self.resume, self.harness, prompt) {
             (Some(name), _, Some(prompt)) => {
-                // With a key, the call that started the running worker may be repeated.
+                // With an idempotency key, the worker may already be running, because this may be a
+                // repeat of the call that started it.
                 let may_run = key.is_some() && self.name.is_none();
                 resumed(caller.get(name).await?, may_run, parent, prompt, self.command)?
             }

@@ -138,7 +138,8 @@ impl Overview {
         self.status.unchecked.is_some()
     }
 
-    /// Whether the settings name a team's relay, and the database has no team.
+    /// Whether the settings name a team's relay but the database has no team, which means that the
+    /// database was lost.
     pub(in crate::commands) fn lacks_database(&self) -> bool {
         self.status.realm.kind == RealmKind::None && self.status.relay.url.is_some()
     }

@@ -195,7 +195,8 @@ pub(crate) enum Tau {
 }
 
 impl Tau {
-    /// Runs the hub or the spine until it exits. Returns `None` for any other command.
+    /// Runs the hub (the local tau process) or the spine (the public mailbox server) until it
+    /// exits. Returns `None` for any other command.
     pub(crate) fn serve(&self, context: &Context) -> Option<Result<ExitCode, Fault>> {
         match self {
             Self::Hub => Some(servers::hub(context)),
@@ -226,7 +227,7 @@ impl Tau {
     }
 }
 
-/// Opens the home's tau, if it has one.
+/// Opens the home's tau keys and settings, if it has any.
 ///
 /// Errors: `forbidden` for the home of a supervising host.
 fn find(context: &Context) -> Result<Option<Node>, Fault> {
@@ -244,7 +245,7 @@ fn find(context: &Context) -> Result<Option<Node>, Fault> {
     Ok(node)
 }
 
-/// Opens the home's tau. Errors: `no_identity` before `init`.
+/// Opens the home's tau keys and settings. Errors: `no_identity` before `tau init`.
 fn open(context: &Context) -> Result<Node, Fault> {
     Ok(find(context)?.ok_or_else(Node::not_set_up)?)
 }

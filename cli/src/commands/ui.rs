@@ -32,7 +32,8 @@ pub(crate) struct Ui {}
 impl Ui {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         require_terminal(context)?;
-        // A missing daemon gets the usual error at the start. Later the interface waits for it.
+        // At startup, a missing daemon causes the usual error. If the daemon stops later, the
+        // interface waits for it.
         context.connect().await?;
         open(context).await
     }

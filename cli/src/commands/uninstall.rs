@@ -122,7 +122,8 @@ impl Uninstall {
         if purges {
             text += &keychain_note(&home).unwrap_or_default();
             purge(&home)?;
-            // All homes share this record, so delete it only with the default home.
+            // All homes share the record of host processes, so delete it only when the default home
+            // is deleted.
             if home == places(context)?.user.join(".messaging") {
                 messaging_harness::caller::forget_hosts();
             }
@@ -176,7 +177,8 @@ async fn workers(context: &Context) -> Vec<Worker> {
     list.await.map(|listed| listed.workers).unwrap_or_default()
 }
 
-/// Stops every worker, and waits until its keeper has committed its work.
+/// Stops every worker, and waits until each worker's keeper (the process that supervises it) has
+/// committed the worker's changes.
 async fn stop_workers(context: &Context) -> Result<(), Fault> {
     let link = context.connect().await?;
     let key = Mailbox::of(context, None)?.open(&link).await?;
@@ -195,7 +197,8 @@ async fn stop_workers(context: &Context) -> Result<(), Fault> {
     })
 }
 
-/// Lists the worktrees with unmerged work: of these workers, and of the repository here.
+/// Lists the worktrees that have unmerged work, among those of these workers and those of the
+/// repository in the current folder.
 fn unmerged(workers: &[Worker]) -> Vec<PathBuf> {
     let here = messaging_runtime::files::real(".").unwrap_or_default();
     let known =

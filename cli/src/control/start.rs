@@ -82,7 +82,7 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
 
 /// Whether the home's daemon answers.
 ///
-/// Errors: as [`start`], for a daemon that it would not start or use.
+/// Errors: as [`start`], if that function would refuse to start or use this home's daemon.
 pub(crate) async fn is_running(context: &Context) -> Result<bool, Fault> {
     Ok(answering(&own_place(context)?).await?.is_some())
 }

@@ -34,8 +34,8 @@ pub(crate) enum Stopped {
 /// Stops the daemon of the home and waits until its process is gone.
 ///
 /// A daemon of this version gets a stop request. A daemon of another version, or one that does not
-/// respond, gets SIGTERM, but only while the lock file names the pid from its hello. A pid that
-/// only a file names is never signalled.
+/// respond, gets SIGTERM, but only while the lock file contains the pid from the daemon's hello. A
+/// pid that is known only from a file is never signalled.
 ///
 /// Errors: `forbidden` in an agent's shell.
 pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
@@ -115,7 +115,7 @@ fn terminate_unanswered(
         return Err(error.into());
     }
     match locked_pid(run) {
-        // The lock is removed last, so the daemon stopped during the request.
+        // The daemon removes its lock file last, so it must have stopped during the request.
         None if at_start.is_some() || !is_alive(pid) => Ok(()),
         now if at_start.is_none_or(|named| named == pid)
             && now.is_none_or(|named| named == pid) =>

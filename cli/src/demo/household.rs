@@ -195,7 +195,7 @@ fn command(name: &str) -> Result<Command, Fault> {
         Fault::local("cannot find the path of this program", "run this program by its full path.")
     })?;
     let mut command = program::named(&program, name);
-    // The demo acts as people, so its daemons must not detect that an agent runs it.
+    // The demo plays the role of people, so its daemons must not detect that an agent runs it.
     command.env_remove("HOME");
     // Do not inherit the settings of the person's own daemon and relay.
     for (variable, _) in std::env::vars_os() {

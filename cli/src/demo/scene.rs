@@ -82,7 +82,8 @@ impl Scene {
     /// Reacts to the person until the future is dropped.
     pub(super) async fn play(self) {
         let alice = self.alice.0.clone();
-        // The worker has no process, so its keeper only has to report the stop.
+        // The demo's worker has no process, so its keeper (supervisor) only has to report that it
+        // stopped.
         let keep = async {
             let keeper = Side(alice.0.with_timeout(Duration::from_secs(86_400)));
             keeper.call("worker.watch", json!({"keeperKey": key("keeper")})).await?;

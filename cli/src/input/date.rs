@@ -1,4 +1,5 @@
-//! The one syntax for dates and times. A value without an offset is in the local time zone, in which `chat` shows times.
+//! The syntax for dates and times, shared by all commands. A value without an offset is in the
+//! local time zone, which `chat` also uses to show times.
 //! Spec: §11
 
 use jiff::Timestamp;

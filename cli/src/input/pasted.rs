@@ -20,7 +20,8 @@ const KINDS: [(&str, &str, &str); 4] = [
     (LinkRequest::PREFIX, "device link", "approve"),
 ];
 
-/// The maximum input searched for a ticket, with room for an email around it.
+/// The maximum number of input bytes searched for a ticket. It leaves room for an email around the
+/// ticket.
 const MOST_BYTES: usize = 16 * TICKET_CHARS;
 
 /// Pasted input. It may contain a secret, so it has no `Debug`.
@@ -49,7 +50,8 @@ impl Pasted {
         self.0.trim_ascii().is_empty()
     }
 
-    /// Extracts the `T` as one line. Errors: usage, naming the cause but none of the input.
+    /// Extracts the `T` as one line. Errors: a usage error that names the cause but quotes none of
+    /// the input.
     fn line<T: TextForm>(&self) -> Result<String, Fault> {
         let prefix = T::PREFIX;
         let name = name_of::<T>();

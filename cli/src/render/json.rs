@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use messaging_core::peer_text::is_hidden;
 use serde_json::Value;
 
-/// Serializes a document, indented or on one line, without a trailing line feed. Hidden code points
-/// are written as `\u` escapes.
+/// Serializes a document, indented or on one line, without a trailing line feed. Invisible code
+/// points are written as `\u` escapes.
 pub(crate) fn json(value: &Value, indent: bool) -> String {
     let text = if indent { format!("{value:#}") } else { value.to_string() };
     if text.chars().all(|c| c == '\n' || !is_hidden(c)) {

@@ -2,8 +2,8 @@
 //!
 //! Spec: §11
 //!
-//! Backups go to the home's private folder `setup`, because such files may contain keys. If a file
-//! is unchanged since setup wrote it, removing the settings restores its original bytes.
+//! Backups go to the home's private folder `setup`, because settings files may contain keys. If a
+//! file is unchanged since setup wrote it, removing the settings restores its original bytes.
 
 use std::fs;
 use std::io::{ErrorKind, Read as _, Write as _};

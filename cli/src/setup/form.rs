@@ -156,7 +156,8 @@ impl Edit for Form {
             },
             Self::Hooks | Self::UngroupedHooks => hooks::set(text, harness, None),
             Self::Claude => {
-                // Approvals are removed with the server, hand-written ones too.
+                // Remove the tool approvals together with the server, including those written by
+                // hand.
                 let mut all = options::rules(options::CLAUDE).collect();
                 options::claude_allow(&hooks::set(text, harness, None)?, None, &mut all)
             }

@@ -69,8 +69,8 @@ fn gemini_policy(want: &Want) -> Option<String> {
     (!rules.is_empty()).then(|| format!("{MARK} gemini`.\n{}", rules.join("\n")))
 }
 
-/// Returns the policy rule that allows the waiter. A policy file is used because a command in
-/// `tools.allowed` makes Gemini CLI deny every other command.
+/// Returns the policy rule that allows the waiter (the command that waits for mail). A policy file
+/// is used because a command in `tools.allowed` makes Gemini CLI deny every other command.
 fn waiter_rule(waiter: &str) -> String {
     // The pattern is matched against the command as a JSON string. Its closing quote makes the match exact.
     let mut pattern = String::new();
@@ -93,7 +93,7 @@ fn waiter_rule(waiter: &str) -> String {
 }
 
 /// The option named in the first line of Codex's rule. It is missing if an older version wrote the
-/// rule without being asked.
+/// rule without the person asking for it.
 pub(super) const ALLOW_SHELL: &str = "--allow-shell";
 const MARK: &str = "# Written by `messaging setup";
 /// The plugin's source. Its first line identifies the plugin in every version, so that line must

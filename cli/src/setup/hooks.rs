@@ -26,12 +26,14 @@ pub(super) struct Found {
     pub(super) entry: Value,
 }
 
-/// Returns the file with exactly the wanted hooks of ours, or with none of ours for `None`.
+/// Returns the file with our hooks replaced by exactly the wanted ones. With `None`, all our hooks
+/// are removed.
 pub(super) fn set(text: &str, harness: Harness, want: Option<&Want>) -> Result<String, Refused> {
     set_as(text, harness, want, true)
 }
 
-/// Writes the wanted hooks into a file that has a `version`, and lists hooks without groups.
+/// Writes the wanted hooks into a file whose format has a `version` field and does not group its
+/// hooks.
 pub(super) fn set_ungrouped(text: &str, harness: Harness, want: &Want) -> Result<String, Refused> {
     let text = match edit::get(text, &["version"])? {
         None if want.hook.is_some() => &edit::set(text, &["version"], &json!(1))?,
@@ -62,7 +64,7 @@ fn set_as(
                 None => stale.push(found),
             }
         }
-        // From the end, so that the other positions stay valid.
+        // Remove from the end, so that the other positions stay valid.
         for found in stale.iter().rev() {
             let group = found.group.to_string();
             let inner = ["hooks", event.name, &group, "hooks"];
@@ -126,7 +128,7 @@ fn entries(harness: Harness, event: &HookEvent, want: &Want, grouped: bool) -> V
     let waiter = want.waiter_command().filter(|_| event.waits).map(|command| {
         json!({
             "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
-            // Without these, the window and the model would see a hook error.
+            // Without these fields, the user and the model would see the wake-up as a hook error.
             "rewakeSummary": "New message", "rewakeMessage": "New message.",
         })
     });
@@ -137,5 +139,5 @@ fn entries(harness: Harness, event: &HookEvent, want: &Want, grouped: bool) -> V
 const KEPT: [&str; 3] = ["command", "name", "rewakeSummary"];
 /// The suffix of a stop hook's command.
 const WAIT_WORKERS: &str = " --wait-workers 600";
-/// The timeout for a waiter in Claude Code, in seconds.
+/// The timeout in Claude Code for the command that waits for mail, in seconds.
 const WEEK: u32 = 604_800;

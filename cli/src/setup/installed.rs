@@ -78,7 +78,8 @@ impl Installed {
         installed.lacks_wake_setting =
             installed.wakes && (installed.lacks_wake_setting || lacks_policy);
         let has = |flag: &str| installed.server.iter().any(|word| word == flag);
-        // The plugin's server has no arguments here, and is never approved by us.
+        // If Claude Code's plugin provides the server, `installed.server` is empty. Setup never
+        // approves that server's tools.
         installed.is_unsafe |= is_approved
             && !installed.server.is_empty()
             && !has("--ask-files")

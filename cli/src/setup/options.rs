@@ -42,8 +42,9 @@ pub(super) fn claude_allow(
     list_tools(text, &["permissions", "allow"], CLAUDE, want, added)
 }
 
-/// Approves our tools in a project's settings, because Gemini CLI ignores its policies. Removes the `trust` of older
-/// versions, under which no hook can make Gemini CLI ask.
+/// Approves our tools in a project's settings file, because Gemini CLI ignores a project's policy
+/// files. Also removes the `trust` setting that older versions wrote, because with it no hook can
+/// make Gemini CLI ask for permission.
 pub(super) fn gemini_allow(text: &str, want: &Want, added: &mut Added) -> Result<String, Refused> {
     let text = switch(text, GEMINI_TRUST, &json!(true), false, added)?;
     gemini_tools(&text, Some(want).filter(|want| want.is_project), added)
@@ -88,7 +89,7 @@ fn list_tools(
     Ok(text)
 }
 
-/// Makes the end of a background command start a turn in Gemini CLI, or undoes that.
+/// Configures Gemini CLI to start a turn when a background command ends, or undoes that setting.
 pub(super) fn gemini_wake(text: &str, on: bool, added: &mut Added) -> Result<String, Refused> {
     let mut text = text.to_owned();
     for (path, value) in gemini_wake_settings() {

@@ -10,7 +10,6 @@ use messaging_harness::shell::Shell;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-
 struct Machine {
     folder: TempDir,
     places: Places,

@@ -161,7 +161,8 @@ pub(crate) fn remove(text: &str) -> Result<String, Refused> {
     Ok(print(&doc, text))
 }
 
-/// Removes the entries by which Codex trusts these hooks, and the feature if setup added it and no other hook is trusted.
+/// Removes the entries in which Codex records its trust in these hooks. Also removes the hooks
+/// feature flag, if setup added it and no other hook is trusted.
 pub(super) fn remove_hooks(text: &str, keys: &[String], added: &Added) -> String {
     let Ok(mut doc) = read(text) else { return text.to_owned() };
     if let Some(hooks) = doc.get_mut("hooks").and_then(Item::as_table_like_mut) {
@@ -197,7 +198,8 @@ fn parse(text: &str) -> Result<DocumentMut, Refused> {
     })
 }
 
-/// Parses a file that is to be edited. Refuses it if printing alone would change more than line endings.
+/// Parses a file that is to be edited. Refuses the file if printing it back unedited would change
+/// more than its line endings.
 fn read(text: &str) -> Result<DocumentMut, Refused> {
     let doc = parse(text)?;
     if print(&doc, text).lines().eq(text.lines()) { Ok(doc) } else { Err(Refused::Unfaithful) }

@@ -139,7 +139,8 @@ fn snake_case(name: &str) -> String {
     snake
 }
 
-/// Whether the longest rule of Gemini CLI's `trustedFolders.json` that covers a folder trusts it.
+/// Whether Gemini CLI trusts a folder. Of the rules in `trustedFolders.json` that cover the folder,
+/// the one with the longest path decides.
 fn gemini_trusts(rules: &Value, folder: &Path) -> bool {
     let folder = real(folder);
     let covering = rules.as_object().into_iter().flatten().filter(|(path, level)| {

@@ -8,8 +8,8 @@
 //!
 //! A client only asks for proof that a new head extends the one that it has. An auditor also reads
 //! every epoch, so it knows the log's root at every size, and can check any head that the directory
-//! signed for anyone else. Of each epoch's map it knows the persons that it follows. If no one else
-//! changed, it recomputes the map's root from them.
+//! signed for anyone else. From each epoch's Merkle map it reads only the persons that it follows.
+//! If no one else changed, it can recompute the map's root from them.
 
 mod head;
 mod persons;
@@ -38,7 +38,7 @@ pub enum Ask {
         /// Also request this epoch.
         epoch: Option<u64>,
     },
-    /// The values that a tree head commits for persons: `dir.heads`.
+    /// The map values that a tree head commits to for persons: `dir.heads`.
     Persons {
         /// The persons.
         persons: Vec<HostedPerson>,
@@ -92,7 +92,7 @@ pub struct Tally {
     pub looks: u64,
     /// Epochs read.
     pub epochs: u64,
-    /// Epochs whose new map root follows from the followed persons alone.
+    /// Epochs whose new map root could be recomputed from the followed persons alone.
     pub derived: u64,
     /// Epochs in which other persons changed too.
     pub others: u64,
@@ -199,8 +199,8 @@ impl Auditor {
             (Stage::Head, Answer::Refused(Code::InvalidRequest))
                 if self.history.latest().is_some() =>
             {
-                // This is the answer of a directory restored from an old backup. Its own head will
-                // show whether that is so.
+                // A directory restored from an old backup answers this way. Ask for its latest head
+                // without a proof to find out.
                 self.stage = Stage::Bare;
                 Ok(())
             }

@@ -20,7 +20,8 @@ pub struct Comparison {
 
 /// Checks every tree head of each file against the other file.
 ///
-/// Cost: one path a head. Errors: `invalid_request` for files of two directories.
+/// Cost: one Merkle path per head. Errors: `invalid_request` if the files are about different
+/// directories.
 pub fn compare(ours: &History, theirs: &History, now: Ms) -> Result<Comparison, Failure> {
     if ours.signers().realm() != theirs.signers().realm() {
         return Err(Failure::invalid("realm"));

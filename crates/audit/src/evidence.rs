@@ -3,9 +3,9 @@
 //!
 //! A directory signs only its tree heads, and every head commits to its whole history. So two
 //! heads, or a head and the data that it commits to, can contradict each other. Such evidence is
-//! [`Weight::Proven`], regardless of who made the file. No signature can show that something was
-//! *served*, or served late. Such evidence is [`Weight::Reported`] and only as credible as its
-//! author, although its verifiable parts are still checked.
+//! [`Weight::Proven`], regardless of who made the file. But no signature can show that something
+//! was *served*, or served late. Evidence of that is [`Weight::Reported`] and only as credible as
+//! its author, although its verifiable parts are still checked.
 
 mod check;
 mod shape;
@@ -57,7 +57,7 @@ pub struct Placed {
     pub epoch: EpochProof,
 }
 
-/// The value that a tree head commits for a person.
+/// The map value that a tree head commits to for a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed {
     /// The tree head.
@@ -73,7 +73,7 @@ pub struct Committed {
 pub enum Served {
     /// Their log and statements.
     View(Box<PersonView>),
-    /// Their head alone.
+    /// Only their committed map value and its proof.
     Head(Box<PersonHead>),
 }
 
@@ -125,7 +125,7 @@ pub enum Lie {
         /// The statement that the later head commits to.
         served: Box<KeysStatement>,
     },
-    /// The same epoch key was rotated twice.
+    /// There are two conflicting rotations of the same epoch key.
     Rotation {
         /// One rotation.
         one: KeyRotation,
@@ -147,7 +147,7 @@ pub enum Lie {
     Withheld {
         /// The entry, which its device signed.
         entry: Box<LogEntry>,
-        /// The value that the later head commits for the entry's person.
+        /// The map value that the later head commits to for the entry's person.
         committed: Box<Committed>,
     },
     /// An old head was served as the latest one.
@@ -184,7 +184,8 @@ impl Evidence {
     /// Creates evidence of a lie by the directory with these keys.
     #[must_use]
     pub fn new(pin: &Pin, signers: &Signers, found_at: Ms, lie: Lie) -> Self {
-        // If a key was rotated twice, only the keys up to that point are undisputed.
+        // If there are two conflicting rotations of the same key, only the keys up to that point
+        // are undisputed.
         let disputed = |known: &KeyRotation| matches!(&lie, Lie::Rotation { one, other } if one == known || other == known);
         let rotations = signers.rotations().iter().take_while(|known| !disputed(known));
         Self { realm: pin.clone(), rotations: rotations.cloned().collect(), found_at, lie }

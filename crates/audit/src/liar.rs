@@ -5,7 +5,7 @@
 //! The directory is the core's honest test double, cloned to fork its history and modified to
 //! misbehave. All of its signatures are valid. [`LIES`] is also the source of the page
 //! `docs/security/directory.md`: a test runs each lie, verifies the evidence as a third party
-//! would, and compares the page.
+//! would, and compares the results with that page.
 
 mod client;
 mod stories;

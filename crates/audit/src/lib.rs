@@ -14,8 +14,8 @@
 //!
 //! [`Auditor`] has the logic, and uses no socket, file or clock. [`History`] is what it has seen,
 //! as a file of lines that can be given to another auditor; [`compare`] finds where the directory
-//! showed the two different histories. [`Evidence`] is self-contained: anyone with the file can
-//! verify it offline, using only the realm's pinned key. [`main`] is the command-line program.
+//! showed two auditors different histories. [`Evidence`] is self-contained: anyone with the file
+//! can verify it offline, using only the realm's pinned key. [`main`] is the command-line program.
 #![forbid(unsafe_code)]
 
 mod auditor;

@@ -6,12 +6,12 @@ use messaging_core::directory::{KeyRotation, TreeHead, directory_realm_id};
 use messaging_core::ids::{Hash, MachineId, RelayUrl};
 use serde::{Deserialize, Serialize};
 
-/// The realm settings that a home or an auditor pins. Everything else is verified by signatures.
+/// The realm settings that a client or an auditor pins. Everything else is verified by signatures.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pin {
     /// The relay's connect URL.
     pub url: RelayUrl,
-    /// The issuer, as its tokens write it.
+    /// The account service, exactly as its tokens name it as their issuer.
     pub issuer: String,
     /// The first key that signed the realm's tree heads.
     pub key: MachineId,
@@ -26,7 +26,7 @@ impl Pin {
     }
 }
 
-/// The keys that signed the realm's tree heads, each from a size on.
+/// The keys that signed the realm's tree heads, each with the tree size from which it applies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Signers {
     realm: Hash,

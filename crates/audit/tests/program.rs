@@ -183,7 +183,7 @@ async fn a_directory_is_followed_until_it_lies_and_a_stranger_can_check_it() {
     assert_eq!(status, 4, "{said}");
     assert!(said.contains("old tree head"), "{said}");
 
-    // A newly created file has no period in common with any other.
+    // A newly created audit file covers no period in common with any other file.
     let seen = std::fs::read_to_string(folder.join("audit.jsonl")).unwrap();
     let begun = format!("{}\n", seen.lines().next().unwrap());
     std::fs::write(folder.join("begun.jsonl"), begun).unwrap();

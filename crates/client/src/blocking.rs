@@ -35,8 +35,8 @@ pub struct Blocking {
 }
 
 impl Blocking {
-    /// Connects to a trusted socket of a daemon of this version. `until` is also the deadline for
-    /// every call.
+    /// Connects to a daemon of this version, after checking that its socket can be trusted. `until`
+    /// is also the deadline for every call.
     ///
     /// Errors: `daemon_unavailable`, `daemon_mismatch`, `forbidden`; see [`Place::check`].
     pub fn connect(place: &Place, socket: Socket, until: Instant) -> Result<Self, ClientError> {

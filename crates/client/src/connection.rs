@@ -78,15 +78,15 @@ pub async fn hello(place: &Place, socket: Socket) -> Result<Hello, ClientError> 
 }
 
 impl Client {
-    /// Connects to a trusted socket of a daemon of this version. Nothing is sent until the daemon's
-    /// hello is read.
+    /// Connects to a daemon of this version, after checking that its socket can be trusted. Nothing
+    /// is sent until the daemon's hello is read.
     ///
     /// Errors: `daemon_unavailable`, `daemon_mismatch`, `forbidden`; see [`Place::check`].
     pub async fn connect(place: &Place, socket: Socket) -> Result<(Self, Events), ClientError> {
         Self::connect_within(place, socket, HELLO_TIMEOUT).await
     }
 
-    /// Connects like `connect`, but waits for the hello for at most `patience`, capped at 3 s.
+    /// Connects like `connect`, but `patience` sets how long to wait for the hello, capped at 3 s.
     ///
     /// Errors: as [`Client::connect`].
     pub async fn connect_within(

@@ -49,7 +49,7 @@ impl ClientError {
         error.reason()
     }
 
-    /// Returns the time after which a rate limit allows the call, in ms.
+    /// Returns how long to wait before a rate-limited call is allowed, in ms.
     #[must_use]
     pub fn retry_after_ms(&self) -> Option<u64> {
         let Self::Refused(error) = self else { return None };
@@ -68,7 +68,8 @@ impl ClientError {
         }
     }
 
-    /// Turns an older daemon's refusal of a method that it lacks into a mismatch, whose remedy is a restart.
+    /// If an older daemon refused a call because it lacks the method, turns the refusal into a
+    /// version mismatch, which restarting the daemon fixes.
     pub(crate) fn or_mismatch(self, hello: &Hello, method: Method) -> Self {
         match &self {
             Self::Refused(error) => hello.lacks(method, error).map_or(self, Self::Mismatch),

@@ -46,7 +46,7 @@ pub enum Source {
 /// The progress of a transfer.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress<'a> {
-    /// The file's name, which may be a peer's text.
+    /// The file's name, which may be untrusted text from a peer.
     pub name: &'a str,
     /// The bytes transferred so far.
     pub bytes: u64,
@@ -221,7 +221,8 @@ fn put(
         reader.read_exact(piece).map_err(|why| {
             if why.kind() == io::ErrorKind::UnexpectedEof { changed() } else { unreadable(why) }
         })?;
-        // Check before the last piece, because the daemon discards an incomplete file.
+        // Check for changes before sending the last piece: until then the file is incomplete, so
+        // the daemon will discard it.
         if is_last && version()? != before {
             return Err(changed());
         }

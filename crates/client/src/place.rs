@@ -14,9 +14,9 @@ const ABSENT: &str = "no daemon is running";
 /// One of the daemon's two sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Socket {
-    /// The socket for the agent tier.
+    /// The socket that serves only the methods that agents may call.
     Agent,
-    /// The socket for all tiers.
+    /// The socket that serves all methods.
     Admin,
 }
 
@@ -80,7 +80,7 @@ impl Place {
 
     /// Checks that a socket is safe to connect to, and returns its path. The folders must be real
     /// directories that others cannot write, and the path must be a socket. All must be owned by
-    /// this user or the daemon's.
+    /// this user or the daemon's user.
     ///
     /// Errors: `daemon_unavailable` if a folder or the socket is missing, `forbidden` if one is not
     /// private, `invalid_request` if the path is invalid for a socket.
@@ -117,7 +117,8 @@ impl Place {
                 "the socket folder is owned or writable by another user",
             ));
         }
-        // Windows denies access to the pipe's pointer file while a stopping daemon removes it.
+        // On Windows a file points to the daemon's named pipe. Access to that file is denied while
+        // a stopping daemon removes it.
         let found = lstat(&path, ClientError::Unavailable(ABSENT)).map_err(|error| {
             if access::HAS_MODES { error } else { ClientError::Unavailable(ABSENT) }
         })?;

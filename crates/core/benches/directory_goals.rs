@@ -76,7 +76,7 @@ fn hashed(count: usize) {
     black_box(chain(black_box(count)));
 }
 
-/// P13: compares the epoch log with a third-party crate.
+/// Compares the epoch log with a third-party crate.
 fn log() {
     const SIZE: u64 = 100_000;
     let data = |number: u64| number.to_be_bytes();
@@ -150,7 +150,7 @@ fn changes(count: u32, byte: u8) -> Vec<(MapKey, NodeHash)> {
     (0..count).map(|number| (key(number), [byte; 32])).collect()
 }
 
-/// P10 to P12: the map.
+/// Measures the map against its performance goals.
 fn map() {
     let persons = persons();
     let everybody = changes(persons, 7);

@@ -120,7 +120,7 @@ pub struct TaskStatus {
     /// The executor's status message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<Message>,
-    /// When the state began.
+    /// The time at which the task entered this state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<Timestamp>,
 }

@@ -15,7 +15,7 @@ pub enum Outcome {
     /// No answer will come: the question was refused, its task ended without a result, or every
     /// recipient is gone.
     Ended,
-    /// The question is waiting for approval by the recipient's person.
+    /// The question is waiting for approval by the person who owns the recipient agent.
     Held,
     /// No outcome yet.
     Pending,
@@ -39,7 +39,8 @@ impl Outcome {
         match seen.stage {
             Stage::Expired => return Self::Expired,
             Stage::Rejected => return Self::Ended,
-            // A task's outcome depends on its state; a reply by mail does not change it.
+            // For a task, only the task's state decides the outcome; an ordinary reply message does
+            // not change it.
             Stage::Replied if seen.task.is_none() => return Self::Reply,
             _ => {}
         }

@@ -1,7 +1,8 @@
 //! Exponential backoff: a wait that doubles after each failure, up to a limit.
 //! Spec: §2
 
-/// The first and the longest wait between attempts. The caller keeps the count or the last wait, and adds any jitter.
+/// A backoff policy: the first and the longest wait between attempts. The caller tracks the number
+/// of failures or the previous wait, and adds any jitter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backoff {
     first_ms: u64,
@@ -27,13 +28,15 @@ impl Backoff {
         self.max_ms
     }
 
-    /// Returns the wait that follows one of `previous_ms`. After 0, that is the first wait.
+    /// Returns the next wait, given that the previous one was `previous_ms`. If that is 0, returns
+    /// the first wait.
     #[must_use]
     pub fn after(self, previous_ms: u64) -> u64 {
         previous_ms.saturating_mul(2).max(self.first_ms).min(self.max_ms)
     }
 
-    /// Returns the wait after a failure that follows `earlier_failures` others.
+    /// Returns the wait after a failure, given the number of failures before it
+    /// (`earlier_failures`).
     #[must_use]
     pub fn nth(self, earlier_failures: u32) -> u64 {
         self.first_ms.saturating_mul(2_u64.saturating_pow(earlier_failures)).min(self.max_ms)

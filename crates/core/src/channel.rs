@@ -57,8 +57,8 @@ pub struct Facts<'a> {
     pub count: usize,
     /// Whether a stored channel already uses this local name.
     pub taken: &'a dyn Fn(&ChannelName) -> bool,
-    /// Whether a person can be a member. A roster realm requires a current device; a directory
-    /// realm requires a hosted id.
+    /// Whether a person can be a member. In a roster realm the person must have a current device;
+    /// in a directory realm the id must be that of a person hosted by the directory.
     pub admissible: &'a dyn Fn(&PersonId) -> bool,
 }
 
@@ -76,7 +76,7 @@ pub enum Verdict {
     Invited {
         /// The channel afterwards.
         record: ChannelRecord,
-        /// The new members. Empty if two members invited the same persons.
+        /// The new members. Empty if another member had already invited the same persons.
         added: Vec<PersonId>,
     },
     /// The sender left.
@@ -97,8 +97,8 @@ pub enum Verdict {
     Post,
 }
 
-/// How long a channel is remembered after leaving it, in ms, so that an in-flight `create` does not
-/// restore it.
+/// How long a device remembers a channel that its person has left, in ms, so that an in-flight
+/// `create` does not restore the channel.
 pub const FORGET_MS: u64 = crate::limits::TTL_MS + crate::limits::CLOCK_SKEW_MS;
 
 /// Validates an incoming operation. The first rule that fails determines the error code.

@@ -3,10 +3,11 @@
 //! Spec: §6.9
 //!
 //! A [`ConsentGrant`] records permissions and is signed by one of the person's devices; a
-//! [`VerifiedGrant`] has had its signature checked. [`prefer`] picks between two copies, and
-//! [`resign`] re-signs the part of a removed device's grant that may be kept. A [`ContactCard`]
-//! informs the other person of what they may send. [`EffectivePolicy`] is the policy that applies
-//! to a sender, and [`decide`] applies it to one envelope: deliver, hold or refuse.
+//! [`VerifiedGrant`] has had its signature checked. [`prefer`] picks between two copies of a grant.
+//! When the signing device is removed, [`resign`] re-signs the part of the grant that may be kept.
+//! A [`ContactCard`] informs the other person of what they may send. [`EffectivePolicy`] is the
+//! policy that applies to a sender, and [`decide`] applies it to one envelope: deliver, hold or
+//! refuse.
 
 mod card;
 mod decide;

@@ -2,8 +2,8 @@
 //! message.
 //! Spec: §5 "Meaning", §6.8, §6.9
 //!
-//! Channel changes and syncs allow unknown fields. Requests and cards reject them, so that they
-//! cannot carry extra data.
+//! Channel changes and syncs allow unknown fields. Message requests and contact cards reject them,
+//! so that they cannot carry extra data.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,7 +32,7 @@ pub enum Conv {
         /// What is synced.
         what: Sync,
     },
-    /// A message request.
+    /// A request for permission to send messages.
     #[schemars(extend("additionalProperties" = false))]
     Request {},
     /// A contact card, or a request for one.

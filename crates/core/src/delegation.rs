@@ -65,7 +65,7 @@ pub type Chain = List<DelegationGrant, 1, DELEGATION_DEPTH>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DelegationSummary {
-    /// The root first, the executor last.
+    /// The sessions in the chain, from the original requester to the executor.
     pub addresses: Vec<SessionAddress>,
     /// The number of grants.
     pub depth: u8,
@@ -115,7 +115,7 @@ pub struct Provenance {
     /// The agent that wrote it; absent when the person did.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<SessionName>,
-    /// The agent's qualified address, or the person alone.
+    /// The agent's qualified address, or just the person's id if no agent wrote the message.
     pub from: From,
 }
 

@@ -20,7 +20,7 @@ pub enum Domain {
     Grant,
     /// A contact card. §6.9
     Card,
-    /// A hosted person's id (a hash prefix). §15.1
+    /// The derivation of a hosted person's id. This prefix is hashed rather than signed. §15.1
     Person,
     /// A read of the directory before `hello`. §7
     DirRead,

@@ -59,7 +59,7 @@ pub struct Envelope {
 pub enum Content {
     /// A sealed payload for one device.
     Sealed(Sealed),
-    /// Presence, for the whole realm to read.
+    /// The device's presence (its list of sessions), which the whole realm can read.
     Presence(PresencePayload),
 }
 
@@ -72,7 +72,7 @@ pub struct Sealed {
     pub to: End,
     /// The relation between the sender and the recipient.
     pub class: Class,
-    /// The envelope it answers or belongs to.
+    /// The id of the envelope that this one answers or belongs to.
     pub reply_to: Option<Ulid>,
     /// The ephemeral public key.
     pub epk: EncKey,
@@ -108,7 +108,7 @@ impl Envelope {
 
 /// An envelope's sender or recipient: a person's device, and optionally an agent session on it.
 ///
-/// Without `agent` it is the person, or the device acting for the person.
+/// Without `agent`, it refers to the person, or to the device acting on the person's behalf.
 #[derive(
     Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]

@@ -25,7 +25,7 @@ pub use token::Token;
 pub const EXTENSION: &str = "urn:messaging:ext:file:v1";
 /// Where a relay serves files.
 pub const PATH: &str = "/v1/files/";
-/// The default limit of a file's size.
+/// The default limit on a file's size, in bytes.
 pub const DEFAULT_MAX_BYTES: u64 = 2 << 30;
 /// The largest size that the format allows.
 pub const MAX_BYTES: u64 = 1 << 40;
@@ -70,7 +70,8 @@ impl StoredFile {
         part
     }
 
-    /// Reads a part. `None` for any other part, and for a malformed one, which is then only a link.
+    /// Parses the A2A part that describes a stored file. Returns `None` for any other part,
+    /// including a malformed one, which is then treated as an ordinary link.
     #[must_use]
     pub fn of_part(part: &Object) -> Option<Self> {
         let text = |name: &str| part.get(name).and_then(Value::as_str);
@@ -124,13 +125,15 @@ fn noted(mut parts: Value, advice: &str) -> Value {
     parts
 }
 
-/// Whether a text part with this metadata is the note of [`with_note`], which is not shown.
+/// Whether a text part with this metadata is the note that [`with_note`] adds. Clients that support
+/// the extension hide it.
 #[must_use]
 pub fn is_note(metadata: &Object) -> bool {
     metadata.get(EXTENSION).and_then(|extension| extension.get("note")) == Some(&Value::Bool(true))
 }
 
-/// Drops the id and the key of each stored file, which differ when a repeated command stores the same file again.
+/// Reduces each stored file among `parts` to its name and hash. This drops the id and the key,
+/// which differ when a repeated command stores the same file again.
 #[must_use]
 pub fn by_content(mut parts: Value) -> Value {
     for part in parts.as_array_mut().into_iter().flatten() {
@@ -141,7 +144,7 @@ pub fn by_content(mut parts: Value) -> Value {
     parts
 }
 
-/// Writes a size in the largest unit that leaves at least 1.
+/// Formats a size in the largest unit in which the number is at least 1.
 #[must_use]
 pub fn size_text(bytes: u64) -> String {
     let mut tenths = bytes.saturating_mul(10);

@@ -1,9 +1,10 @@
-//! Tokens signed by a supervising host: single-call grants, host-scope grants and session tickets.
+//! Tokens signed by a supervising host, the platform that runs the daemon and its agents:
+//! single-call grants, host-scope grants and session tickets.
 //! Spec: §8.11 "Action grants", "Host-scope grants", "Session tickets", "Wake tickets"
 //!
-//! On such a host, any program can open the daemon's sockets. A signature by the host's key
-//! therefore represents a person's consent to one call: one method, with exact parameters, within a
-//! minute.
+//! On such a host, any program can open the daemon's sockets, so socket access proves nothing.
+//! Instead, a signature by the host's key represents a person's consent to one call: one method,
+//! with exact parameters, within a minute.
 //!
 //! A refusal's `at` is a fixed word that names the violated rule and appears in logs. Spec: §8.11
 
@@ -35,7 +36,7 @@ const KEY_BYTES: usize = 4_096;
 const JWS_BYTES: usize = 8_192;
 /// The tolerated clock skew, in seconds.
 const SKEW_S: u64 = 5;
-/// The maximum lifetime of a method grant, in seconds.
+/// The maximum lifetime of a single-call (method) grant, in seconds.
 const METHOD_LIFE_S: u64 = 60;
 /// The maximum lifetime of a host-scope grant, in seconds.
 const HOST_LIFE_S: u64 = 600;
@@ -44,7 +45,7 @@ const JTI_CHARS: usize = 128;
 /// The audience of grants and tickets.
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 
-/// A host's public action key.
+/// The public key with which a host signs grants and session tickets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ActionKey {
     key: PublicKey,
@@ -177,7 +178,7 @@ pub struct Call<'a> {
 pub enum GrantScope {
     /// One call.
     Method,
-    /// The host's own methods, on one connection, until the grant expires.
+    /// Any call to the methods reserved for the host, on one connection, until the grant expires.
     Host,
 }
 
@@ -190,15 +191,15 @@ pub struct Grant {
     pub jti: String,
     /// The expiry time, in Unix seconds.
     pub exp: u64,
-    /// The host's device, for the log; it gives no authority.
+    /// The device that the host reports for this action. It is only logged, and gives no authority.
     pub dev: Option<String>,
-    /// The member of the host who acted, for the log; it gives no authority.
+    /// The user of the host who acted. It is only logged, and gives no authority.
     pub mbr: Option<String>,
 }
 
 impl Grant {
-    /// Returns the time from which the grant is rejected even with clock skew, so that its use can
-    /// be forgotten.
+    /// Returns the time from which the grant is rejected even allowing for clock skew. After that,
+    /// the record of its use can be dropped.
     #[must_use]
     pub fn is_over_at(&self) -> Ms {
         Ms(self.exp.saturating_add(SKEW_S).saturating_add(1).saturating_mul(1_000))
@@ -235,8 +236,8 @@ pub fn params_digest(params: Option<&Value>) -> Result<Hash, Failure> {
     Ok(text.hash())
 }
 
-/// Whether the lifetime is 1 to `most` seconds and includes `now`, allowing five seconds of clock
-/// skew.
+/// Whether the period from `iat` to `exp` lasts 1 to `most` seconds and includes `now`, allowing
+/// five seconds of clock skew.
 fn is_in_time(iat: u64, exp: u64, most: u64, now: Ms) -> bool {
     let now = now.0 / 1_000;
     (1..=most).contains(&exp.saturating_sub(iat))

@@ -35,8 +35,9 @@ fn is_padding(c: char) -> bool {
         || matches!(c, '\u{feff}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}' | '\u{202c}')
 }
 
-/// Returns the protocol's spelling of an address, an email address, or the name of a person, agent, device or channel:
-/// lowercase, without the `@` of a mention, `mailto:`, or a comma or colon after it. The caller checks the grammar.
+/// Normalizes a typed address, email address, or name of a person, agent, device or channel.
+/// Converts it to lowercase, and removes a leading `@` or `mailto:` and any trailing comma or
+/// colon. The caller checks the grammar.
 #[must_use]
 pub fn address(text: &str) -> String {
     let text = value(text).trim_end_matches([',', ':']).to_ascii_lowercase();

@@ -1,10 +1,10 @@
 //! Invites: a secret that admits one device of one person, and the two proofs of possessing it.
 //! Spec: §4 "Invites", §2
 //!
-//! The secret is an Ed25519 seed that appears only in the ticket; the team's chain stores its
-//! public key. The holder proves possession to the relay in order to read the chain (the *join
-//! proof*, bound to one connection), and to the team in order to join (the *redeem proof*, bound to
-//! the joining device).
+//! The secret is an Ed25519 seed that appears only in the invite ticket; the team's roster chain
+//! stores its public key. The holder proves possession to the relay in order to read the chain (the
+//! *join proof*, bound to one connection), and to the team in order to join (the *redeem proof*,
+//! bound to the joining device).
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -55,7 +55,8 @@ pub fn create(
 }
 
 impl InviteTicket {
-    /// Builds the operation that joins `team` as `label`. It must be signed with the same identity.
+    /// Builds the roster operation that adds this device to `team` under the name `label`. The
+    /// operation must be signed with the same `identity`.
     ///
     /// Errors: `invite_invalid` for a ticket of another team.
     pub fn redeem(&self, team: &Hash, identity: &Identity, label: &Label) -> Result<Op, Failure> {
@@ -74,8 +75,8 @@ impl InviteTicket {
         Ok(Op::InviteRedeem { invite_id: self.invite_id, proof, member })
     }
 
-    /// Signs the proof that lets the ticket's holder read the chain on the connection of
-    /// `challenge`.
+    /// Signs the proof that lets the ticket's holder read the roster chain, on the connection that
+    /// received `challenge`.
     ///
     /// Errors: none for a challenge that was received as a frame.
     pub fn join_proof(&self, challenge: &Challenge) -> Result<Sig, Failure> {

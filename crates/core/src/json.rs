@@ -17,9 +17,10 @@ pub use typed::{Misshape, decode};
 
 /// Reads one wire JSON text of at most `max_bytes`.
 ///
-/// The text is UTF-8 without a BOM, RFC 8259 JSON, without duplicate member names (compared after unescaping) or
-/// lone surrogates, nested at most [`JSON_DEPTH`](crate::limits::JSON_DEPTH) deep; its integer-valued numbers are
-/// within ±(2^53 − 1) and its numbers finite. Cost: linear, but for one ordered insert per member.
+/// The text must be RFC 8259 JSON in UTF-8, with no BOM, duplicate member names (compared after
+/// unescaping) or lone surrogates. It may be nested at most
+/// [`JSON_DEPTH`](crate::limits::JSON_DEPTH) deep. Numbers must be finite, and integer-valued ones
+/// within ±(2^53 − 1). Cost: linear, apart from one insertion into a sorted map per member.
 ///
 /// Errors: `invalid_request`, naming the rule.
 pub fn parse(text: &[u8], max_bytes: usize) -> Result<Value, Failure> {
@@ -63,8 +64,8 @@ pub fn print(value: &Value) -> String {
 /// Estimates a value's memory use in bytes: its strings, plus a fixed overhead for each value,
 /// field and object.
 ///
-/// A parsed value can be a hundred times as large as its text (`{"":0}`), so use this rather than
-/// the input's length to account for untrusted values. Cost: one pass.
+/// A parsed value can take a hundred times as much memory as its text (for example `{"":0}`), so
+/// use this rather than the input's length to limit the memory of untrusted values. Cost: one pass.
 #[must_use]
 pub fn weight(value: &Value) -> usize {
     let inner = match value {

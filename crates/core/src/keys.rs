@@ -140,7 +140,7 @@ impl fmt::Debug for PublicKey {
 #[must_use]
 pub fn fingerprint(key: &MachineId) -> String {
     let jwk = serde_json::json!({"crv": "Ed25519", "kty": "OKP", "x": key});
-    // A key's text is canonical: it always canonicalizes.
+    // Canonicalization cannot fail, because the object contains only strings.
     let digest = jcs::canonical(&jwk).map(|text| text.digest()).unwrap_or_default();
     let [a, b, c, d, e, f, ..] = digest;
     format!("{a:02x}{b:02x}-{c:02x}{d:02x}-{e:02x}{f:02x}")

@@ -8,8 +8,9 @@
 //! [`json`] parses and decodes strict wire JSON, [`jcs`] canonicalizes it, and [`b64`] handles
 //! base64.
 //! # Values
-//! [`ids`] names and keys as text, [`version`] the protocol's name, [`url`] relay addresses, [`bounded`] texts and lists
-//! of a longest length, [`time`] clock readings, [`bucket`] budgets, [`backoff`] retries, [`limits`] every constant, [`code`] refusals.
+//! [`ids`] (names and keys as text), [`version`] (the protocol's name), [`url`] (relay addresses),
+//! [`bounded`] (length-limited strings and lists), [`time`] (clock readings), [`bucket`] (rate
+//! limits), [`backoff`] (retry delays), [`limits`] (every constant) and [`code`] (error codes).
 //! # Keys
 //! [`domain`] (signing prefixes), [`keys`] (signatures and key agreement) and [`random`]
 //! (caller-supplied randomness).
@@ -28,8 +29,9 @@
 //! session.
 //! # Guards
 //! [`secrets`] detects credentials in outgoing text. [`loop_guard`] stops agents from replying to
-//! each other forever, using the counter in [`window`]. [`prefilter`] flags message text, and
-//! [`peek`] shows an agent's turns without its mail.
+//! each other forever, using the counter in [`window`]. [`prefilter`] flags suspicious message
+//! text, and [`peek`] cleans an agent's prompts and answers so that others can view them without
+//! seeing its mail.
 //! # For readers elsewhere
 //! [`schema`] generates JSON Schemas, [`peer_text`] displays untrusted text safely, and [`input`]
 //! parses values as people type and save them.

@@ -1,8 +1,8 @@
 //! Every constant of the protocol, with its unit.
 //! Spec: §2
 //!
-//! A section number marks a value that the specification's text fixes. Other values are chosen by
-//! this implementation's specification.
+//! A section number marks a value that the protocol's specification fixes. The other values are
+//! this implementation's choice.
 
 /// Deepest nesting of a JSON value; the outermost container is 1. §2
 pub const JSON_DEPTH: usize = 32;
@@ -26,11 +26,11 @@ pub const PRESENCE_INTERVAL_MS: u64 = 2_000;
 pub const PRESENCE_HEARTBEAT_MS: u64 = 60_000;
 /// Burst limit for presence updates.
 pub const PRESENCE_BURST: u64 = 5;
-/// Most sessions in one presence.
+/// Most sessions in one presence update.
 pub const PRESENCE_SESSIONS: usize = 256;
 /// Longest `repo`, `branch`, `doing`, UTF-16 units.
 pub const PRESENCE_TEXT: usize = 200;
-/// Most features of a presence or session.
+/// Most feature names that a presence update or a session may list.
 pub const FEATURES: usize = 16;
 /// Longest feature name, UTF-16 units.
 pub const FEATURE_CHARS: usize = 64;
@@ -48,7 +48,7 @@ pub const QUEUE_PER_SENDER: u64 = 1_000;
 pub const QUEUE_PER_MACHINE: u64 = 10_000;
 /// Most bytes waiting for one recipient. §7
 pub const QUEUE_BYTES_PER_MACHINE: u64 = 268_435_456;
-/// Most unacked deliveries per link and sender. §7
+/// Most unacknowledged deliveries from one sender on one connection. §7
 pub const DELIVERY_WINDOW: usize = 64;
 /// Delay before the first redelivery, ms. §7
 pub const REDELIVER_MIN_MS: u64 = 10_000;
@@ -62,11 +62,12 @@ pub const RELAY_BYTES_PER_MINUTE: u64 = 33_554_432;
 pub const PRE_AUTH_FRAMES: u32 = 8;
 /// Time allowed from connecting to a valid `hello`, ms. §7
 pub const HELLO_TIMEOUT_MS: u64 = 10_000;
-/// Largest `recv.ack` for a delivery that is exempt from rate limits, bytes. §7
+/// Largest `recv.ack` frame that is exempt from rate limits when it acknowledges a delivery, bytes.
+/// §7
 pub const RECV_ACK_FREE_BYTES: usize = 128;
 /// Most teams created per hour per client address.
 pub const GENESIS_PER_HOUR: u64 = 10;
-/// Most mail accepted from one device per minute. §8.3
+/// Most mail messages accepted from one device per minute. §8.3
 pub const INBOUND_PER_MACHINE_PER_MINUTE: u64 = 60;
 /// Most messages between two agents within the loop guard's window.
 pub const LOOP_GUARD_MAX: u32 = 30;
@@ -74,7 +75,7 @@ pub const LOOP_GUARD_MAX: u32 = 30;
 pub const LOOP_GUARD_WINDOW_MS: u64 = 600_000;
 /// Follow-ups kept on a task record. §6.1
 pub const TASK_FOLLOW_UPS: usize = 20;
-/// An interrupted task ends after this long, ms. §6.3
+/// A task that is waiting for input ends after this long, ms. §6.3
 pub const TASK_INPUT_TIMEOUT_MS: u64 = 86_400_000;
 /// Most grants in a delegation chain. §6.7
 pub const DELEGATION_DEPTH: usize = 4;
@@ -90,7 +91,7 @@ pub const CHANNEL_PERSONS: usize = 32;
 pub const CHANNELS: usize = 200;
 /// Longest message request, UTF-16 units. §5
 pub const REQUEST_CHARS: usize = 500;
-/// Most persons to send message requests to per day. §15.10
+/// Most persons to whom one sender may send message requests per day. §15.10
 pub const REQUESTS_PER_DAY: u64 = 20;
 /// Most chat messages from agents to one person per hour. §6.9
 pub const A2H_PER_HOUR: u64 = 30;
@@ -100,7 +101,7 @@ pub const A2H_PER_DAY: u64 = 100;
 pub const GRANT_BYTES: usize = 2_048;
 /// Most consent grants stored per person.
 pub const GRANTS_PER_PERSON: usize = 2_000;
-/// Most consent grants in one self sync. §5
+/// Most consent grants in one sync between a person's own devices. §5
 pub const GRANTS_PER_SYNC: usize = 100;
 /// Largest contact card, bytes of JCS.
 pub const CARD_BYTES: usize = 2_048;
@@ -128,19 +129,19 @@ pub const LINK_TTL_MS: u64 = 600_000;
 pub const DIR_LOOKUP_PERSONS: usize = 64;
 /// Most results of a directory search. §7
 pub const DIR_SEARCH_RESULTS: usize = 25;
-/// Most persons watched. §7
+/// Most persons that a device may watch for changes. §7
 pub const WATCH_PERSONS: usize = 500;
 /// Shortest time between epochs, ms. §15.10
 pub const EPOCH_MIN_MS: u64 = 5_000;
 /// Longest time between epochs, ms. §15.10
 pub const EPOCH_HEARTBEAT_MS: u64 = 600_000;
-/// Maximum age of directory data before a first message, ms. §15.9
+/// Maximum age of cached directory data when sending a first message to a person, ms. §15.9
 pub const DIR_FRESH_FIRST_MS: u64 = 600_000;
-/// Maximum age of directory data otherwise, ms. §15.9
+/// Maximum age of cached directory data for later messages, ms. §15.9
 pub const DIR_FRESH_MS: u64 = 86_400_000;
-/// A device attests again after this long, ms. §15.9
+/// A device renews its attestation after this long, ms. §15.9
 pub const ATTEST_AFTER_MS: u64 = 2_592_000_000;
-/// Self-monitoring period, ms. §15.9
+/// How often a device checks what the directory publishes about its own person, ms. §15.9
 pub const SELF_MONITOR_MS: u64 = 3_600_000;
 /// How often a directory polls the account service for deletions, ms.
 pub const DELETION_POLL_MS: u64 = 21_600_000;
@@ -177,9 +178,9 @@ pub const KEEP_ALIVE_DEAD_MS: u64 = 90_000;
 pub const KEY_RETENTION_MS: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 /// Most encryption keys kept in addition to the current one.
 pub const RETAINED_KEYS: usize = 16;
-/// Most dedupe rows of one sender at a relay. Spec: §7
+/// Most envelope ids from one sender that a relay remembers to detect duplicates. Spec: §7
 pub const SEEN_PER_SENDER: u64 = 200_000;
-/// Most dedupe rows at a relay. Spec: §7
+/// Most envelope ids in total that a relay remembers to detect duplicates. Spec: §7
 pub const SEEN_TOTAL: u64 = 5_000_000;
 
 /// A full envelope in its frame stays under the frame limit. Spec: §2

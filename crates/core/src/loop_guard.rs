@@ -7,14 +7,14 @@ use crate::limits::{LOOP_GUARD_MAX, LOOP_GUARD_WINDOW_MS};
 use crate::time::Mono;
 use crate::window::Windows;
 
-/// Limits messages between agents to 30 in ten minutes for each pair of sessions. Because a sender
-/// can claim any session name, it also allows at most 60 from all sessions of one device to one
-/// session.
+/// Limits messages between agents to 30 in ten minutes for each pair of sessions. A sender can
+/// claim any session name, so there is a second limit: 60 messages in ten minutes from all sessions
+/// of one device to one session.
 ///
 /// The caller decides what to count: `message` envelopes between two sessions, neither of which is
-/// a `cli`. Chat messages do not count, and a held request counts only when it is released. The
-/// counts are in memory and reset on restart. Memory is bounded at 60 messages per device for each
-/// local session.
+/// a `cli` session. Chat messages do not count, and a request held for approval counts only when it
+/// is released. The counts are in memory and reset on restart. At most 60 messages are remembered
+/// per sending device for each local session.
 #[derive(Clone, Debug)]
 pub struct LoopGuard {
     pairs: Windows<(MachineId, SessionName, SessionName)>,
@@ -83,8 +83,8 @@ mod tests {
             assert_eq!(guard.count(&device, &name("a"), &here, Mono(5)), Ok(()));
         }
         assert_eq!(guard.count(&device, &name("a"), &here, Mono(5)), full);
-        // Other session names on the same device share the rest of its limit of sixty, even if they
-        // alternate.
+        // Other session names on the same device share the rest of the device's limit of sixty
+        // messages, even if the names alternate.
         for n in 0..30 {
             assert_eq!(guard.count(&device, &name(["b", "c"][n % 2]), &here, Mono(5)), Ok(()));
         }

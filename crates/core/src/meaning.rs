@@ -83,8 +83,8 @@ pub struct Ends<'a> {
 /// Classifies and validates a message.
 ///
 /// `raw` is the value that `payload` was parsed from, which is needed because some kinds reject
-/// unknown fields. The header check has already matched the class to the persons. Errors:
-/// `invalid_request`.
+/// unknown fields. The header check has already verified that the envelope's class fits its sender
+/// and recipient. Errors: `invalid_request`.
 pub fn check<'a>(
     ends: Ends<'a>,
     payload: &'a MessagePayload,
@@ -147,8 +147,8 @@ fn to_person<'a>(
     }
 }
 
-/// Checks the rules for every message to a person: it has no task, and its ids are ULIDs, as a
-/// transcript requires.
+/// Checks the rules for every message to a person: it has no task, and its ids are ULIDs, which the
+/// stored chat history requires.
 fn check_line(payload: &MessagePayload) -> Result<(), Failure> {
     let Message { message_id, context_id, task_id, .. } = &payload.message;
     if payload.kind != MessageKind::Message {

@@ -5,16 +5,16 @@ use alloc::string::String;
 
 use crate::secrets;
 
-/// The maximum bytes of output in a worker's result. Escaped as JSON, they must fit in one task
-/// update.
+/// The maximum size of the output in a worker agent's result, in bytes. After JSON escaping, the
+/// output must still fit in one task update.
 pub const RESULT_BYTES: usize = 131_072;
-/// The maximum bytes of a running worker's output that are kept for peeks.
+/// The maximum bytes of a running worker's output that are kept for the `peek` command to show.
 pub const OUTPUT_BYTES: usize = 16_384;
 /// The maximum bytes of a worker's standard error that are kept.
 pub const STDERR_BYTES: usize = 1_024;
 
-/// Removes escape sequences and control characters, keeps what a carriage return left visible in
-/// each line, and redacts credentials.
+/// Removes escape sequences and control characters, and redacts credentials. Where carriage returns
+/// overwrite a line, keeps only its last version.
 #[must_use]
 pub fn clean(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -47,7 +47,8 @@ fn without_escapes(line: &str) -> String {
         };
         match introducer {
             Some('[') => _ = chars.find(|c| ('@'..='~').contains(c)),
-            // A string, such as a title or a link. It ends at BEL or at ESC and a backslash.
+            // A control string, such as a window title or a hyperlink. It ends at BEL, or at ESC
+            // followed by a backslash.
             Some(']' | 'P' | 'X' | '^' | '_') => {
                 let end = chars.find(|c| matches!(c, '\u{7}' | '\u{1b}' | '\u{9c}'));
                 _ = (end == Some('\u{1b}')).then(|| chars.next());

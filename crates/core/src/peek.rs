@@ -1,4 +1,5 @@
-//! Cleans an agent's prompt or answer, so that a peek shows neither its mail nor a credential.
+//! Cleans an agent's prompt or answer for a peek (a view of its recent turns), so that neither its
+//! mail nor a credential is shown.
 //! Spec: §11 "Groups, notes and peek"
 
 use alloc::collections::BTreeSet;
@@ -10,7 +11,7 @@ use crate::output;
 
 /// How many turns are kept for one agent.
 pub const TURNS: usize = 20;
-/// How many of an agent's latest messages are looked for in a turn.
+/// How many of an agent's most recently received messages are checked for being quoted in a turn.
 pub const RECENT_MESSAGES: usize = 50;
 /// The most characters of a turn that a peek shows, unless it asks for the full turns.
 pub const SHOWN_CHARS: usize = 600;
@@ -23,8 +24,9 @@ const QUOTE_CHARS: usize = 40;
 /// What replaces a message in a turn.
 pub const OMITTED: &str = "[relay message omitted]";
 
-/// Removes the steer note, control characters, credentials, fences and quotations of the
-/// `received` messages from a turn, and cuts it to 2,000 characters.
+/// Cleans a turn and cuts it to 2,000 characters. Removes the trailing note that gives a worker its
+/// steer key, control characters, credentials, fenced peer text, and quotations of the `received`
+/// messages.
 #[must_use]
 pub fn clean(text: &str, received: &[String]) -> String {
     let text = output::clean(utf16_cut(without_steer_note(text), READ_UNITS));
@@ -55,7 +57,8 @@ fn without_steer_note(text: &str) -> &str {
     note.map_or(text, |(prompt, _)| prompt)
 }
 
-/// Replaces each element whose name starts with `prefix`. An unclosed one reaches to the end of the text.
+/// Replaces each XML-style element whose name starts with `prefix` by a placeholder. An unclosed
+/// element extends to the end of the text.
 #[must_use]
 pub fn without_blocks(text: &str, prefix: &str) -> String {
     let opening = format!("<{prefix}");

@@ -79,7 +79,8 @@ impl PeerText {
         fence(&self.0, from, kind, rng)
     }
 
-    /// Fences the text for a model, with the sender's relation to it: see [`fence_with`].
+    /// Wraps the text in a fence for a model, stating how the sender is related to the reading
+    /// agent: see [`fence_with`].
     #[must_use]
     pub fn fenced_with(
         &self,

@@ -62,7 +62,8 @@ pub fn flags(text: &str) -> Vec<Flag> {
     found
 }
 
-/// Returns the flags that suggest prompt injection, which items and requests show.
+/// Returns only the flags that suggest prompt injection. These are shown on inbox items and
+/// requests.
 ///
 /// Cost: linear in the text.
 #[must_use]
@@ -83,7 +84,7 @@ pub fn names(flags: &[Flag]) -> alloc::string::String {
     flags.iter().map(|flag| flag.as_str()).collect::<Vec<_>>().join(", ")
 }
 
-/// Markers that are not a tag of ours or of a harness.
+/// Injection markers other than our own tags and the known harness tags.
 const MARKERS: &[&str] =
     &["<relay-message", "</relay-message", "<<<relay_data", "<|im_start|>", "relation=\"parent\""];
 

@@ -20,12 +20,12 @@ pub struct PresencePayload {
     pub seq: PresenceSeq,
     /// The device's label. The presence is ignored if this differs from the label in the realm.
     pub label: Label,
-    /// Live sessions, then kept ones.
+    /// The live sessions, followed by the kept ones, which are offline but still receive mail.
     pub sessions: List<PresenceSession, 0, PRESENCE_SESSIONS>,
     /// The device's capabilities. Unknown names are ignored.
     pub features: Features,
-    /// Whether the person has no visible window on the device. Only a device supervised by a host
-    /// sets this.
+    /// Whether the person has no visible window on the device. Only a device that runs under a
+    /// supervising host sets this.
     #[serde(default, with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub away: bool,
@@ -75,12 +75,13 @@ pub struct PresenceSession {
     #[serde(default, with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub kept: bool,
-    /// Whether the device would currently act on a wake hint.
+    /// Whether the device would currently wake the session if a message asked for that.
     #[serde(default, with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub wake: bool,
-    /// Whether the device would currently act on a wake hint, but only from its own person or a
-    /// trusted one. This is our extension: a peer that ignores it expects no wake.
+    /// Whether the device would currently wake the session on request, but only for its own person
+    /// or a trusted one. This field is our extension to the protocol; a peer that ignores it
+    /// assumes that the session cannot be woken.
     #[serde(default, rename = "wakeTrusted", with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub wake_trusted: bool,

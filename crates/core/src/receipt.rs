@@ -10,7 +10,7 @@ use crate::ids::Ulid;
 use crate::json;
 use crate::stage::Stage;
 
-/// A receipt. Its time is that of the envelope that carries it.
+/// A receipt. It has no timestamp of its own, and uses that of the envelope that carries it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[schemars(transform = code_with_rejected)]
 pub struct Receipt {

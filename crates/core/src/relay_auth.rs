@@ -32,7 +32,8 @@ pub struct Challenge {
     pub nonce: Nonce32,
 }
 
-/// The proof of a device that reads the directory before `hello`. Spec: §7 "Directory frames"
+/// The proof with which a device authenticates to read the directory before `hello`. Spec: §7
+/// "Directory frames"
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DirReadProof {
     /// The device.

@@ -52,7 +52,8 @@ pub struct Roster {
     state: State,
 }
 
-/// The clock against which a live entry's time is checked. Spec: §4 "Live entries"
+/// The clock against which a live entry (one being appended or broadcast now) has its time
+/// checked. Spec: §4 "Live entries"
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Live {
     /// The wall clock now.
@@ -155,7 +156,8 @@ impl Roster {
         Ok(Applied { entry, removed })
     }
 
-    /// Checks an entry against the state before its sequence number, without applying it.
+    /// Checks an entry against the state that the roster had just before the entry's sequence
+    /// number, without applying it.
     ///
     /// A valid entry that differs from the stored one proves a fork; an invalid one proves nothing.
     /// Cost: for an entry at or below the head, replays the chain up to that point, without
@@ -229,7 +231,7 @@ impl Roster {
         &self.chain
     }
 
-    /// The entries after number `after`, or all of them.
+    /// Returns the entries after sequence number `after`, or all entries if it is `None`.
     #[must_use]
     pub fn entries_after(&self, after: Option<u64>) -> &[Arc<Entry>] {
         let start = match after {
@@ -239,7 +241,8 @@ impl Roster {
         self.chain.get(start..).unwrap_or_default()
     }
 
-    /// The first page of the entries after number `after`, and whether there are more.
+    /// Returns the first page of the entries after sequence number `after`, and whether there are
+    /// more.
     ///
     /// Spec: §7 "Paging"
     #[must_use]

@@ -7,8 +7,8 @@ use crate::ids::MachineId;
 use crate::limits::{CLOCK_SKEW_MS, TTL_MS};
 use crate::time::Ms;
 
-/// How long a replaced key is kept. By then, everything encrypted before all peers saw the new key
-/// has expired.
+/// How long a replaced key is kept, in ms. By then, every envelope that a peer encrypted to it
+/// before seeing the new key has expired.
 pub const WINDOW_MS: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 
 /// Returns when a key published at `published` is due for rotation, given a period of `days`.

@@ -90,7 +90,8 @@ pub fn of<T: JsonSchema>() -> Value {
 fn plain(schema: &mut Schema) {
     schema.remove("format");
     let Some(members) = schema.as_object_mut() else { return };
-    // An Option is written as "or null".
+    // The derived schema of an `Option` allows `null`, but the wire format does not, so remove that
+    // alternative.
     let null = json!({ "type": "null" });
     if let Some(Value::Array(types)) = members.get_mut("type") {
         types.retain(|name| name != "null");

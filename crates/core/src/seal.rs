@@ -50,7 +50,7 @@ pub struct SealRequest<'a> {
     pub exp: Ms,
     /// The latest realm state that the sender has seen.
     pub anchor: Anchor,
-    /// The envelope it answers or belongs to.
+    /// The id of the envelope that this one answers or belongs to.
     pub reply_to: Option<Ulid>,
     /// The payload to encrypt.
     pub payload: &'a Value,

@@ -44,10 +44,10 @@ impl fmt::Display for Found {
 
 /// Scans a call's parameters for a credential, except those named in `skip`.
 ///
-/// Scans every string, including field names, at any depth, and the bytes of every `raw` as lossy
-/// UTF-8. Parameters are scanned in name order and detectors run in their own order; the first
-/// match is returned. Parameter names are assumed to be declared ones, so call this after
-/// validating the structure.
+/// Scans every string, including field names, at any depth, and the decoded bytes of every `raw`
+/// field as lossy UTF-8. Parameters are scanned in name order and detectors run in their own order;
+/// the first match is returned. The result may name a parameter, so call this only after validating
+/// that all parameter names are declared ones.
 ///
 /// A `raw` that is not standard base64 is `invalid_request`, except inside `data` and `metadata`,
 /// where the sender chooses the field names. Cost: linear in the size of the parameters, whose

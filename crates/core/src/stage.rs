@@ -16,7 +16,7 @@ pub enum Stage {
     Relayed,
     /// Stored by the recipient's device.
     Delivered,
-    /// Waiting for approval by the recipient's person.
+    /// Waiting for approval by the receiving person.
     Held,
     /// Handed to the agent.
     HandedToAgent,
@@ -35,7 +35,8 @@ pub enum Stage {
 pub enum Track {
     /// Mail, a task or a chat message, which is delivered first and may then be held.
     Mail,
-    /// One copy of a message request: it is held first, and delivered when the person accepts it.
+    /// One recipient device's copy of a message request. It is held first, and counts as delivered
+    /// when the person accepts it.
     Request,
 }
 

@@ -9,7 +9,8 @@ use crate::random::Random;
 
 /// Returns the values that differ from `valid` in one place: a member is missing, or a value has another type or an extreme size.
 ///
-/// Each is still JSON, so it reaches the checks that follow a parser's first step.
+/// Each is still valid JSON, so it gets past syntax checking and exercises the validation that
+/// follows.
 #[must_use]
 pub fn mutations(valid: &Value) -> Vec<Value> {
     let mut all = Vec::from([

@@ -110,19 +110,20 @@ pub struct Pinned<T> {
     /// The other fields.
     #[serde(flatten)]
     pub inner: T,
-    /// The SHA-256 of the SubjectPublicKeyInfo of the relay's certificate. With it, only that key is accepted.
+    /// The SHA-256 of the SubjectPublicKeyInfo of the relay's certificate. If set, the client
+    /// accepts only a certificate with that key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relay_key: Option<Hash>,
 }
 
 impl<T> Pinned<T> {
-    /// Adds a relay's pin, if it has one.
+    /// Combines a ticket or card with the relay's pinned key hash, if there is one.
     pub const fn new(inner: T, relay_key: Option<Hash>) -> Self {
         Self { inner, relay_key }
     }
 }
 
-// A derived `flatten` would read `null` as an absent member.
+// Implemented by hand, because a derived `flatten` would read `null` as an absent member.
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Pinned<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let raw = Value::deserialize(deserializer)?;

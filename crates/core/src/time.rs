@@ -92,8 +92,8 @@ impl Mono {
     }
 }
 
-/// Both clocks, read once per turn. The protocol's validity periods use `wall`, and timers use
-/// `mono`.
+/// Readings of both clocks, taken together once per event loop turn. The protocol's validity
+/// periods use `wall`, and timers use `mono`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {
     /// The wall clock.

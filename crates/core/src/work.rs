@@ -9,11 +9,11 @@ use std::cell::Cell;
 pub(crate) struct Work {
     /// Signatures checked.
     pub(crate) signatures: usize,
-    /// Nodes and leaves of the map and inner nodes of the epoch log hashed.
+    /// Hashes computed for the map's nodes and leaves, and for the epoch log's inner nodes.
     pub(crate) nodes: usize,
     /// Bytes of canonical text written.
     pub(crate) bytes: usize,
-    /// Devices of a device log looked at.
+    /// Devices visited while searching a device log.
     pub(crate) devices: usize,
 }
 

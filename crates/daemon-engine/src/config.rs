@@ -67,7 +67,7 @@ pub struct Config {
     pub quota: Quota,
     /// The session details that presence shares with others.
     pub share: Share,
-    /// Whether an idle client may be woken through its host.
+    /// Whether an idle client may be woken through the OpenCode service that hosts it.
     pub wake_bridge: bool,
     /// The commands that the person configured to wake clients, by session name.
     pub wake_commands: BTreeMap<SessionName, WakeCommand>,
@@ -80,13 +80,14 @@ pub struct Config {
     pub max_workers: u64,
     /// `approvals.waitSeconds`: how long an agent without a terminal waits for an answer to a permission prompt.
     pub approval_wait_seconds: u64,
-    /// `collisions`: what happens before an agent changes another's uncommitted work.
+    /// `collisions`: what happens before an agent changes another agent's uncommitted work.
     pub collisions: Collisions,
     /// `files.maxBytes`: the maximum size of a file to send.
     pub max_file_bytes: u64,
     /// `files.localBytes`: the maximum total size of the stored files kept in the home.
     pub local_file_bytes: u64,
-    /// The judge of mail to and from other persons; `None` turns it off.
+    /// The settings of the judge, which reviews mail to and from other persons. `None` turns it
+    /// off.
     pub judge: Option<Judge>,
     /// How the person is notified.
     pub notify: Notify,
@@ -106,7 +107,7 @@ pub struct Config {
     pub log_level: Level,
 }
 
-/// What happens before an agent changes another's uncommitted work.
+/// What happens before an agent changes another agent's uncommitted work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Collisions {
     /// The call is refused once.
@@ -195,8 +196,8 @@ impl Config {
         reader.finish().map(|()| (config, keys::unknown(members)))
     }
 
-    /// Sets the three values that create, join and claim write. Preserves the rest of the file,
-    /// including keys from other versions.
+    /// Sets the relay, person and label, as the create, join and claim commands do. Preserves the
+    /// rest of the file, including keys from other versions.
     #[must_use]
     pub fn with_membership(
         file: &Map<String, Value>,

@@ -201,7 +201,7 @@ impl DaemonEngine {
         Some((self.relay()?, self.realm.id()?, &self.ready().ok()?.keys.identity.signing))
     }
 
-    /// Returns the pin of the team's relay.
+    /// Returns the pinned key hash of the team's relay.
     #[must_use]
     pub const fn relay_key(&self) -> Option<messaging_core::ids::Hash> {
         self.config.relay_key
@@ -319,7 +319,7 @@ fn is_about_the_process(input: &In) -> bool {
     }
 }
 
-/// How an input is answered when its writes failed.
+/// Identifies who must be told if an input's database writes fail.
 #[derive(Debug)]
 pub enum Ticket {
     /// A request, which is answered `internal`.
@@ -424,7 +424,8 @@ impl Machine for DaemonEngine {
         if let Some(call) = &call {
             PARTS.iter().for_each(|part| (part.forget)(self, call));
         }
-        // This input's frames were never sent, so the link restarts from the stored state.
+        // The failed input's frames were never sent, so close the relay connection and let it
+        // restart from the stored state.
         if let Some(link) = self.link.drop_for_store(self.store_health.next_try(now.mono), now.wall)
         {
             out.push(Out::LinkClose { link });
@@ -475,7 +476,8 @@ impl Machine for DaemonEngine {
         if self.store_health.is_stale() && self.reload(&settled.rows, settled.now.wall).is_ok() {
             self.store_health.reloaded();
         }
-        // Clear the flag only now: after a refused input, memory contained uncommitted changes.
+        // Clear `unsaved` only once memory matches the database: after a failed input, memory
+        // contained uncommitted changes.
         if !self.store_health.is_stale()
             && let Some(directory) = self.realm.directory_mut()
         {

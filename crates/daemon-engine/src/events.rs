@@ -212,7 +212,8 @@ log_events! {
     IpcRefused "ipc.refused" Warn { reason: &'static str }
     /// A call was answered with an error. `method` is `?` for an unknown method.
     IpcError "ipc.error" Info { method: &'static str, code: Code }
-    /// The host's grant authorized a call. The grant covers one method, or the host's own methods.
+    /// A grant from the supervising host authorized a call. The grant covers either one method, or
+    /// the methods that the host may call on its own behalf.
     GrantAllowed "grant.allowed" Info { method: &'static str, scope: &'static str, dev: Option<HostsId>, mbr: Option<HostsId> }
     /// A call's grant was rejected. `reason` names the rule that it violated.
     GrantRefused "grant.refused" Warn { method: &'static str, reason: &'static str }
@@ -220,7 +221,7 @@ log_events! {
     TicketRefused "ticket.refused" Warn { reason: &'static str }
     /// A session registered for the first time.
     SessionRegistered "session.registered" Info { name: SessionName, agent: ClientKind }
-    /// A session lost its last connection, or unregistered.
+    /// A session lost its last connection or unregistered, but stays addressable.
     SessionKept "session.kept" Info { name: SessionName, agent: ClientKind }
     /// A worker was created.
     WorkerSpawned "worker.spawned" Info { name: SessionName }
@@ -232,11 +233,11 @@ log_events! {
     JudgeFailed "judge.failed" Warn { outcome: &'static str }
     /// A notification was not delivered, through `desktop` or `command`.
     NotifyFailed "notify.failed" Warn { through: &'static str, outcome: &'static str }
-    /// A session peeked at an agent.
+    /// A session read an agent's note, output and recent turns.
     AgentPeeked "agent.peeked" Info { name: SessionName, by: SessionName, turns: u64 }
-    /// A new key took over a kept session's name.
+    /// A session with a new key took over a disconnected session's name.
     SessionTakenOver "session.taken_over" Info { name: SessionName, agent: ClientKind }
-    /// A kept session expired.
+    /// A disconnected session expired.
     SessionExpired "session.expired" Info { name: SessionName, agent: ClientKind }
     /// The daemon is connecting to the relay. `attempt` counts from 1 since the last welcome.
     RelayConnecting "relay.connecting" Debug { attempt: u32 }
@@ -264,7 +265,7 @@ log_events! {
     DirUnbound "dir.unbound" Warn {}
     /// A browser sign-in changed state.
     LoginState "login.state" Info { state: &'static str, purpose: Option<&'static str>, code: Option<Code> }
-    /// An envelope was deferred until its budget allows it.
+    /// An envelope was deferred until its sender's rate limit allows it.
     InboundDeferred "inbound.deferred" Debug { device: MachineId, r#type: &'static str }
     /// An envelope was dropped without an answer.
     InboundDropped "inbound.dropped" Info { device: Option<MachineId>, r#type: &'static str, code: Code }
@@ -278,8 +279,8 @@ log_events! {
     GrantSkipped "grant.skipped" Warn { device: MachineId, code: Code }
     /// Another person's card was not stored.
     CardSkipped "card.skipped" Debug { device: MachineId, code: Code }
-    /// A removed device's grants were signed again. `lapsed` counts those that partly need the
-    /// person's confirmation.
+    /// The consent grants that a removed device had signed were signed again. `lapsed` counts those
+    /// of which some part needs the person's confirmation.
     GrantsResigned "grant.resigned" Info { kept: u64, lapsed: u64 }
     /// A sent envelope ended without being relayed.
     OutboxFinal "outbox.final" Info { id: Ulid, code: Code }
@@ -306,7 +307,7 @@ log_events! {
     HostedRelayEnded "host.relay_ended" Warn { seconds: u64 }
     /// The home was deleted, so the daemon stops.
     HomeGone "home.gone" Warn {}
-    /// The outcome of giving this host's wake ticket to the relay.
+    /// The outcome of giving the relay the ticket with which it can wake this daemon's host.
     WakeArmed "wake.armed" Info { outcome: &'static str }
     /// The relay was asked to delete the wake ticket.
     WakeDisarmed "wake.disarmed" Info { outcome: &'static str }

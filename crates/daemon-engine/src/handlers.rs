@@ -1,9 +1,10 @@
 //! Layer 9: the IPC methods, one file per noun, reached through one dispatch.
 //! Spec: §8.2
 //!
-//! A handler checks everything before its first write, because a refusal undoes nothing. A store
-//! failure undoes the input, and the caller gets `internal`. A call that must wait returns
-//! [`Answer::Later`] and leaves its [`Reply`] with the module that will answer.
+//! A handler checks everything before its first write, because returning an error does not roll
+//! back earlier writes. A store failure does roll back the whole input, and the caller gets
+//! `internal`. A call that must wait returns [`Answer::Later`] and leaves its [`Reply`] with the
+//! module that will answer.
 
 mod activity;
 mod admit;
@@ -69,7 +70,7 @@ pub(crate) use team::one as one_member;
 pub(crate) struct Call {
     pub(crate) reply: Reply,
     session: Option<SessionRow>,
-    /// How much of the method the host's grant allows.
+    /// How much of the method the supervising host's grant allows.
     access: Access,
     /// A credential found in the call's parameters, which must not be sent.
     credential: Option<Found>,

@@ -19,8 +19,8 @@ pub const IDENTITY_BYTES: usize = 65_536;
 
 /// The contents of `identity.json`: all of this device's private keys.
 ///
-/// Its `Debug` output shows only public keys. The shell reads and writes the file, and the private
-/// keys leave this process in no other way.
+/// Its `Debug` output shows only public keys. The daemon's I/O layer reads and writes the file, and
+/// the private keys leave this process in no other way.
 #[derive(Clone)]
 pub struct IdentityFile {
     /// The signing key and the current encryption key.
@@ -88,8 +88,8 @@ impl IdentityFile {
 
     /// Parses the JSON of `identity.json`. Unknown fields are ignored.
     ///
-    /// Errors: `invalid_request`, naming the field. Also for a keychain pointer, which contains no
-    /// keys, and for a public key that does not match its private key.
+    /// Errors: `invalid_request`, naming the field. This includes a file that only points to a
+    /// keychain and contains no keys, and a public key that does not match its private key.
     pub fn read(value: &Value) -> Result<Self, Failure> {
         if value.get("store").is_some() {
             return Err(Failure::invalid("store (expected private keys, not a keychain pointer)"));
@@ -114,7 +114,7 @@ impl IdentityFile {
         let pending = match value.get("pending") {
             None => None,
             Some(key) => {
-                // Both field names are accepted for a pending key's time. This program writes `at`.
+                // A pending key's time may be named `at` or `since`. This program writes `at`.
                 let at = time(key, "at").or_else(|| time(key, "since"));
                 let at = at.ok_or(Failure::invalid("pending.at"))?;
                 let secret = pair(key, ["pending.enc", "pending.encKey"])?;

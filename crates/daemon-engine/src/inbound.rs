@@ -2,8 +2,9 @@
 //! dropped.
 //! Spec: §5 "Receiver verification order", §8.3
 //!
-//! A delivery waits here, unacknowledged, while the roster is behind or its sender's budget is
-//! spent. If the queue is full, the relay redelivers it. Owns `inbound` and `loop_guard`.
+//! A delivery waits here, unacknowledged, while this device's roster is behind the sender's or the
+//! sender has used up its rate limit (its budget). If the queue is full, the delivery is dropped
+//! and the relay redelivers it. Owns `inbound` and `loop_guard`.
 
 mod deliver;
 mod judged;
@@ -131,8 +132,8 @@ fn take_all(
     cx: &mut Ctx<'_, '_>,
     patience: Patience,
 ) -> Result<(), StoreError> {
-    // The entries may have removed one of the person's devices. The restrictions in its grants must
-    // still apply to the waiting deliveries.
+    // The new roster entries may have removed one of the person's devices. Restrictions in the
+    // grants that it signed must still apply to the waiting deliveries.
     consent::signers::run_due(engine, cx)?;
     for waiting in engine.inbound.room.leave_roster() {
         if !engine.link.is_ready() {
@@ -152,8 +153,8 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     if !engine.link.is_ready() {
         return Ok(());
     }
-    // This input may have removed one of the person's devices. The restrictions in its grants must
-    // still apply.
+    // This input may have removed one of the person's devices. Restrictions in the grants that it
+    // signed must still apply.
     consent::signers::run_due(engine, cx)?;
     while let Some(waiting) = engine.inbound.room.leave_budget(cx.mono()) {
         if engine.inbound.room.must_queue_behind_roster(&waiting) {
@@ -187,7 +188,8 @@ fn take(
     match verify::arrived(engine, cx, env, &glance)? {
         Outcome::Done => acknowledge(&mut engine.link, cx, &glance),
         Outcome::Unacked => {}
-        // The relay accepts the next `hello` once the clock is right, and then delivers it again.
+        // Reconnect. The relay accepts the next `hello` once this device's clock is right, and then
+        // redelivers the envelope.
         Outcome::Mistimed => link::redial_now(engine, cx),
         Outcome::Deferred { env, budget, until } => {
             if let Some(device) = glance.device {

@@ -1,9 +1,10 @@
 //! Layer 7: asks the judge about agents' mail to and from other persons, and applies its verdicts.
 //! Spec: §11 "Pre-filter and judge"
 //!
-//! Each question is a row, so a restart asks it again. The command is an effect ([`Out::Judge`]),
-//! and its answer an input ([`In::Judged`](crate::In::Judged)). Verdicts are applied in the order
-//! of each device's messages. Owns `judging`.
+//! Each question to the judge is stored as a row, so it is asked again after a restart. Running the
+//! judge's command is an effect ([`Out::Judge`]), and its answer is an input
+//! ([`In::Judged`](crate::In::Judged)). Verdicts are applied in the order of each device's
+//! messages. Owns `judging`.
 
 mod senders;
 
@@ -31,7 +32,7 @@ use senders::Senders;
 
 /// How many commands run at once.
 const AT_ONCE: usize = 4;
-/// The longest reason, in UTF-16 units.
+/// The maximum length of a verdict's reason, in UTF-16 units.
 const REASON_UNITS: usize = 200;
 
 /// The running commands, and the calls that wait for them.
@@ -39,7 +40,7 @@ const REASON_UNITS: usize = 200;
 pub(crate) struct Judging {
     pub(crate) senders: Senders,
     running: BTreeSet<i64>,
-    /// Whether a case may be ready to start or to apply.
+    /// Whether a stored question may be ready to be asked, or its verdict to be applied.
     due: bool,
 }
 
@@ -89,7 +90,7 @@ pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e 
     engine.config.judge.as_ref().filter(|_| engine.own().is_some_and(|(_, own)| own != *person))
 }
 
-/// Whether a device's open questions are within its inbox quota.
+/// Whether the messages from a device that await the judge are within that device's inbox quota.
 pub(crate) fn has_room(
     config: &Config,
     view: &View<'_>,

@@ -2,17 +2,19 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! The engine has no sockets, files, threads, clocks or random source. The shell supplies them, or
-//! carries out an effect and reports the result as an input. A whole daemon can therefore run in a
-//! test, as a [`Loop`](messaging_store::Loop) over an in-memory store.
+//! The engine has no sockets, files, threads, clocks or random source. The I/O layer around it, the
+//! shell, supplies them, or carries out an effect and reports the result as an input. A whole
+//! daemon can therefore run in a test, as a [`Loop`](messaging_store::Loop) over an in-memory
+//! store.
 //!
 //! [`DaemonEngine`] starts from a store and a [`Boot`]. [`In`] and [`Out`] list its inputs and
 //! effects.
 //!
 //! The modules form layers, and none uses a higher one. From the lowest: `store`, [`config`],
 //! [`events`], [`identity`], [`pairing`] and `turn`; `realm`; `clients`; `transport`; `people`;
-//! `agents`; `membership`; `inbound` and `judging`; `process`; `handlers`; `engine`. Each folder's page says
-//! what it owns, and `crates/xtask/layers.toml` has the rules.
+//! `agents`; `membership`; `inbound` and `judging`; `process`; `handlers`; `engine`. Each layer's
+//! module documentation says which engine fields it owns, and `crates/xtask/layers.toml` has the
+//! rules.
 #![forbid(unsafe_code)]
 
 mod agents;

@@ -54,7 +54,7 @@ pub(crate) struct Device {
 #[derive(Debug, Default)]
 pub(crate) struct Realm {
     authority: Authority,
-    /// The current devices, updated in the same step as the authority.
+    /// The current devices, updated in the same step as `authority`.
     devices: BTreeMap<MachineId, Device>,
 }
 
@@ -168,7 +168,7 @@ impl Realm {
         }
     }
 
-    /// Returns the anchor for a new envelope.
+    /// Returns the roster head or directory tree head that a new envelope carries as its anchor.
     pub(crate) fn anchor(&self) -> Option<Anchor> {
         match &self.authority {
             Authority::None => None,
@@ -355,8 +355,8 @@ impl Realm {
         }
     }
 
-    /// Returns when a current device's encryption key was published. Cost: that of
-    /// [`stays`](Self::stays) for a first key.
+    /// Returns when a current device's encryption key was published. If that is the device's first
+    /// key, this costs as much as [`stays`](Self::stays).
     pub(crate) fn key_since(&self, machine: &MachineId) -> Option<Ms> {
         if let Authority::Directory(directory) = &self.authority {
             return directory.key_since(self.device(machine)?);
@@ -392,8 +392,8 @@ impl Realm {
         self.stays().into_values().filter(|stay| stay.person == *person).collect()
     }
 
-    /// Returns a device's label, or a former device's last label. Cost: that of
-    /// [`stays`](Self::stays) for a former device.
+    /// Returns a device's label, or a former device's last label. For a former device, this costs
+    /// as much as [`stays`](Self::stays).
     pub(crate) fn label_of(&self, machine: &MachineId) -> Option<Label> {
         match self.device(machine) {
             Some(device) => Some(device.label.clone()),
@@ -419,7 +419,8 @@ impl Realm {
         }
     }
 
-    /// Lists the events after a position. Of the device `own`, only role changes are included.
+    /// Lists the device events after a position in that history. For the device `own` itself, only
+    /// role changes are included.
     pub(crate) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
         match &self.authority {
             Authority::None => Vec::new(),
@@ -429,7 +430,8 @@ impl Realm {
     }
 }
 
-/// Returns a hint when a team-style name is used in a directory, where names are not unique.
+/// Returns a hint for the error message if a person is given by name, as in a team, although this
+/// realm is a directory, where names are not unique.
 pub(crate) fn misnamed(realm: &Realm, person: &PersonId) -> Option<Reason> {
     (realm.directory().is_some() && !person.is_hosted()).then_some(Reason::NeedsPersonId)
 }

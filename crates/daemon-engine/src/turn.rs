@@ -1,4 +1,5 @@
-//! Layer 0: the turn context that every function receives, and the engine's inputs and effects.
+//! Layer 0: the engine's inputs and effects, and the context that every function receives during a
+//! turn (the handling of inputs in one transaction).
 //!
 //! Owns the open calls, the clock check and the store's health. Uses only the store and the configuration.
 

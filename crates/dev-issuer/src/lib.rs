@@ -3,9 +3,9 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! It replaces a directory realm's issuer, so that a realm can run on one machine and tests can
-//! simulate every issuer failure. It has no passwords: an account is created on first use. No
-//! shipped code depends on it.
+//! It replaces the token issuer of a key directory, so that a directory can run on one machine and
+//! tests can simulate every issuer failure. It has no passwords: an account is created on first
+//! use. No shipped code depends on it.
 //!
 //! [`AccountService`] is the whole service as a state machine without a socket or a clock: a test
 //! under virtual time sends it an [`Ask`] and reads the [`Answer`]. [`DevIssuer`] serves it on

@@ -27,7 +27,7 @@ pub struct DevIssuer {
 struct Shared {
     service: Mutex<AccountService>,
     url: String,
-    /// The URL where the feed's reader publishes its keys.
+    /// The URL where the client that reads the account event feed publishes its keys.
     client_keys: Mutex<Option<String>>,
 }
 
@@ -66,15 +66,15 @@ impl DevIssuer {
     }
 
     /// Issues a token now, as if the device's host had requested it. Accounts are named without
-    /// their prefix.
+    /// their `acc_` prefix.
     ///
     /// Errors: the account is deleted, or its name is invalid.
     pub fn host_token(&self, account: &str, device: &MachineId) -> Result<String, Denied> {
         self.with(|service, now| service.host_token(account, device, now))
     }
 
-    /// Sets the local `http://` URL where the feed's reader publishes its key set. It is fetched on
-    /// each feed request.
+    /// Sets the local `http://` URL where the client that reads the account event feed publishes
+    /// its key set. The key set is fetched on each feed request.
     pub fn read_client_keys_at(&self, url: &str) {
         *lock(&self.shared.client_keys) = Some(url.to_owned());
     }

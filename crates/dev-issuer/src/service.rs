@@ -22,7 +22,7 @@ pub struct Settings {
     pub issuer: String,
     /// The resource, exactly as in its tokens' `aud`.
     pub resource: String,
-    /// The resource's client id, used for sign-ins and for reading the feed.
+    /// The resource's client id, used for sign-ins and for reading the account event feed.
     pub client: String,
     /// The domain of every account's email address, unless the account has an address of its own.
     pub domain: String,
@@ -50,7 +50,8 @@ impl Settings {
     }
 }
 
-/// An account service. Accounts are named without their prefix, and are created on first use.
+/// An account service. Accounts are named without their `acc_` prefix, and are created on first
+/// use.
 #[derive(Debug)]
 pub struct AccountService {
     /// The injected faults.
@@ -270,7 +271,8 @@ impl AccountService {
         Answer::json(status, json!({"ok": status == 202}))
     }
 
-    /// Handles the HTML pages. They ignore injected faults, because faults are turned off there.
+    /// Handles the HTML pages. They ignore injected faults, because these pages are used to turn
+    /// the faults off.
     fn page(&mut self, ask: &Ask<'_>, now: Ms) -> Option<Answer> {
         let account = ask.field("account").trim();
         Some(match (ask.post, ask.path) {

@@ -18,9 +18,9 @@ pub struct JobId(pub u64);
 /// An operation that this device performs at the directory.
 #[derive(Clone, PartialEq)]
 pub enum Act {
-    /// Binds this device using a token from the account service. The first call adds the device's
-    /// first log entry; later calls add an entry that vouches for it again. While this device is
-    /// being replaced, this is the same as [`Act::Replace`].
+    /// Binds this device to a person, using a token from the account service. The first call adds
+    /// the device's first log entry; later calls add an entry that vouches for it again. While this
+    /// device is being replaced, this is the same as [`Act::Replace`].
     Bind {
         /// The token, bound to this device's key.
         token: String,
@@ -91,8 +91,8 @@ pub enum Act {
     /// Sets whether others can find this person by their address. The setting is sent again on each
     /// connection, and defaults to true.
     Discoverable(bool),
-    /// Registers a wake ticket. Fails immediately with `relay_unavailable` if there is no
-    /// connection.
+    /// Registers a wake ticket, which lets the relay wake this device while it is offline. Fails
+    /// immediately with `relay_unavailable` if there is no connection.
     Arm(Box<Arm>),
     /// Cancels the wake ticket. Fails like [`Act::Arm`].
     Disarm,
@@ -177,14 +177,13 @@ pub enum Done {
 /// The progress of a device replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Replacing {
-    /// The caller must generate new keys and save them in place of the old ones. The replacement
-    /// continues in the first step that is given the new keys; until then this is always the
-    /// result.
+    /// The caller must generate new keys and save them in place of the old ones. Until a step
+    /// provides the new keys, every attempt to continue the replacement returns this.
     MakeKeys,
     /// A token for the new keys is needed: to bind them or, once they are bound, to remove the old
     /// ones.
     Token {
-        /// The device of the new keys.
+        /// The device ID derived from the new keys.
         device: MachineId,
         /// Whether it is bound.
         bound: bool,
@@ -225,8 +224,9 @@ pub(crate) fn refused(code: Code, at: &'static str) -> Refused {
 /// An event reported to the client's owner.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// Envelopes may flow on this connection: the latest tree head is adopted, this device has
-    /// checked its own log at that head, and its key is committed. Emitted once per connection.
+    /// Envelopes may now be sent and received on this connection: the latest tree head is adopted,
+    /// this device has checked its person's log at that head, and the directory has committed its
+    /// key. Emitted once per connection.
     Ready,
     /// A larger tree head was adopted.
     Adopted {
@@ -237,7 +237,8 @@ pub enum Event {
     Person(HostedPerson),
     /// A requested read has finished.
     Read {
-        /// The person.
+        /// The check of an envelope's anchor (the tree head that its sender saw) finished or
+        /// failed: see [`settle`](crate::DirectoryClient::settle).
         person: HostedPerson,
         /// Fails with `directory_unavailable` if the directory did not answer, could not serve the
         /// person, or has no recent enough tree head; with `directory_inconsistent`; or with an
@@ -264,9 +265,9 @@ pub enum Event {
     /// [`login`](crate::DirectoryClient::login), and must not appear in any event that the owner
     /// emits.
     Login(LoginState),
-    /// This device is now bound to this person. If it replaces another device, everything that
-    /// device signed for the person must be signed again now, because it is removed next. The event
-    /// may repeat after a process restart.
+    /// This device is now bound to this person. If it replaces another device, everything that the
+    /// old device signed for the person must be signed again now, because the old device is removed
+    /// next. The event may repeat after a process restart.
     Bound(HostedPerson),
     /// This device was removed, as its own verified log shows. It is never bound again.
     Removed,

@@ -1,4 +1,5 @@
-//! Alarms: the directory contradicted itself, or this home was restored from an older backup.
+//! Alarms: the directory contradicted itself, or this home (the device's data directory) was
+//! restored from an older backup.
 //! Spec: §15.9 "Alarms", "Self-monitoring"
 
 use messaging_core::code::Failure;

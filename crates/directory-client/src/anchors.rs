@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::line::About;
 use crate::{AlarmKind, DirectoryClient, Effect, Event, Record, Step};
 
-/// The anchors that are being settled, by size and root.
+/// The anchors that are being checked, keyed by size and root.
 #[derive(Debug, Default)]
 pub(crate) struct Anchors(BTreeMap<(u64, Hash), Open>);
 
@@ -35,8 +35,9 @@ impl DirectoryClient {
     ///
     /// - `Consistent`: the envelope may be verified;
     /// - `Ahead`: the anchor is beyond the directory's latest tree head. The ack is withheld;
-    /// - `Diverged`: its sender was shown another history. That raises the directory's alarm; hand the envelope to
-    ///   [`testify`](Self::testify), and answer `directory_inconsistent`;
+    /// `Diverged`: the envelope's sender was shown a different history. That raises the directory
+    /// alarm; pass the envelope to [`testify`](Self::testify), and reject it with
+    /// `directory_inconsistent`;
     /// - `directory_unavailable`: the directory did not answer. The ack is withheld, and no alarm
     ///   is raised;
     /// - `directory_inconsistent`: the directory's proof is invalid. That also raises the
@@ -125,8 +126,8 @@ impl DirectoryClient {
         None
     }
 
-    /// Handles the directory's proof that the log at the anchor's size is a prefix of the adopted
-    /// log, and of its root at that size.
+    /// Handles the directory's proofs for an anchor: that the log at the anchor's size is a prefix
+    /// of the adopted log, and what the root was at that size.
     pub(crate) fn anchor_came(&mut self, step: &mut Step<'_>, asked: &Asked, is: &SthIs) {
         let Asked { size, root, at } = asked;
         let epoch = is.epoch.as_ref().filter(|epoch| epoch.index == size.saturating_sub(1));

@@ -19,10 +19,10 @@ use crate::{DirectoryClient, Effect, Event, Record, Step};
 pub enum Visit {
     /// No connection is needed.
     Nothing,
-    /// To bind or link this device, or to check whether it was removed. The device has not sent
-    /// `hello` yet, but may do so later.
+    /// An unauthenticated (visitor) connection, to bind or link this device or to check whether it
+    /// was removed. The device has not sent `hello` yet, but may do so later.
     Visitor,
-    /// This device is bound.
+    /// An authenticated connection, because this device is bound.
     Device,
 }
 
@@ -76,7 +76,7 @@ pub struct Seat {
 /// How a device was added to its person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Via {
-    /// Its host asked the account service.
+    /// The application that hosts it got a token from the account service.
     Host,
     /// Its person signed in through the browser.
     Browser,
@@ -107,7 +107,8 @@ pub(crate) struct Question {
     forbidden: bool,
 }
 
-/// How long self-monitoring may fail before the directory counts as unreachable, in ms. Spec: §15.9
+/// How long this device's checks of its own person's log may fail before the directory counts as
+/// unreachable, in ms. Spec: §15.9
 const UNCHECKED_MS: u64 = 2 * SELF_MONITOR_MS;
 
 impl DirectoryClient {
@@ -214,8 +215,8 @@ impl DirectoryClient {
         Some((state, state.log.current(self.own.device.as_ref()?)?))
     }
 
-    /// Whether `person` is, or may become, this device's person. If so, a visitor may read their
-    /// log with this device's key.
+    /// Whether `person` is, or may become, this device's person. If so, this device's key can read
+    /// their log even on an unauthenticated connection.
     pub(crate) fn is_own(&self, person: &HostedPerson) -> bool {
         self.own.subject().or(self.linked_person()) == Some(person)
     }
@@ -236,8 +237,8 @@ impl DirectoryClient {
         step.out.push(Effect::Keep(Record::Own(self.own.row())));
     }
 
-    /// Checks which keys the step provides. A home that was never bound may have different keys
-    /// than before.
+    /// Records which keys the step provides. Until this home is first bound, its keys may change
+    /// between steps.
     pub(crate) fn know_keys(&mut self, step: &mut Step<'_>) {
         let machine = step.keys.map(|keys| *keys.machine());
         if machine != self.machine {
@@ -317,8 +318,8 @@ impl DirectoryClient {
         if known.is_some_and(|known| known.at.is_since(question.since)) {
             self.question = None;
             if self.place() == BindingPhase::Unknown {
-                // Only a device that is in the log may read it, even if this epoch does not commit
-                // it yet.
+                // The read succeeded, and only a device that is in the log may read it. So the
+                // binding was accepted, even if this epoch does not commit it yet.
                 self.admitted = Some(now);
             }
             return true;
@@ -366,8 +367,8 @@ impl DirectoryClient {
         }
     }
 
-    /// Sends `hello` as soon as this device is bound, and ends a visitor connection before the
-    /// relay does.
+    /// Sends `hello` as soon as this device is bound, and closes an unauthenticated connection
+    /// before the relay times it out.
     pub(crate) fn tend_visit(&mut self, step: &mut Step<'_>) {
         let Some(challenge) = self.line.challenge().cloned() else { return };
         let now = step.now;

@@ -55,7 +55,7 @@ pub struct DirectoryClient {
     pub(crate) watches: Watches,
     pub(crate) discoverable: Discoverable,
     pub(crate) anchors: Anchors,
-    /// The device whose keys the steps provide.
+    /// The device ID of the keys passed in with each step.
     pub(crate) machine: Option<MachineId>,
     /// A pending check of whether this device still belongs to the person.
     pub(crate) question: Option<Question>,
@@ -140,8 +140,8 @@ impl DirectoryClient {
         let state = persons::replay(row, &rules);
         match (state, &mut self.view) {
             (Ok(state), Some(view)) if row.size <= self.heads.size() => {
-                // The time of the last interaction is not stored, so every existing person counts
-                // as interacted with.
+                // The time of the last message to or from a person is not stored, so treat every
+                // person who has a log as a contact.
                 let is_there = matches!(&state, PersonState::Live(it) if it.log.head().is_some());
                 let known = Known {
                     size: row.size,
@@ -195,7 +195,7 @@ impl DirectoryClient {
     }
 
     /// Handles the challenge on a new connection. Nothing is sent to a relay whose origin differs
-    /// from the pinned one, because it could forward what this device signs.
+    /// from the pinned one, because that relay could forward what this device signs.
     pub fn challenged(&mut self, step: &mut Step<'_>, challenge: &Challenge) {
         self.unlinked();
         if url::is_same_relay(self.pins.url.as_str(), &challenge.relay) {
@@ -223,8 +223,8 @@ impl DirectoryClient {
                 }
             }
             DirReply::Unbound { .. } => {
-                // Only the log can confirm this, and a visitor may read it. If the notice repeats,
-                // check the log without reconnecting.
+                // Only the log can confirm the removal, and it can be read without authenticating.
+                // If the notice repeats, check the log without reconnecting.
                 let now = step.now.mono;
                 let is_new = self.doubted.is_none_or(|at| now.since(at) >= DOUBT_MS);
                 self.doubt(now);
@@ -247,7 +247,8 @@ impl DirectoryClient {
     pub fn refused(&mut self, step: &mut Step<'_>, nack: &Nack) -> bool {
         let Some(about) = self.line.answered(&nack.id) else { return false };
         let failure = Failure::new(nack.code, "the directory refused");
-        // Clamp the delay, so that the directory cannot demand an immediate retry or none at all.
+        // Clamp the delay, so that the directory can neither force an immediate retry nor postpone
+        // it forever.
         let retry_after_ms =
             nack.retry_after_ms.map(|ms| ms.clamp(RETRY_DELAY_RANGE_MS.0, RETRY_DELAY_RANGE_MS.1));
         let refused = Refused { failure, retry_after_ms };

@@ -42,8 +42,8 @@ pub(crate) struct Held {
     pub(crate) fetched: Stamp,
 }
 
-/// The row `dir.head`. `rotations` and `kept` are specific to this implementation: the first lets
-/// anyone with the pinned key check evidence, and §15.7 requires the second.
+/// The stored row `dir.head`. `rotations` and `kept` are specific to this implementation:
+/// `rotations` lets anyone with the pinned key check evidence, and §15.7 requires `kept`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Row {
@@ -182,7 +182,8 @@ impl Heads {
     /// same size but another root, returns the earlier head: only the directory can have signed
     /// both.
     ///
-    /// Cost: one signature check for each key of the realm, when it is larger or differs.
+    /// Cost: one signature check for each key of the realm, if the head is larger than the earlier
+    /// ones or conflicts with one.
     pub(crate) fn contradicts(&mut self, sth: &TreeHead) -> Option<TreeHead> {
         let earlier = self.held.as_ref().map(|held| &held.sth).into_iter().chain(&self.told);
         let differs =
@@ -215,7 +216,8 @@ impl Heads {
         let mut told = self.clone();
         told.follow(pins, is.all_rotations());
         let (kind, parts) = lies::shown(&told, pins, is);
-        // If a key was rotated twice, only the keys up to that point are undisputed.
+        // If there are two conflicting rotations of the same key, only the keys up to that point
+        // are undisputed.
         let served = is.all_rotations();
         let disputed = |it: &KeyRotation| served.iter().any(|one| one.old == it.old && one != it);
         if let Some(at) = told.rotations.iter().position(disputed) {
@@ -283,7 +285,7 @@ mod tests {
 
     #[test]
     fn no_dates_of_heads_fill_the_store() {
-        // Every five seconds, all at one time, and each a millisecond after the other.
+        // Heads that are five seconds apart, simultaneous, and one millisecond apart.
         for step in [5_000, 0, 1] {
             let mut kept = KeptHeads::new();
             for epoch in 0..10_000 {

@@ -31,7 +31,7 @@ pub(crate) enum IssuerRequest {
     SignIn,
 }
 
-/// A row of `dir.archive`. A key without a window has no `nbf`.
+/// A row of `dir.archive`. A key without a validity window has no `nbf`.
 #[derive(Serialize, Deserialize)]
 struct Row {
     kid: String,
@@ -130,7 +130,8 @@ impl Issuer {
         self.keys.fetched(document, text, step.now);
     }
 
-    /// Whether every obtainable key is available. Requests the missing ones.
+    /// Whether every key in `kids` has been fetched or cannot be obtained. Requests the missing
+    /// ones.
     pub(crate) fn is_ready<'a>(
         &mut self,
         step: &mut Step<'_>,

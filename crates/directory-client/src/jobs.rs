@@ -60,9 +60,9 @@ struct Job {
 enum Doing {
     /// Nothing is left to do.
     Over(Done),
-    /// The first entry about this device.
+    /// Appending this device's first log entry.
     Bind(Bind),
-    /// Any other entry.
+    /// Appending any other log entry.
     Entry(Entry),
     /// Publishing a key that the caller provided.
     Publish(EncKey),
@@ -195,8 +195,8 @@ impl DirectoryClient {
         }
     }
 
-    /// Errors: `directory_inconsistent` while the directory alarm is active, since no new state is
-    /// trusted and so none can be extended.
+    /// Errors: `directory_inconsistent` while the directory alarm is active, since the current log
+    /// cannot be trusted and so no entry can be appended to it.
     fn unfrozen(&self) -> Result<(), Refused> {
         if self.is_frozen() { Err(refused(Code::DirectoryInconsistent, "alarm")) } else { Ok(()) }
     }
@@ -273,7 +273,8 @@ impl DirectoryClient {
 
     fn go_on_with_ask(&mut self, step: &mut Step<'_>, id: JobId, ask: &DirAsk) -> Next {
         if self.line.linked().is_none() {
-            // The host is responsible for submitting a wake ticket again.
+            // Fail instead of waiting: the host application is responsible for submitting a wake
+            // ticket again.
             return match ask {
                 DirAsk::Arm(_) | DirAsk::Disarm => {
                     Next::End(Err(refused(Code::RelayUnavailable, "relay")))
@@ -314,9 +315,9 @@ impl DirectoryClient {
             Doing::Entry(entry) => Some(&mut entry.newer),
             _ => None,
         };
-        // An entry accepted moments ago is in no epoch yet, so an entry that extends the log as
-        // read conflicts with it. An entry that the directory failed to store may still have taken
-        // effect.
+        // Both errors may mean that our copy of the log is behind. An entry accepted moments ago is
+        // in no epoch yet, so we could not read it, and ours conflicts with it. An entry that the
+        // directory reported failing to store may still have taken effect.
         let is_behind = matches!(code, Code::LogConflict | Code::Internal);
         if is_behind && newer.is_some_and(|newer| newer.again(now, size)) {
             job.by = job.by.max(now.plus(CONFLICT_MS));

@@ -16,10 +16,10 @@
 //! [`DirectoryClient::view`] returns the realm for a verifier, [`DirectoryClient::read`] fetches
 //! persons, and [`DirectoryClient::begin`] starts an [`Act`], which ends with an [`Event`].
 //! # Inside
-//! `heads` adopts tree heads, `equivocation` compares them, `reads` fetches persons at them, and
-//! `issuer` finds the account service's keys. `own` and `binding` track this device, `jobs` its
-//! operations, `statement` its key, and `watches` the persons that it follows. `line` is the
-//! connection.
+//! `heads` adopts tree heads, `equivocation` compares them, `reads` fetches persons at the adopted
+//! head, and `issuer` finds the account service's keys. `own` and `binding` track this device,
+//! `jobs` its operations, `statement` its key, and `watches` the persons that it follows. `line` is
+//! the connection.
 #![forbid(unsafe_code)]
 
 mod acts;

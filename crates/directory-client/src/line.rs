@@ -1,5 +1,5 @@
-//! The current connection to the directory: either a visitor's, limited to a few frames and ten
-//! seconds, or authenticated as this device.
+//! The current connection to the directory. It is either unauthenticated (a visitor connection,
+//! limited to a few frames and ten seconds) or authenticated as this device.
 //! Spec: §7 "Pre-auth frames", "Directory frames"
 //!
 //! Request IDs are `d` followed by a number. Other users of the connection use ULIDs, so the IDs
@@ -59,7 +59,7 @@ pub(crate) enum About {
     Head(Now),
     /// Persons' views. `reads` tracks which persons.
     Views,
-    /// The value that the map commits for a person.
+    /// The value that the directory's Merkle map commits to for a person.
     PersonHead { person: HostedPerson, asked: Mono },
     /// The person who owns this device.
     Owner,

@@ -2,7 +2,7 @@
 //! Spec: §15.9 "Self-monitoring", §3
 //!
 //! Everything signed is recorded before it is sent. So an unrecorded entry in the log was signed by
-//! another copy of this home, and a lost answer or a crash is never mistaken for one.
+//! another copy of this home, and a lost answer or a crash is never mistaken for such a copy.
 
 use std::collections::BTreeSet;
 
@@ -39,8 +39,8 @@ pub(crate) struct Own {
     /// The hashes of the entries that this device signed, or recorded as its own.
     #[serde(default)]
     pub(crate) entries: BTreeSet<Hash>,
-    /// The most recently signed entries, oldest first. Entries that the directory refused need not
-    /// be kept forever.
+    /// The most recently signed entries, oldest first. Used to eventually forget entries that the
+    /// directory refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) recent: Vec<Hash>,
     /// The signatures of its link requests, oldest first. A request that this device abandoned may
@@ -54,7 +54,7 @@ pub(crate) struct Own {
     /// the same number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) statements: Vec<(u64, Sig)>,
-    /// A first binding to this person was sent, and their log does not show the outcome yet.
+    /// The person for whom a first binding was sent, while their log does not show the outcome yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) trying: Option<HostedPerson>,
     /// When this home was found to be restored from an older backup.
@@ -98,7 +98,8 @@ const LINKS: usize = 256;
 /// Maximum number of remembered entries that are in no log, so that a directory that refuses
 /// everything cannot fill the database.
 const RECENT: usize = 4_096;
-/// Maximum number of remembered keys statement signatures. A device may publish four a day.
+/// Maximum number of keys statements whose signatures are remembered. A device may publish four
+/// statements a day.
 const STATEMENTS: usize = 64;
 /// Maximum size of a stored row, in bytes.
 const ROW_BYTES: usize = 4 * 1_048_576;

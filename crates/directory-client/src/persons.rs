@@ -70,7 +70,8 @@ pub(crate) fn row(person: &HostedPerson, state: &PersonState, known: &Known) -> 
 
 /// Parses a row and verifies it again with the available keys.
 ///
-/// Cost: one or two signature checks an entry. Errors: those of the log and of the statements.
+/// Cost: one or two signature checks per entry. Errors: any from verifying the log or the keys
+/// statements.
 pub(crate) fn replay(row: &PersonRow, rules: &LogRules<'_>) -> Result<PersonState, Failure> {
     if row.tombstone {
         return Ok(PersonState::Erased);

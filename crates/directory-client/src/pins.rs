@@ -21,7 +21,7 @@ pub struct Pins {
     pub realm: DirectoryRealm,
     /// The key that signed the directory's first tree head.
     pub key: MachineId,
-    /// Domains whose verified addresses make an org.
+    /// The email domains whose verified addresses form an organisation.
     pub org_domains: Vec<String>,
 }
 
@@ -55,7 +55,7 @@ enum Kind {
     Directory,
 }
 
-/// The members of a written realm.
+/// The JSON members of a serialized realm.
 const MEMBERS: &[&str] = &["kind", "url", "issuer", "resource", "key", "orgDomains"];
 
 impl Pins {
@@ -83,7 +83,7 @@ impl Pins {
         Ok(Self { url, realm: DirectoryRealm { realm, issuer, resource }, key, org_domains })
     }
 
-    /// Reads the realm of a home's configuration; members of later releases are ignored.
+    /// Parses the realm from a home's configuration. Members added by later releases are ignored.
     ///
     /// Errors: `invalid_request`, naming the member.
     pub fn read(value: &Value) -> Result<Self, Failure> {

@@ -1,4 +1,4 @@
-//! Reading the directory: the latest tree head, then persons at exactly that one.
+//! Reading the directory: fetches the latest tree head, then persons at exactly that head.
 //! Spec: §15.7, §15.9 "Adopting", "One tree head per view"
 //!
 //! ```text
@@ -6,8 +6,8 @@
 //! ```
 //!
 //! Only one read runs at a time, and it covers all persons wanted at that moment. So a view is
-//! verified against the cached state and tree head from when it was requested, and no two views
-//! ever race.
+//! verified against the same cached state and tree head that it was requested with, and no two
+//! views ever race.
 
 mod judge;
 mod replies;
@@ -31,7 +31,7 @@ use crate::{DirectoryClient, Effect, Event, Step};
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
     wants: BTreeMap<HostedPerson, Want>,
-    /// A tree head is needed that was the latest at this time.
+    /// If set, a tree head must be fetched at or after this time.
     head_since: Option<Mono>,
     round: Option<Round>,
     /// No read is sent before this time, because the directory failed or asked for a delay.
@@ -67,7 +67,7 @@ struct Round {
     is_old: bool,
 }
 
-/// The value that the map committed for a person.
+/// The value that the directory's Merkle map committed to for a person.
 #[derive(Clone, Debug)]
 pub(crate) struct HeadFound {
     pub(crate) person: HostedPerson,
@@ -77,8 +77,8 @@ pub(crate) struct HeadFound {
 
 /// Read timeout, in ms. Spec: §15.9
 const WAIT_MS: u64 = 30_000;
-/// How long a fetched head counts as the latest, in ms. The directory answers at its last 32
-/// epochs, and makes at most one every five seconds.
+/// How long a fetched head counts as the latest, in ms. The directory answers queries for its last
+/// 32 epochs, and creates at most one epoch every five seconds.
 const HEAD_GOOD_MS: u64 = 60_000;
 
 impl DirectoryClient {
@@ -135,8 +135,8 @@ impl DirectoryClient {
         self.reads.head_since = self.reads.head_since.max(Some(since));
     }
 
-    /// Returns the value that the map commits for a person at the adopted tree head, if it was
-    /// requested at or after `since`. Otherwise requests it.
+    /// Returns the value that the directory's Merkle map commits to for a person at the adopted
+    /// tree head, if it was requested at or after `since`. Otherwise requests it.
     pub(crate) fn person_head(
         &mut self,
         step: &mut Step<'_>,

@@ -8,7 +8,7 @@ use messaging_core::time::{Mono, Ms, Now};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     pub(crate) wall: Ms,
-    /// None for one that was read from a store.
+    /// `None` for a stamp loaded from storage.
     pub(crate) mono: Option<Mono>,
 }
 

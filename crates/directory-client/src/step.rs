@@ -32,8 +32,8 @@ pub enum Effect {
     Ask(DirRequest),
     /// Send `hello` on the current connection: the device is bound.
     Hello(HostedHello),
-    /// Close this connection and reconnect at once: a visitor has reached its limits, the keys have
-    /// changed, or the relay does not answer.
+    /// Close this connection and reconnect at once: an unauthenticated connection has reached its
+    /// limits, the keys have changed, or the relay does not answer.
     Redial,
     /// Send a request to the account service. Pass the answer, or the lack of one, to
     /// [`answered`](crate::DirectoryClient::answered).

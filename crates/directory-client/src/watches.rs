@@ -21,7 +21,8 @@ pub(crate) struct Watches {
     rest_until: Mono,
 }
 
-/// Minimum interval between two lists, in ms. A device may send thirty a minute.
+/// Minimum interval between sending two watch lists, in ms. A device may send thirty lists a
+/// minute.
 const BETWEEN_MS: u64 = 2_100;
 /// Retry delay for a refused list, in ms.
 const REFUSED_MS: u64 = 10_000;

@@ -1,8 +1,9 @@
 //! The accept loop of every HTTP server, which shares a limited number of sockets fairly.
 //! Spec: §7 "Limits" (raw sockets)
 //!
-//! When all sockets are in use, the oldest socket of the address with the most is closed. So
-//! unfinished requests cannot lock out other clients, even those behind the same proxy.
+//! When all sockets are in use, the loop finds the address that holds the most sockets and closes
+//! its oldest one. So unfinished requests cannot lock out other clients, even those behind the same
+//! proxy.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -26,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 pub struct Sockets(Arc<Semaphore>);
 
 impl Sockets {
-    /// Creates a limit of `most` sockets.
+    /// Creates a limit, where `most` is the maximum number of sockets.
     #[must_use]
     pub fn new(most: usize) -> Self {
         Self(Arc::new(Semaphore::new(most)))
@@ -34,8 +35,8 @@ impl Sockets {
 
     /// Runs `serve` for each socket until the future is dropped, which ends those tasks too.
     ///
-    /// A socket counts until its permit is dropped. A socket that `serve` passes to another task,
-    /// as in an upgrade, is never evicted.
+    /// A socket counts against the limit until its permit is dropped. A socket that `serve` passes
+    /// to another task, as in an HTTP upgrade, is never evicted.
     pub async fn accept<F>(
         &self,
         listener: &TcpListener,
@@ -77,7 +78,8 @@ impl Sockets {
     }
 }
 
-/// Closes the oldest socket of the address that holds the most. Returns whether there was one.
+/// Finds the address that holds the most sockets, and closes its oldest one. Returns whether a
+/// socket was closed.
 fn close_one(open: &mut Vec<(ClientAddress, AbortHandle)>) -> bool {
     open.retain(|(_, task)| !task.is_finished());
     let mut held = BTreeMap::<ClientAddress, usize>::new();

@@ -1,4 +1,5 @@
-//! Classifies IP addresses: the client behind trusted proxies, and the addresses that are public.
+//! Classifies IP addresses: finds the client behind trusted proxies, and decides whether an address
+//! is public.
 //! Spec: §7 "Limits"
 
 use std::fmt;
@@ -55,7 +56,8 @@ impl ClientAddress {
         Self::of(hop)
     }
 
-    /// Returns the peer, or for a trusted proxy the last value of its `header`. `None` if that proxy names no client.
+    /// Returns the key for the peer or, if the peer is a trusted proxy, for the last value in
+    /// `header`. Returns `None` if that proxy names no client.
     #[must_use]
     pub fn named_by(
         peer: IpAddr,
@@ -168,7 +170,7 @@ pub fn is_public(address: IpAddr) -> bool {
     ];
     let is_in = |range: &str| range.parse().is_ok_and(|network: Network| network.contains(address));
     match address.to_canonical() {
-        // NAT64 leads to the IPv4 address in the last four bytes.
+        // A NAT64 address stands for the IPv4 address in its last four bytes.
         IpAddr::V6(v6) if is_in("64:ff9b::/96") => {
             let [.., a, b, c, d] = v6.octets();
             is_public([a, b, c, d].into())

@@ -28,7 +28,8 @@ impl CertificateFault {
             return None;
         };
         Some(match why {
-            // A bad signature comes from an issuer with a trusted issuer's name and another key.
+            // A bad signature means that the issuer has the same name as a trusted issuer, but a
+            // different key.
             CertificateError::UnknownIssuer | CertificateError::BadSignature => Self::UnknownIssuer,
             CertificateError::Expired | CertificateError::ExpiredContext { .. } => Self::Expired,
             CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {

@@ -215,7 +215,7 @@ impl Direct {
     }
 }
 
-/// Whether two addresses of `width` bits begin with the same `bits`.
+/// Whether two addresses, each `width` bits wide, share a prefix of length `bits`.
 fn same(net: u128, address: u128, width: u8, bits: u8) -> bool {
     let rest = u32::from(width.saturating_sub(bits));
     (net ^ address).checked_shr(rest).unwrap_or(0) == 0

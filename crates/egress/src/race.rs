@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 /// Resolves `host`, a name or an address without brackets, and [races](race) its addresses. The caller limits the time.
 ///
-/// Errors: the resolver's, or as [`race`].
+/// Errors: the resolver's error, or the same as [`race`].
 pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host((host, port)).await?.collect();
     race(&addresses).await
@@ -23,7 +23,7 @@ pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
 /// Attempts alternate between IPv6 and IPv4, starting with the first address. The next one starts after 250 ms, or as soon as
 /// one fails.
 ///
-/// Errors: the last attempt's, if all of them fail.
+/// Errors: the last attempt's error, if all attempts fail.
 pub async fn race(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     race_with(addresses, TcpStream::connect).await
 }

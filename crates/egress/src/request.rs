@@ -204,7 +204,7 @@ impl Request {
 
     /// Sends the request directly to a host that an untrusted party chose. The name is resolved
     /// once, and only its public addresses are tried. With `is_local`, only its loopback addresses
-    /// are.
+    /// are tried instead.
     ///
     /// Errors: [`Unanswered`].
     pub async fn ask_stranger(

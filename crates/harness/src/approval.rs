@@ -1,9 +1,11 @@
-//! Decides which tool calls need the person's approval in the harness, and proves that it was asked for.
+//! Decides which tool calls need the person's approval in the harness, and records proof that the
+//! harness was told to ask.
 //! Spec: §11 "MCP server"
 //!
 //! The server runs outside the harness's sandbox, so a pre-approved call could read or write a file
-//! that the harness would refuse. A hook makes the harness ask, and leaves a ticket in the seat.
-//! The server refuses a call without its ticket, so disabling the hook grants no access.
+//! that the harness would refuse. A hook therefore makes the harness ask the person, and leaves a
+//! ticket in the seat (the session state that hooks and the server share). The server refuses a
+//! call without its ticket, so disabling the hook grants no access.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +15,8 @@ use serde_json::Value;
 use crate::seat::{self, Found, Seat};
 use crate::shown::Held;
 
-/// The tools that `--allow` approves. They are named one by one, so that a later tool is not approved unseen.
+/// The tools that `--allow` approves. They are listed individually, so that a tool added later is
+/// not approved without review.
 pub const TOOLS: [&str; 8] = [
     "messaging_contacts",
     "messaging_send",
@@ -29,7 +32,8 @@ pub const TOOLS: [&str; 8] = [
 /// because it starts a program outside the harness's sandbox.
 pub const WORKER_TOOLS: [&str; 2] = ["messaging_workers", "messaging_note"];
 
-/// The most tickets that a seat keeps. A call that the person refuses leaves its ticket behind.
+/// The maximum number of tickets kept per session. A call that the person refuses leaves its ticket
+/// behind.
 const TICKETS: usize = 16;
 
 /// Returns the question for a call that reads or writes files; `None` for any other call.
@@ -47,7 +51,7 @@ pub fn question(arguments: &Value) -> Option<String> {
     saves.then(|| format!("Write the files of the received message {id} into this project?"))
 }
 
-/// Collects every `path`, at any depth, so that an attachment cannot be missed for its position.
+/// Collects every `path` at any depth, so that no attachment is missed, wherever it appears.
 fn collect_paths(value: &Value, paths: &mut Vec<String>) {
     match value {
         Value::Object(members) => {
@@ -68,7 +72,7 @@ pub(crate) fn leave_ticket(seat: &Found, question: String) -> Option<()> {
     held.save().ok()
 }
 
-/// Uses up the ticket of a question. Returns false if there is none.
+/// Consumes the ticket that was left for this question. Returns false if there is none.
 #[must_use]
 pub fn take_ticket(seat: &Seat, question: String) -> bool {
     let take = || {

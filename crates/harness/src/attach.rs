@@ -25,7 +25,8 @@ pub struct Attachable {
 pub enum Refusal {
     /// The agent's working folder is unknown, or is the user's home folder or above it.
     NoFolder,
-    /// The file is missing or outside the working folder. One reason for both, so that nothing outside can be probed.
+    /// The file is missing or outside the working folder. Both give the same error, so that an
+    /// agent cannot probe for files outside it.
     NotInFolder,
     /// The name of the file or of a folder on its path starts with a dot.
     Hidden,
@@ -72,7 +73,8 @@ impl Refusal {
     }
 }
 
-/// No larger file fits into a message, where it is base64. A file of 383 KiB leaves room for the rest of the message.
+/// The size of the largest file that could fit in a message once it is base64-encoded. A file of
+/// 383 KiB leaves room for the rest of the message.
 pub const FILE_BYTES: usize = PLAINTEXT_BYTES / 4 * 3;
 
 const _: () = assert!(PLAINTEXT_BYTES == 512 * 1_024, "the message of TooLarge names this limit");
@@ -134,7 +136,7 @@ impl Attachable {
         if !resolved.is_file() {
             return Err(Refusal::NotRegular);
         }
-        // A link that is swapped in after the checks fails the open.
+        // If a symlink is swapped in after the checks, the open fails.
         let file = files::open_without_links(root, inside).map_err(|_| Refusal::Unreadable)?;
         let metadata = file.metadata().map_err(|_| Refusal::Unreadable)?;
         if !metadata.is_file() {

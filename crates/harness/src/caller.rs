@@ -40,7 +40,8 @@ impl Caller {
     #[must_use]
     pub fn of_this_process(place: Option<&Place>) -> Self {
         let found = Self::identify(place, Family::mine().as_ref());
-        // A sandbox may hide a worker's keeper, so its variable counts when no session is found.
+        // A sandbox may hide a worker's keeper process. So if no session was found, fall back to
+        // the environment variable that the keeper sets.
         match found {
             Self::Agent(_) => found,
             _ => place
@@ -81,8 +82,9 @@ impl Caller {
     }
 }
 
-/// Whether a process belongs to an agent, judged without a home: an ancestor has run one of this
-/// user's agents, or the process is orphaned and has inherited a harness's variables.
+/// Whether a process belongs to an agent, without consulting any home. It does if an ancestor has
+/// run one of this user's agents, or if it is orphaned and has inherited a harness's environment
+/// variables.
 #[must_use]
 pub fn shows_agent(family: &Family) -> bool {
     let is_below_host = hosts().is_some_and(|(folder, world)| {
@@ -94,7 +96,8 @@ pub fn shows_agent(family: &Family) -> bool {
     is_below_host || !inherited(family).is_empty()
 }
 
-/// Lists the variables that mark an agent's commands. A service that an agent starts must not inherit them.
+/// Lists the environment variables that mark a process as an agent's command. A service that an
+/// agent starts must not inherit them.
 pub fn variables() -> impl Iterator<Item = &'static str> {
     Harness::EVERY
         .iter()
@@ -105,8 +108,8 @@ pub fn variables() -> impl Iterator<Item = &'static str> {
 
 /// Returns the values of the marker variables that an orphaned job has inherited.
 ///
-/// Markers are ignored under a harness that is still running. Without our setup, that harness is
-/// the person's own tool.
+/// Markers are ignored while the harness that set them is still running. If it was not set up for
+/// messaging, that harness counts as the person's own tool.
 fn inherited(family: &Family) -> Vec<String> {
     let all = family.adopted().map(|process| process.variables()).unwrap_or_default();
     all.into_iter()
@@ -115,7 +118,8 @@ fn inherited(family: &Family) -> Vec<String> {
         .collect()
 }
 
-/// Asks the daemon, which also knows the agents of clients that write no seat.
+/// Asks the daemon whether the process belongs to an agent. The daemon also knows agents whose
+/// clients write no seat file.
 fn daemon_knows(place: &Place, family: &Family) -> bool {
     let ask = || {
         let named =
@@ -126,7 +130,7 @@ fn daemon_knows(place: &Place, family: &Family) -> bool {
                 .ok()?;
         daemon.call::<CallerCheck>(&check).ok()
     };
-    // A daemon that hangs must not keep the person from stopping it.
+    // Treat a failed call as "not an agent", so that the person can still stop a daemon that hangs.
     ask().is_some_and(|checked| checked.agent)
 }
 
@@ -155,19 +159,19 @@ pub(crate) fn record_host(host: Process) {
             let _ = std::fs::remove_file(entry.path());
         }
     }
-    // Without this record, the agent's own home and daemon still know it.
+    // Ignore errors: even without this record, the agent's own home and daemon still recognize it.
     let _ = folder::open(&folder.join(file_name(&world, host)), true);
 }
 
-/// Deletes the recorded hosts, and the folders that this leaves empty.
+/// Deletes the records of processes that run agents, and any folders that this leaves empty.
 pub fn forget_hosts() {
     let Some((folder, _)) = hosts() else { return };
     let _ = std::fs::remove_dir_all(&folder);
     let _ = folder.ancestors().skip(1).take(3).try_for_each(std::fs::remove_dir);
 }
 
-/// Returns the folder of recorded hosts, and a name for the boot or container in which their PIDs
-/// are valid.
+/// Returns the folder that records which processes run agents, and a name for the boot or container
+/// in which their PIDs are valid.
 ///
 /// The path depends only on the home folder, because a harness may hide other variables from its
 /// server.

@@ -1,4 +1,5 @@
-//! Reads the information that Codex's hook events lack from its transcript and its processes.
+//! Reads Codex's transcript and inspects its processes, to get information that its hook events
+//! lack.
 //! Spec: §11 "After-tool delivery"
 
 mod app_server;
@@ -34,8 +35,9 @@ fn lines(transcript: &Path, from: u64) -> Option<impl Iterator<Item = Line>> {
     Some(lines.filter_map(|line| serde_json::from_slice(&line).ok()))
 }
 
-/// Whether the model was called again after the transcript had `length` bytes, shown by a tool
-/// output followed by a new call. Hook events cannot show this, because one script raises many.
+/// Whether the model was called again since the transcript was `length` bytes long. The evidence is
+/// a tool output followed by a new tool call. Hook events cannot show this, because a single script
+/// from the model raises many of them.
 pub(crate) fn answered_since(transcript: &Path, length: u64) -> bool {
     let items = lines(transcript, length).into_iter().flatten();
     let mut kinds =
@@ -51,10 +53,10 @@ pub(crate) fn is_headless(transcript: &Path) -> bool {
 
 /// How many terminal windows show the conversations that `host` runs in `cwd`.
 ///
-/// Codex reports `/new` exactly like a second window, and ends a conversation only a minute after
-/// its window left it.
+/// The count is needed because Codex reports `/new` exactly like a second window, and does not end
+/// a conversation until a minute after its window has left it.
 pub(crate) fn windows(host: Process, cwd: &Path) -> usize {
-    // Without the shared background server, the host is the window.
+    // Without the shared background server, the `host` process is itself the only window.
     if host.reads_terminal() { 1 } else { family::windows("codex", cwd) }
 }
 

@@ -41,7 +41,7 @@ const SETTINGS: [&str; 8] = [
     "submodule.recurse=false",
 ];
 
-/// The settings that name a program, by key.
+/// The git settings that name a program to run, by key.
 pub(crate) type Programs = BTreeMap<String, String>;
 
 /// A callback that returns whether to cancel a running command.
@@ -62,7 +62,7 @@ impl<'a> Git<'a> {
         Self { folder: folder.to_owned(), settings, variables: Vec::new(), cancel: None }
     }
 
-    /// Returns git in another folder, with the same cancellation.
+    /// Returns a runner for another folder, with the same cancellation callback.
     pub(crate) fn beside(&self, folder: &Path) -> Self {
         Self::at(folder).until(self.cancel)
     }
@@ -110,7 +110,8 @@ impl<'a> Git<'a> {
             let value = trusted.get(key).map_or("", String::as_str);
             let value = match key.rsplit('.').next() {
                 Some("command") => ":".to_owned(),
-                // Git LFS looks at the file that it is given, so it stays in the worktree.
+                // Git LFS reads the file whose path it is given, so it keeps running in the
+                // worktree.
                 Some("clean" | "smudge" | "process")
                     if !value.is_empty() && !value.starts_with("git-lfs ") =>
                 {
@@ -125,7 +126,8 @@ impl<'a> Git<'a> {
         Ok(self.offline())
     }
 
-    /// Keeps git from fetching a missing object, because a remote's settings name programs too.
+    /// Keeps git from fetching a missing object, because a remote's settings can also name programs
+    /// to run.
     pub(crate) fn offline(self) -> Self {
         self.with_variable("GIT_ALLOW_PROTOCOL", "none")
     }

@@ -57,25 +57,27 @@ const END: Duration = Duration::from_millis(1_500);
 const INPUT_BYTES: u64 = 64 * 1_024 * 1_024;
 /// The maximum number of news entries fetched.
 const LOOK: u64 = 100;
-/// The longest wait for workers at a stop, in seconds.
+/// The longest time to wait for workers when the agent's turn ends, in seconds.
 pub const MOST_WAIT: u64 = 3_600;
 
 /// The user's hook options.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The size limits of one note.
+    /// The size limits of one note, which is the text that a hook shows the model.
     pub budget: Budget,
-    /// Whether the hook may hold a stop, which makes the turn continue.
+    /// Whether the hook may block the end of a turn, so that the agent keeps working.
     pub hold_stop: bool,
-    /// Senders whose items also hold a stop. Each is a person or one agent.
+    /// Senders whose messages also block the end of a turn. Each is a person or one agent.
     pub hold_from: Vec<Sender>,
-    /// Shows only a pointer for a guarded sender, because hook text has a privileged role.
+    /// Whether to show only a reference to a guarded sender's message instead of its text. The
+    /// model gives hook output a privileged role.
     pub pointers: bool,
-    /// The command line of the waiter that wakes the idle agent, if waking is enabled.
+    /// The command line of the background process (the waiter) that wakes the idle agent, if waking
+    /// is enabled.
     pub waiter: Option<Vec<String>>,
     /// Lets the tools read and write files without asking the person.
     pub allow_files: bool,
-    /// How long a stop waits for mail and results of the agent's workers.
+    /// How long to wait at the end of a turn for mail and results from the agent's workers.
     pub wait_workers: Duration,
 }
 
@@ -208,12 +210,13 @@ impl Hook<'_> {
         if let Some(command) = self.ends_turn().then(|| self.queue_waiter(&seat)).flatten() {
             codex::waiter::start(command, self.place, &seat);
         } else if let Some(Ending::Wakes) = ending {
-            // The waiter then finds the reminder.
+            // The waiter that this wakes then finds the stored reminder.
             wake::dismiss(self.place, &seat, true);
         }
     }
 
-    /// Makes the harness ask the person. Where it cannot, no ticket is left, and the server refuses the call.
+    /// Makes the harness ask the person for approval. If the harness cannot ask, no ticket is left,
+    /// so the server refuses the call.
     fn ask(&self, question: &str, seat: &Found, print: Print<'_>) -> Option<()> {
         let hooks = &self.harness.row().hooks;
         let cannot_ask = hooks.ask_needs_window && (hooks.is_headless)(seat.host()?);
@@ -282,11 +285,12 @@ impl Hook<'_> {
         }
         let may_hold = step.shows && matches!(event.moment, Moment::Stop { .. });
         let state = match event.moment {
-            // A start in the middle of a turn is a compaction.
+            // A start event in the middle of a turn comes from a context compaction.
             _ if event.peer.is_some() || matches!(event.moment, Moment::Start { .. }) => {
                 state_of(shown.turn.is_running())
             }
-            // The agent stays busy until its stop has passed, or the waiter would wake it too.
+            // Keep the agent busy while this hook may still block the stop. Otherwise the waiter
+            // would also wake it.
             _ => state_of(!self.ends_turn() || may_hold),
         };
         let told = daemon.and_then(|mut daemon| {
@@ -336,13 +340,14 @@ impl Hook<'_> {
         }
     }
 
-    /// Reports to the daemon what the event proves about offered news, and whether the person
-    /// acted.
+    /// Tells the daemon whether the event proves that earlier news reached the model or was lost,
+    /// and whether the person acted.
     fn settle(&self, session: &mut Session<'_>, proof: Proof) -> Option<()> {
         let key = session.key();
         let peer = self.event.peer.clone();
         if self.event.moment.is_persons() && peer.is_none() {
-            // This call resets the loop budget.
+            // This empty update tells the daemon that the person acted, which resets the loop
+            // guard's budget.
             let repo = Nullable::Absent;
             let branch = Nullable::Absent;
             let doing = Nullable::Absent;
@@ -357,7 +362,8 @@ impl Hook<'_> {
         session.daemon.call::<NewsSettle>(&SettleNews { key, sent, up_to, peer }).ok().map(drop)
     }
 
-    /// Posts the person's prompt or the model's last answer, if peek is on.
+    /// Sends the daemon the person's prompt or the model's last answer, if the session allows
+    /// peeking at its conversation.
     fn post_turn(&self, session: &mut Session<'_>) {
         let Event { moment, answer, peer, .. } = &self.event;
         let (role, text) = match (moment, answer) {
@@ -367,7 +373,8 @@ impl Hook<'_> {
             _ => return,
         };
         let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
-        // A failure only leaves a gap in the peek, and must not block the news.
+        // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the
+        // news.
         let _ = session.daemon.call::<SessionTurn>(&PostTurn { key: session.key(), role, text });
     }
 
@@ -382,8 +389,8 @@ impl Hook<'_> {
         session.daemon.call::<NewsList>(&list).ok()
     }
 
-    /// Prints the text for this event, if any, and records the entries shown as offered. Returns
-    /// the mark that covers the offer.
+    /// Prints the text for this event, if any, and tells the daemon which entries were offered to
+    /// the model. Returns the position in the news that covers those entries.
     fn show(
         &self,
         session: &mut Session<'_>,
@@ -400,8 +407,8 @@ impl Hook<'_> {
         let mut lines = Vec::new();
         let mut pushed = Vec::new();
         match &event.moment {
-            // This text would join the prompt, where the `@word` of an address attaches files. The
-            // prompt hook introduces the agent instead.
+            // This text would be appended to the prompt, where the harness reads the `@word` in an
+            // address as a file to attach. The prompt hook introduces the agent instead.
             Moment::Start { .. }
                 if self.harness.row().hooks.start_joins_prompt
                     && self.is_unattended(session.seat) =>
@@ -451,7 +458,8 @@ impl Hook<'_> {
         session.offer(note, pushed, mark)
     }
 
-    /// Writes the note of the first entries. The conversation's first note explains the fence.
+    /// Writes the note that shows the first entries. A conversation's first note also explains the
+    /// fence that delimits untrusted text.
     fn compose(
         &self,
         session: &mut Session<'_>,
@@ -464,8 +472,8 @@ impl Hook<'_> {
         entries.first()?;
         let bodies = session.bodies(entries.iter().take(budget.items));
         let key = shown.key.get_or_insert_with(|| b64::encode(&random::bytes::<4>(rng)));
-        // A peer turn has its own context, which may show a guarded sender's text but must not get
-        // the key.
+        // A turn run for a peer has its own context, which may show a guarded sender's text but
+        // must not learn the conversation's key.
         let is_own = self.event.peer.is_none();
         let style = Style {
             pointers: self.options.pointers && is_own,
@@ -482,7 +490,8 @@ impl Hook<'_> {
         seat.record.is_worker || seat.host().is_some_and(self.harness.row().hooks.is_headless)
     }
 
-    /// Asks the model to start the waiter, where only the model can.
+    /// Returns text that asks the model to start the waiter, for harnesses in which only the model
+    /// can start it.
     fn waiter_request(&self, seat: &Found) -> Option<String> {
         let command = self.waiter(Wake::Background)?;
         (seat.host().is_some() && !self.is_unattended(seat))
@@ -494,7 +503,8 @@ const fn state_of(is_busy: bool) -> SessionState {
     if is_busy { SessionState::Busy } else { SessionState::Idle }
 }
 
-/// Reports that Esc ended the turn `since`, unless the conversation has moved on.
+/// Reports that the person ended the turn `since` by pressing Esc, unless the conversation has
+/// moved on.
 pub(crate) fn interrupt(
     harness: Harness,
     place: &Place,

@@ -162,7 +162,7 @@ fn a_conversation_is_introduced_once_and_counts_what_waits() {
     scene.arrives(1);
     let text = scene.text(Moment::Start { afresh: true }).unwrap();
     assert!(text.contains("You are alice/mcp.") && text.contains("1 unread message: call"));
-    // It was counted, not shown.
+    // The introduction only counted the message, so the next prompt shows it.
     let text = scene.prompt().unwrap();
     assert!(text.starts_with("Messaging: Other people") && text.contains(id(1).as_str()), "{text}");
     let mut late = Scene::new();

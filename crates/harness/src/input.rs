@@ -152,7 +152,7 @@ pub struct Event {
     pub cwd: Option<PathBuf>,
     /// The file in which the harness records the conversation.
     pub transcript: Option<PathBuf>,
-    /// The person whose guarded peer turn this event belongs to.
+    /// The person whose message this turn handles, if it is a separate turn for a guarded sender.
     pub peer: Option<PersonId>,
     /// The model's last answer, at the end of a turn.
     pub answer: Option<String>,
@@ -208,7 +208,7 @@ pub enum Moment {
     },
     /// A turn ends.
     Stop {
-        /// Whether the agent is already continuing because of a hook.
+        /// Whether the agent is already continuing because a hook blocked an earlier stop.
         going_on: bool,
     },
     /// All tools of one model response have run, and the next request follows.
@@ -226,16 +226,17 @@ pub enum Moment {
     Interrupt,
     /// The conversation is closed.
     End,
-    /// A turn may be about to end, and the harness asks whether a stop would be held.
+    /// A turn may be about to end, and the harness asks whether the hook would block that.
     BeforeStop,
     /// A tool is about to run.
     BeforeTool {
-        /// What the person must be asked first, if it is one of ours and uses files.
+        /// The question that the person must be asked first, if the tool is one of ours and uses
+        /// files.
         question: Option<String>,
     },
     /// The harness is about to ask the person whether a tool may run.
     Permission {
-        /// Whether the hook's output can answer.
+        /// Whether the hook's output can answer the permission prompt.
         can_answer: bool,
     },
 }
@@ -243,7 +244,7 @@ pub enum Moment {
 impl Moment {
     /// Whether a person sent the prompt. A harness's own prompts start with a tag or are empty, and
     /// ours contain a fixed text. If a person's prompt starts with a tag, the only effect is that
-    /// the loop budget is not reset.
+    /// the loop guard's budget is not reset.
     #[must_use]
     pub fn is_persons(&self) -> bool {
         let Self::Prompt(text) = self else { return false };

@@ -1,5 +1,5 @@
-//! Formats the note that shows a model new items: the first few, fenced and labelled, and a count
-//! of the rest.
+//! Formats the note that shows a model new items: the first few, labelled and wrapped in tags that
+//! mark untrusted text (the fence), and a count of the rest.
 //! Spec: §11 "After-tool delivery", "Model-visible text", §12
 
 pub(crate) mod long;
@@ -36,10 +36,10 @@ impl Default for Budget {
     }
 }
 
-/// The smallest allowed budget in bytes: enough for one item as a pointer, plus the surrounding
-/// text.
+/// The smallest allowed budget in bytes: enough for a reference to one item without its text, plus
+/// the surrounding text.
 pub const LEAST_BYTES: usize = 1_536;
-/// The largest allowed budget in bytes. Hosts truncate at about 10,000 characters.
+/// The largest allowed budget in bytes. Harnesses truncate at about 10,000 characters.
 pub const MOST_BYTES: usize = 8_192;
 
 /// A note's text and the entries that it shows.
@@ -53,7 +53,7 @@ pub struct Note {
     pub whole: Vec<Ulid>,
     /// The number of changed tasks shown.
     pub tasks: usize,
-    /// The items shown only as a pointer, without their text.
+    /// The items that are only referred to, without their text.
     pub pointers: Vec<Ulid>,
     /// Every entry that it shows.
     pub ids: Vec<Ulid>,
@@ -70,9 +70,10 @@ const PREVIEW_UNITS: usize = 280;
 /// The bytes reserved for the footer below the items.
 const FOOT: usize = 128;
 
-/// Whether a prompt contains our nudge or a note, which means that a program sent it.
+/// Whether a prompt contains our wake-up text or a note, which means that a program sent it.
 pub(crate) fn is_in(prompt: &str) -> bool {
-    // A harness may put its own words in front, and a waiter of an older version prints a tag.
+    // A harness may put its own words before the wake-up text, and older versions of the waiter
+    // print a `messaging-wake` tag instead.
     prompt.starts_with(HEAD) || prompt.contains(NUDGE) || prompt.contains("messaging-wake")
 }
 
@@ -86,7 +87,7 @@ pub(crate) fn start_waiter(command: &str) -> String {
 
 /// Returns an agent's introduction: its address, the available tools and its unread count.
 pub fn introduction(address: Option<&SessionAddress>, unread: u64) -> String {
-    // Without the device, because Gemini CLI reads `@word` as a file to attach.
+    // Omit the device label, because Gemini CLI reads `@word` as a file to attach.
     let me = address.map_or_else(String::new, |address| {
         format!(" You are {}/{}.", address.person(), address.session())
     });
@@ -146,12 +147,12 @@ pub fn of_news(
 /// How a note is written.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Style<'a> {
-    /// Shows no text of a guarded sender.
+    /// Whether to omit the text of guarded senders.
     pub(crate) pointers: bool,
     pub(crate) budget: Budget,
     /// The size limit in bytes for a note with one entry. Harnesses move the middle or end of a
-    /// long note into a file, so only a single entry may use this much room, where it cannot hide
-    /// another.
+    /// long note into a file. Only a single entry may therefore use this much room, so that a long
+    /// entry never hides another.
     pub(crate) alone: usize,
     /// Whether the note starts by explaining the fence.
     pub(crate) explains: bool,
@@ -189,7 +190,8 @@ pub(crate) fn with_bodies(
         let mut row = row(entry, rng);
         if let Some(long) = Long::of(entry, bodies, key) {
             let left = room.saturating_sub(note.text.len() + 1);
-            // Only the first entry is cut. A later one stays news, and is first in the next note.
+            // Only the first entry is truncated. A later entry that does not fit stays unseen, and
+            // comes first in the next note.
             let Some((line, is_whole)) = long.write(left, note.ids.is_empty(), rng) else { break };
             row.full = Some(line);
             row.is_whole = is_whole;
@@ -238,7 +240,7 @@ struct Row {
     pointer: String,
     /// The form with the start of the peer's text, if there is any.
     full: Option<String>,
-    /// Whether `full` leaves nothing to read or to do.
+    /// Whether `full` shows everything, so that the agent has nothing more to read or do.
     is_whole: bool,
 }
 
@@ -281,7 +283,8 @@ fn class_of(item: &InboxItem) -> ConsentClass {
     item.consent.unwrap_or(ConsentClass::Guarded)
 }
 
-/// Formats an item's heading. A fence already names the sender, so only a pointer needs `from`.
+/// Formats an item's heading. The tags around a text already name the sender, so `from` is needed
+/// only when the text is omitted.
 fn item_head(item: &InboxItem, from: Option<&str>) -> String {
     let what = match (item.kind, &item.task_id) {
         (TaskOrMessage::Task, _) => "task request".to_owned(),
@@ -363,7 +366,8 @@ fn address(peer: &PeerRef) -> &str {
     peer.address.as_ref().map_or(peer.person.as_str(), SessionAddress::as_str)
 }
 
-/// Fences an item's text with its sender's relation, and appends `rest` and the expected action.
+/// Wraps an item's text in tags that give the sender's relation to the agent, and appends `rest`
+/// and the expected action.
 fn fenced(
     item: &InboxItem,
     text: &str,

@@ -21,7 +21,7 @@ use messaging_runtime::{access, files as disk};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-/// The longest name, which leaves room for [`DEFUSED`].
+/// The maximum length of a file name in bytes, which leaves room for [`DEFUSED`].
 const NAME_BYTES: usize = 249;
 const RAW: &str = "read it with --raw instead.";
 
@@ -50,7 +50,8 @@ const INERT: [&str; 16] = [
 /// `AGENTS.md`.
 const DEFUSED: &str = ".saved";
 
-/// Renames entries so that no tool finds them by name. An agent saves files that its person has not seen.
+/// Renames entries so that no tool loads them automatically because of their name. This is needed
+/// because an agent saves files that its person has not seen.
 pub fn defuse(entries: &mut [Entry]) {
     let is_inert = |name: &str| {
         name.rsplit_once('.').is_some_and(|(_, end)| INERT.contains(&&*end.to_lowercase()))
@@ -138,7 +139,7 @@ impl Folder {
         if let Some(entry) = entries.iter().find(|entry| self.0.has(&entry.name)) {
             return Err(taken(&entry.name));
         }
-        // Holds each hidden name, and its lock.
+        // The hidden name of each file, and the open handle that holds its lock.
         let mut staged = Vec::new();
         let mut stage = |(entry, number): (&Entry, u32)| {
             let id = match &entry.body {
@@ -211,7 +212,7 @@ impl Folder {
     }
 }
 
-/// Completes a hidden file, and checks its hash.
+/// Downloads the rest of a hidden file, and checks its hash.
 fn download(
     folder: &disk::Folder,
     mut file: &File,
@@ -250,7 +251,8 @@ fn download(
     files::fetch(place, stored, from, write, observer)?;
     match Hex(hash.finalize().into()) == stored.sha256 {
         true => Ok(()),
-        // A crash may have left other bytes in the part that was kept.
+        // A crash may have corrupted the part kept from an earlier attempt, so download the whole
+        // file again.
         false if from > 0 => file
             .set_len(0)
             .map_err(unwritable)

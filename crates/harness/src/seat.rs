@@ -4,9 +4,9 @@
 //!
 //! A seat belongs to a process that runs agents (the host), and is held by one MCP server that the
 //! host started. A server with several conversations has an additional seat for each
-//! ([`conversations`]). A server that re-executes itself finds its own seat. One that succeeds a
-//! dead server takes over its seat and key. One that runs alongside another gets a separate seat.
-//! See `docs/decisions/0027-a-seat-for-each-session.md`.
+//! ([`conversations`]). A server that re-executes itself finds its own seat again. A server that
+//! replaces a dead one takes over the dead server's seat and key. A server that runs alongside
+//! another gets a separate seat. See `docs/decisions/0027-a-seat-for-each-session.md`.
 
 pub mod conversations;
 pub mod worker;
@@ -55,7 +55,7 @@ pub struct Record {
     pub name: SessionName,
     /// How the session currently receives messages.
     pub tier: SessionTier,
-    /// The file that contains the host's ticket.
+    /// The file that contains the session ticket issued by a supervising host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ticket_file: Option<PathBuf>,
     /// The server's working directory.
@@ -73,8 +73,8 @@ pub struct Record {
 }
 
 impl Record {
-    /// Builds the registration with which another program of the same agent acts as this session.
-    /// Returns `None` if the host's ticket is gone.
+    /// Builds the registration that lets another program of the same agent act as this session.
+    /// Returns `None` if the session ticket's file is gone.
     #[must_use]
     pub fn registration(&self, state: SessionState) -> Option<Register> {
         let ticket = match &self.ticket_file {
@@ -85,7 +85,7 @@ impl Record {
             None => None,
         };
         let register = Register {
-            // A ticket names its session.
+            // A ticket already contains the session's name.
             name: ticket.is_none().then(|| self.name.clone()),
             tier: Some(self.tier),
             state: Some(state),
@@ -137,8 +137,8 @@ pub struct Seat {
 
 impl Seat {
     /// Takes a seat for this process, or finds its existing one. `key` is used only for a new seat,
-    /// because a seat left by another server keeps its key. The first server below a worker's
-    /// keeper gets the worker's key.
+    /// because a seat left by another server keeps its key. The first server that a worker starts
+    /// gets the worker's key.
     ///
     /// Returns `None` if sessions cannot be recorded here, because process ancestry is unavailable
     /// or no folder is private.
@@ -177,7 +177,8 @@ impl Seat {
         let paths = || (1..=SEATS).map(|number| path_of(folder, &scope, host, number));
         let first = |path: PathBuf| Some((read(&path).filter(|it| it.beside.is_none())?, path));
         let own = paths().filter_map(first).find(|(found, _)| found.server == server);
-        // A server that succeeds one with the same name, kind and folder continues its session.
+        // A server that replaces a dead one with the same name, kind and folder continues that
+        // server's session.
         let left = || {
             paths().filter_map(first).find(|(found, _)| {
                 (&found.agent, &found.name, &found.cwd)
@@ -257,7 +258,7 @@ pub struct Wish {
     pub agent: ClientKind,
     /// The requested session name.
     pub name: SessionName,
-    /// The file that contains the host's ticket.
+    /// The file that contains the session ticket issued by a supervising host.
     pub ticket_file: Option<PathBuf>,
     /// The server's working directory.
     pub cwd: Option<PathBuf>,
@@ -286,7 +287,8 @@ impl Found {
         look(&self.shown).conversation.as_deref() == Some(conversation)
     }
 
-    /// Whether a keeper holds this seat, and not a server below it.
+    /// Whether this seat is held by a worker's keeper process itself, and not by a server that
+    /// descends from it.
     pub(crate) fn is_keepers(&self) -> bool {
         self.record.is_worker && self.host() == Some(self.record.server)
     }
@@ -305,12 +307,12 @@ pub fn around(place: &Place) -> Vec<Found> {
 }
 
 fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<Found> {
-    // Look no further up. An agent may start another harness in its shell, and that harness has its
-    // own session or none.
+    // Check only the parent, and no earlier ancestor. An agent may start another harness in its
+    // shell, and that harness has its own session or none.
     nearest(folder, place, family.parent_program())
 }
 
-/// Returns the seats of the first of `hosts` that has any with a running server.
+/// Returns the seats of the first process in `hosts` that has a seat with a running server.
 fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process>) -> Vec<Found> {
     let Some(scope) = Some(place).filter(|_| folder::is_usable(folder)).and_then(scope) else {
         return Vec::new();
@@ -349,7 +351,8 @@ fn above_in(folder: &Path, place: &Place, family: &Family, named: &[String]) -> 
     let hosts = family.ancestors.iter().map(|(host, _)| *host);
     let seats = nearest(folder, place, hosts);
     let of_conversation = seats.iter().find(|seat| named.iter().any(|id| seat.is_of(id)));
-    // A script that starts a server itself shares its host with the keeper's seat.
+    // If a worker's script starts a server itself, that server's seat has the same host as the
+    // keeper's seat. Prefer the keeper's.
     match of_conversation.or_else(|| seats.iter().find(|seat| seat.is_keepers())) {
         Some(seat) => vec![seat.record.clone()],
         None => seats.into_iter().map(|found| found.record).collect(),
@@ -369,7 +372,7 @@ fn scope(place: &Place) -> Option<String> {
     short_hash(format!("{} {}", family::world()?, real().as_ref().unwrap_or(&run).display()))
 }
 
-/// Returns a hash that suits a file's name.
+/// Returns a short hash that can be used in a file name.
 pub(crate) fn short_hash(text: String) -> Option<String> {
     let hash = jcs::canonical(&Value::from(text)).ok()?.hash();
     hash.as_str().get(..16).map(ToOwned::to_owned)
@@ -426,7 +429,7 @@ fn remove_stale_seats(folder: &Path, scope: &str) {
 }
 
 fn remove(seat: &Path) {
-    // A file that stays is overwritten or removed by a later server.
+    // Ignore errors: a later server overwrites or removes any file that remains.
     let _ = std::fs::remove_file(seat.with_extension("seat"));
     let _ = std::fs::remove_file(seat.with_extension("shown"));
 }
@@ -615,7 +618,7 @@ mod tests {
         assert_eq!(of("c"), a, "the first seat is free again");
     }
 
-    /// A keeper with its seat, and the family of a process below it.
+    /// A worker's keeper process and its seat.
     struct Worker {
         keeper: Living,
         _seat: worker::WorkerSeat,

@@ -51,14 +51,14 @@ pub struct Target {
 /// The format of a harness's settings file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// Servers by name under a key of a JSON file.
+    /// A JSON file that lists servers by name under one key.
     Servers {
         /// The key.
         under: &'static str,
         /// How one server is written.
         shape: Shape,
     },
-    /// Hooks by event under `hooks` of a JSON file.
+    /// A JSON file that lists hooks by event under `hooks`.
     Hooks,
     /// Like `Hooks`, but without groups and with a `version`.
     UngroupedHooks,
@@ -81,7 +81,7 @@ pub enum Shape {
     Plain,
     /// Like `Plain`, with `type: stdio`.
     Typed,
-    /// One list, with `type: local` and `enabled`.
+    /// The command and its arguments in one list, with `type: local` and `enabled`.
     Listed,
 }
 

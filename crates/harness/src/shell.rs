@@ -25,7 +25,8 @@ impl Shell {
         }
     }
 
-    /// Joins a program and its arguments. On Windows paths get forward slashes, so that most need no quotes and suit both shells.
+    /// Joins a program and its arguments. On Windows, paths get forward slashes, so that most need
+    /// no quotes and work in both Git Bash and PowerShell.
     #[must_use]
     pub fn line(self, words: &[String]) -> String {
         let word = |word: &String| match self {

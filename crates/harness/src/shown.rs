@@ -23,7 +23,7 @@ pub struct Shown {
     pub conversation: Option<String>,
     /// Whether the conversation has been shown the introduction to the tools.
     pub introduced: bool,
-    /// Whether the conversation has been shown the explanation of the fence.
+    /// Whether the conversation has been shown the explanation of the tags around untrusted text.
     pub explained: bool,
     /// The key that marks the person's own words.
     pub key: Option<String>,
@@ -36,11 +36,13 @@ pub struct Shown {
     pub tickets: Vec<String>,
     /// The number of prompts that programs have sent since the person last wrote.
     pub wakes: u32,
-    /// The reminder to show with the next prompt, when a wake is used instead of holding the stop.
+    /// The reminder to show with the next prompt. It is set when the hook starts a new turn instead
+    /// of keeping the old one from ending.
     pub reminder: Option<Reminder>,
-    /// How often a stop was held since the person last wrote.
+    /// How often a turn was kept from ending for an awaited answer or a chosen sender's mail, since
+    /// the person last wrote.
     pub holds: u32,
-    /// How often a stop was held for each further reason since the person last wrote.
+    /// How often a turn was kept from ending for each other reason, since the person last wrote.
     pub stops: Stops,
     /// The start time of the latest worker permission prompt that the agent was told about.
     pub stuck_since: Option<Ms>,
@@ -50,10 +52,10 @@ pub struct Shown {
     pub asked: Vec<Ulid>,
     /// The state of the conversation's turn.
     pub turn: Turn,
-    /// The states of the running guarded peer turns, by person.
+    /// The state of each separate turn that is running for a guarded sender, by person.
     pub peers: BTreeMap<PersonId, Turn>,
-    /// Offered items. Like the next four fields it is kept for library users only: hooks record
-    /// their offers in the daemon, with `news.ack`.
+    /// Items that were offered to the model. This field and the next four are kept only for library
+    /// users: hooks record their offers in the daemon, with `news.ack`.
     pub offered: Vec<Ulid>,
     /// Offered items whose whole text was printed.
     pub whole: Vec<Ulid>,
@@ -77,7 +79,7 @@ pub struct Reminder {
     pub(crate) has_woken: bool,
 }
 
-/// Counts of held stops.
+/// How often a turn was kept from ending, by reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Stops {
@@ -157,7 +159,8 @@ impl Held {
     pub fn save(&mut self) -> std::io::Result<()> {
         let mut text = serde_json::to_vec(&self.shown)?;
         let file = self.locked.file();
-        // Padding instead of truncating, so that a reader without the lock never finds it empty.
+        // Pad the file instead of truncating it, so that a reader without the lock never finds it
+        // empty.
         let length = usize::try_from(file.metadata()?.len()).unwrap_or_default();
         text.resize(text.len().max(length), b' ');
         file.rewind()?;

@@ -128,7 +128,7 @@ pub struct Row {
     pub folder: fn(&Places) -> PathBuf,
     /// Lists the files that hold its servers and hooks.
     pub targets: fn(&Places, &Scope) -> Vec<Target>,
-    /// The variables that it sets for its agent's commands.
+    /// The environment variables that it sets for its agent's commands.
     pub variables: &'static [&'static str],
     /// How it runs hooks.
     pub hooks: Hooks,
@@ -175,21 +175,24 @@ pub struct Hooks {
     pub(crate) shows_dialog: Option<fn(&Found) -> Option<bool>>,
     /// An allowed command may run outside its sandbox, and the prompt does not say so.
     pub(crate) allows_escape: bool,
-    /// The most bytes of a held stop's text that the model gets unchanged.
+    /// The maximum number of bytes that reach the model unchanged when a hook continues a turn.
     pub(crate) hold_bytes: usize,
     /// A turn may end although a hook continued it.
     pub(crate) may_ignore_hold: bool,
     /// One server serves several conversations, each as a session of its own.
     pub(crate) shares_server: bool,
-    /// Tool calls name no conversation, so the address follows the person's prompts.
+    /// Tool calls do not identify their conversation, so the session's address moves to the
+    /// conversation in which the person last sent a prompt.
     pub(crate) follows_prompts: bool,
     /// The text of an interrupted turn is sent along with the next prompt.
     pub(crate) keeps_interrupted_text: bool,
-    /// Tools run inside a script, so only the transcript shows where a request ends.
+    /// The model runs tools inside a script, so only the transcript shows where one model request
+    /// ends.
     pub(crate) runs_scripts: bool,
     /// In a headless run, the text of the conversation start hook becomes part of the prompt.
     pub(crate) start_joins_prompt: bool,
-    /// Whether this process exits after one prompt, which a waiter must not delay.
+    /// Checks whether a harness process exits after one prompt. A waiter must not delay such a
+    /// process.
     pub(crate) is_headless: fn(Process) -> bool,
     /// Detects that Esc ended the running turn, for harnesses that raise no event for it.
     pub(crate) was_interrupted: Option<fn(&Found, &Turn) -> bool>,
@@ -278,14 +281,14 @@ pub enum Kind {
     Permission,
 }
 
-/// How the waiter is started, and how it starts a turn.
+/// How the waiter, the process that wakes an idle agent, is started, and how it starts a turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Wake {
     /// A background hook writes the prompt on standard error, and exits with status 2.
     Rewake,
-    /// A background process spawned by our hook sends the prompt to Codex. Before the first hook,
-    /// our server does this.
+    /// A background process spawned by our hook sends the prompt to Codex. Until the first hook has
+    /// run, our MCP server sends it instead.
     Queue,
     /// A background command, which the model must start, prints the prompt.
     Background,
@@ -304,7 +307,7 @@ pub(crate) struct WorkerCommand {
     pub(crate) read: EventReader,
     /// The arguments that allow file edits in a worktree, and nothing else.
     pub(crate) edits: Flags,
-    /// A variable that a worktree's worker needs, with its value.
+    /// An environment variable that a worker in a worktree needs, with its value.
     pub(crate) edits_variable: Option<(&'static str, &'static str)>,
     /// Tells the person whether such a worker can run commands, and how to allow them.
     pub(crate) commands: &'static str,
@@ -322,11 +325,11 @@ pub(crate) struct WorkerCommand {
 #[derive(Debug)]
 pub(crate) struct Flags {
     pub(crate) add: &'static [&'static str],
-    /// The options and setting names that replace them.
+    /// The options and setting names that suppress `add` if the caller passes them.
     pub(crate) unless: &'static [&'static str],
 }
 
-/// How long a stop hook may run, in seconds. It waits up to 600 for the agent's workers.
+/// How long a stop hook may run, in seconds. It waits up to 600 seconds for the agent's workers.
 const STOP_SECONDS: u32 = 630;
 /// How long the hook of a permission prompt may run, in seconds.
 const PERMISSION_SECONDS: u32 = MOST_WAIT_SECONDS + 60;

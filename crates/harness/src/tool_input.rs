@@ -16,7 +16,8 @@ pub struct ToolCall {
 }
 
 impl ToolCall {
-    /// Returns the start of its command or path. It is redacted first, because a cut could hide a credential.
+    /// Returns the start of the call's command or path. The text is redacted before it is
+    /// shortened, because a truncated credential would not be recognised.
     pub(crate) fn detail(&self) -> Option<Detail> {
         let whole = ToolInput::of(&self.input).detail();
         Detail::cut(&secrets::redact(messaging_core::json::utf16_cut(&whole, 16_384)))
@@ -46,7 +47,7 @@ pub(crate) struct ToolInput {
 }
 
 impl ToolInput {
-    /// Reads any tool's input. Other shapes give an empty one.
+    /// Reads any tool's input. Input of an unexpected shape gives an empty value.
     pub(crate) fn of(input: &Value) -> Self {
         Self::deserialize(input).unwrap_or_default()
     }
@@ -69,7 +70,7 @@ impl ToolInput {
         self.patched().unwrap_or_else(|| self.file_path.as_deref().into_iter().collect())
     }
 
-    /// Returns a shell tool's line.
+    /// Returns a shell tool's command line.
     pub(crate) fn command(&self) -> &str {
         self.command.as_deref().unwrap_or_default()
     }

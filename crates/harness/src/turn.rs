@@ -1,9 +1,11 @@
-//! Decides what each hook event proves about the text that was offered before it.
+//! Decides whether a hook event proves that the model received the text that earlier hooks offered
+//! it.
 //! Spec: §11 "After-tool delivery"
 //!
-//! Offers are *sealed* when the harness is about to send a request that contains them. The next
-//! event that the model caused then proves that the request was sent. A later event alone proves
-//! nothing, because both events may belong to one batch of tools.
+//! An offer is text that a hook printed for the model. Offers are *sealed* when the harness is
+//! about to send a request that contains them. The next event that the model caused then proves
+//! that the request was sent. Without sealing, a later event proves nothing, because both events
+//! may belong to one batch of tools.
 
 use std::path::{Path, PathBuf};
 
@@ -26,11 +28,11 @@ pub struct Turn {
     id: Option<String>,
     /// The conversation's transcript, and its length at this turn's prompt.
     transcript: Option<(PathBuf, u64)>,
-    /// The daemon's mark of the sealed offers.
+    /// The daemon's mark (a position in the news) up to which offers are sealed.
     sealed: Option<u64>,
-    /// The transcript's length when they were sealed inside a script.
+    /// The transcript's length when the offers were sealed, if that happened inside a script.
     sealed_at: Option<u64>,
-    /// The highest mark that was confirmed.
+    /// The highest mark up to which the model is known to have received the offers.
     confirmed: u64,
     /// Running subagents whose events look like the agent's own.
     subagents: u32,
@@ -41,9 +43,9 @@ pub struct Turn {
 pub(crate) enum Proof {
     /// Nothing new.
     None,
-    /// The model got the offers up to this mark, or all of them.
+    /// The model got the offers up to this mark, or all of them for `None`.
     Sent(Option<u64>),
-    /// The model may never get the open offers.
+    /// The model may never get the unconfirmed offers.
     Lost,
 }
 
@@ -145,8 +147,8 @@ impl Turn {
                 *self = Self { confirmed: self.confirmed, ..Self::default() };
                 Step { proof: Proof::Sent(None), shows: event.takes_text, seals: true }
             }
-            // Offers stay open until the next prompt. Retracting them now would wake the agent
-            // that its person has just stopped.
+            // Leave the offers unconfirmed until the next prompt. Retracting them now would wake
+            // the agent right after its person stopped it.
             Moment::Interrupt => {
                 self.interrupted = true;
                 self.id = None;
@@ -191,7 +193,8 @@ impl Turn {
 
     /// Seals the offers up to `mark`.
     pub(crate) fn seal(&mut self, harness: Harness, event: &Event, mark: u64) {
-        // Most events offer nothing, and the next hook then has one call less to make.
+        // Most events offer nothing new. Sealing nothing then saves the next hook a call to the
+        // daemon.
         self.sealed = (mark > self.confirmed).then_some(mark);
         let is_in_script =
             harness.row().hooks.runs_scripts && matches!(event.moment, Moment::Tool { .. });

@@ -29,14 +29,15 @@ use crate::{codex, hook};
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
 /// How long to wait for a server to start.
 const STARTUP: Duration = Duration::from_secs(30);
-/// How long the hook of the same prompt may run.
+/// How long to wait for the prompt hook that runs for the same prompt as this waiter.
 const PROMPT_HOOK: Duration = Duration::from_secs(2);
-/// The pause after which Claude Code starts its count of wakes again.
+/// The idle time after which Claude Code resets its count of consecutive wakes.
 const REST: Duration = Duration::from_secs(3);
 /// How long one `news.wait` call lasts before it is made again.
 const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Waits, and wakes the agent once. Ends silently in a headless run or a worker, and with the session.
+/// Waits, and wakes the agent once. Exits silently in a headless run, in a worker, or when the
+/// session ends.
 #[must_use]
 pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
     let Some((place, way)) = place.zip(harness.row().wake) else { return ExitCode::SUCCESS };
@@ -50,7 +51,8 @@ pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
 /// Wakes the harness that this process descends from.
 fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     let hooks = &harness.row().hooks;
-    // A command run from a shell gets no event. That harness has only one conversation per process.
+    // A waiter that the model starts from a shell gets no event. It needs none, because that
+    // harness has only one conversation per process.
     let event = match way {
         Wake::Background => None,
         _ => Some(hook::read_event(harness)?),
@@ -137,8 +139,9 @@ fn has_parent() -> bool {
     Family::mine().is_some_and(|family| family.agents_host().is_some())
 }
 
-/// Blocks until the session should wake, surviving daemon restarts, and returns the person of a
-/// peer turn. Returns `None` when `find` no longer finds a seat, or a newer waiter took over.
+/// Blocks until the session should wake, surviving daemon restarts. If the wake is for a separate
+/// turn for a guarded sender, returns that person. Returns `None` when `find` no longer finds a
+/// seat, or a newer waiter took over.
 pub(crate) fn wait(
     place: &Place,
     peer_turns: bool,
@@ -154,7 +157,8 @@ pub(crate) fn wait(
         match daemon.and_then(|mut daemon| daemon.call::<NewsWait>(&call)) {
             Ok(Waited::Wake { peer }) => return Some(peer),
             Ok(Waited::Replaced) => return take_wake(&seat.shown).then_some(None),
-            // After an upgrade, the next turn starts a waiter of the daemon's version.
+            // The daemon was upgraded, so exit. The next turn starts a waiter of the daemon's
+            // version.
             Err(ClientError::Mismatch(_)) => return None,
             Ok(Waited::Gone) | Err(_) => std::thread::sleep(RETRY),
         }
@@ -164,7 +168,7 @@ pub(crate) fn wait(
 /// Ends a seat's waiter. `waking` means that the waiter will start a turn.
 pub(crate) fn dismiss(place: &Place, seat: &Found, waking: bool) {
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
-    // A daemon that does not answer has no waiter either.
+    // Ignore errors: if the daemon does not answer, no waiter is waiting on it.
     let _ = daemon.and_then(|mut it| {
         it.call::<NewsDismiss>(&Dismiss { key: seat.record.key.clone(), waking })
     });

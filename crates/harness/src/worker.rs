@@ -1,4 +1,5 @@
-//! Starts a worker: checks the request, and hands it to a detached keeper process.
+//! Starts a worker: checks the request, and hands it to a detached process (the keeper) that
+//! supervises the worker.
 //! Spec: §11 "Workers"
 //!
 //! The keeper is a new process of the calling program, so the worker inherits the caller's
@@ -41,7 +42,8 @@ pub use preset::Preset;
 use worktree::Draft;
 pub use worktree::{Merged, Worktree};
 
-/// The first argument of the gate, the process that becomes a keeper's command.
+/// The first argument of the gate: the process that registers with the daemon and then executes the
+/// worker's command.
 const GATE: &str = "--worker-gate";
 
 /// What a worker runs.
@@ -89,7 +91,7 @@ pub struct Request {
     pub no_ask: bool,
     /// The groups that it joins.
     pub groups: Vec<GroupName>,
-    /// Records its turns for peeks.
+    /// Whether to record the worker's turns, so that others can peek at them.
     pub peek: bool,
     /// An idempotency key. A repeated request returns the first worker.
     pub key: Option<Printable<1, 128>>,

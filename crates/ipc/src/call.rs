@@ -33,7 +33,8 @@ macro_rules! calls {
 }
 crate::for_each_method!(calls);
 
-/// `team.list`, with a result that also fits a personal team. [`TeamList`] cannot read that answer, which has no relay.
+/// A variant of `team.list` whose result type also fits a personal team. [`TeamList`] cannot decode
+/// that answer, because a personal team has no relay.
 #[derive(Clone, Copy, Debug)]
 pub enum TeamShow {}
 

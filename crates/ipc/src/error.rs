@@ -49,12 +49,13 @@ pub struct ErrorData {
     pub kind: Option<String>,
 }
 
-/// Precedes the time in a `rate_limited` refusal that has one.
+/// The words that precede the retry delay in a `rate_limited` message.
 pub const RETRY_IN: &str = "try again in";
-/// The next step after a `rate_limited` refusal that has no time.
+/// The suggested next step after a `rate_limited` refusal that gives no retry delay.
 pub const RETRY_UNTIMED: &str =
     "wait a minute, then try again. If you reached a maximum count, remove an item first.";
-/// The next step after the recipient's device refused a message as `rate_limited`. A receipt has no time.
+/// The suggested next step after the recipient's device refused a message as `rate_limited`. That
+/// refusal arrives in a receipt, which carries no retry delay.
 pub const RETRY_REJECTED: &str =
     "wait a minute, then send it again. If the recipient's limit refuses it again, wait an hour.";
 /// The message for an action on a device that was restored from a backup.
@@ -218,7 +219,8 @@ impl From<Refusal> for RpcError {
     }
 }
 
-/// The message of `no_identity` when a home that was set up has lost its keys.
+/// The message of `no_identity` when a home (a device's data directory) that was set up has lost
+/// its keys.
 pub const KEYS_MISSING: &str = "this device's keys are missing";
 
 /// The message of `not_member` on a device that left its team or was removed from it.
@@ -258,7 +260,8 @@ pub const LAST_ADMIN: &str = "a team must keep at least one admin";
 /// `relay.lastError`, and the message of `not_member` for a send, while the relay does not accept this device as a member.
 pub const TURNED_AWAY: &str = "the relay does not recognize this device as a member";
 
-/// The message of `invalid_state` for creating or joining a team in a home whose keys belong to one already.
+/// The message of `invalid_state` for creating or joining a team in a home whose keys already
+/// belong to a team.
 pub const HAS_KEYS: &str = "this home has the keys of a team, but not its database";
 
 /// The message of `invalid_state` when a personal team is asked for something that needs a relay.
@@ -279,7 +282,7 @@ impl RpcError {
         Reason::parse(self.data.as_ref()?.kind.as_deref()?)
     }
 
-    /// The code of §13: of `data`, else what the number implies.
+    /// Returns the §13 code from `data`, or else the one that the JSON-RPC number implies.
     pub fn as_code(&self) -> Code {
         match &self.data {
             Some(data) => data.code,

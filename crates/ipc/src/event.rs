@@ -18,14 +18,14 @@ use crate::shapes::{A2aObject, InboxItem, LoginPurpose, Notice, TaskRecord, Task
 pub enum Event {
     /// An item reached the inbox.
     Inbox {
-        /// The subscriber's own key.
+        /// The subscriber's own session key.
         key: SessionKey,
         /// The item.
         item: InboxItem,
     },
     /// A task record was created or changed.
     Task {
-        /// The subscriber's own key.
+        /// The subscriber's own session key.
         key: SessionKey,
         /// Whether the subscriber's own call caused it.
         origin: Origin,
@@ -37,7 +37,7 @@ pub enum Event {
     },
     /// A sent envelope reached a new delivery stage.
     Delivery {
-        /// The subscriber's own key.
+        /// The subscriber's own session key.
         key: SessionKey,
         /// The envelope.
         envelope_id: Ulid,
@@ -56,7 +56,7 @@ pub enum Event {
         /// The chat message's id. Absent if the channel was deleted.
         #[serde(skip_serializing_if = "Option::is_none")]
         id: Option<Ulid>,
-        /// The message's author, or the own person for a delivery state change.
+        /// The message's author, or this device's person if only the delivery state changed.
         person: PersonId,
         /// The change's sequence number.
         seq: u64,
@@ -77,7 +77,7 @@ pub enum Event {
         /// The session.
         agent: messaging_core::ids::SessionName,
     },
-    /// Something that the person can look at has changed. Sent once after each `changes.watch`.
+    /// Some data that is visible to the person has changed. Sent once after each `changes.watch`.
     Changed {},
     /// A sign-in's state changed.
     Login {

@@ -16,19 +16,20 @@ pub const LINE_BYTES: u64 = 4_096;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "op", rename_all = "camelCase", deny_unknown_fields)]
 pub enum Request {
-    /// Stores a file. After `ready` the client writes the bytes, and gets `stored`.
+    /// Stores a file. The daemon replies `ready`, the client writes the bytes, and the daemon
+    /// replies `stored`.
     Put {
         /// The number of bytes.
         size: u64,
-        /// Whether other devices need it, as `file.route` says.
+        /// Whether to upload the file because other devices need it, as reported by `file.route`.
         upload: bool,
     },
-    /// Follows an upload: `progress` and `waiting`, then `done`.
+    /// Follows an upload. The daemon replies with `progress` and `waiting` lines, then `done`.
     Watch {
         /// The file.
         id: FileId,
     },
-    /// Fetches a file: `segment` and `waiting`, then `done`.
+    /// Fetches a file. The daemon replies with `segment` and `waiting` lines, then `done`.
     Get {
         /// The file.
         id: FileId,
@@ -39,7 +40,7 @@ pub enum Request {
         /// The first segment to fetch.
         from: u32,
     },
-    /// Deletes a file whose message was not sent: `done`.
+    /// Deletes a file whose message was not sent. The daemon replies `done`.
     Discard {
         /// The file.
         id: FileId,
@@ -66,7 +67,7 @@ pub enum Reply {
     },
     /// The transfer is stalled, and the daemon tries again.
     Waiting {
-        /// The cause, as a clause.
+        /// The cause, phrased so that it can be embedded in a sentence.
         why: String,
     },
     /// Authenticated plaintext follows this line.

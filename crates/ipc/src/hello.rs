@@ -12,8 +12,9 @@ use crate::methods::Method;
 /// The IPC protocol version of this build.
 pub const PROTOCOL: u64 = 1;
 
-/// The oldest version whose clients and daemons work with this build. Its clients accept no other
-/// `version` in a hello, so the hello puts this value there and the real version in `release`.
+/// The oldest version whose clients and daemons work with this build. Clients of that version
+/// reject a hello with any other `version`, so the hello puts this value there and the real version
+/// in `release`.
 pub const OLDEST_COMPATIBLE: &str = "0.1.0";
 
 /// The version of this build.
@@ -51,7 +52,8 @@ pub struct Hello {
     pub protocol: u64,
     /// The daemon's process id.
     pub pid: u32,
-    /// Set under a host that must grant human and admin calls.
+    /// Set if the daemon runs under a supervising host, which must authorize each human-tier and
+    /// admin-tier call with a grant.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deployment: Option<Deployment>,
 }
@@ -131,7 +133,7 @@ impl Hello {
     }
 
     /// Returns a version mismatch if `error` means that an older daemon does not know `method`. On
-    /// its agent socket, such a daemon reports the method as forbidden.
+    /// its agent socket, such a daemon reports an unknown method as forbidden instead.
     #[must_use]
     pub fn lacks(&self, method: Method, error: &RpcError) -> Option<Mismatch> {
         let is_unknown =

@@ -3,8 +3,8 @@
 //! This crate uses no sockets, files or clocks.
 //!
 //! # The table
-//! [`methods`] has one row for each of the 77 specified methods and for each of our own. [`call`]
-//! has the same table as types.
+//! [`methods`] has one row for each of the 77 methods in the specification, and one for each of our
+//! extensions. [`call`] has the same table as types.
 //! # What travels
 //! [`params`], [`results`], [`shapes`], [`scalars`], [`event`], [`hello`], [`error`].
 //! # How it travels

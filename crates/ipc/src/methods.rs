@@ -36,7 +36,7 @@ pub enum Class {
     Local,
 }
 
-/// Whether a call belongs to a session that its connection registered.
+/// Whether a call acts for a session, which must have been registered on the same connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyScope {
     /// The call belongs to no session.
@@ -332,8 +332,8 @@ macro_rules! for_each_method {
                 $crate::params::identity::Replace => $crate::results::identity::Replaced, identity::replace, "§8.9, §8.2";
             DirectoryErase "directory.erase" [Admin] Local Free Grant Directory Device
                 $crate::params::identity::Erase => $crate::results::identity::Erased, directory::erase, "§15.10, §8.2";
-            // Our extensions: the specification pins a directory in the settings, but does not say
-            // how it gets there.
+            // Our extensions. The specification says that a directory is pinned in the settings,
+            // but not how the pin gets there.
             DirectoryFind "directory.find" [Admin] Local Free Grant Any Anyone
                 $crate::params::directory::Find => $crate::results::directory::Directory, directory::find, "ours, §15.8";
             DirectoryJoin "directory.join" [Admin] Local Free Grant Any Anyone
@@ -457,10 +457,11 @@ impl Method {
         self.row().tiers.contains(&Tier::Agent)
     }
 
-    /// Whether a command in an agent's shell may call the method. Some agent methods are excluded
-    /// because the tools filter their results, and a shell would get them unfiltered.
+    /// Whether a command in an agent's shell may call the method. Some agent methods are excluded,
+    /// because the MCP tools filter their results and a shell would get them unfiltered.
     pub fn is_open_to_agents_shell(self) -> bool {
-        // A directory's handle is resolved by a search, as the tools do with `contacts.find`.
+        // `people.search` is allowed because a command needs it to resolve a handle in a directory
+        // realm. The tools use `contacts.find` for that.
         (self.is_agent() || self == Self::PeopleSearch)
             && !matches!(self, Self::Search | Self::ConvRead | Self::ConvLine | Self::DeviceBind)
     }

@@ -58,7 +58,8 @@ pub struct Request {
     pub method: String,
     /// The parameters, which default to `{}`. A non-object is rejected when they are parsed.
     pub params: Option<Value>,
-    /// A host's unparsed grant. Only a daemon under a host reads it, and it is never logged.
+    /// A supervising host's grant for this call, not yet parsed. Only a daemon that runs under such
+    /// a host reads it, and it is never logged.
     pub grant: Option<Value>,
 }
 

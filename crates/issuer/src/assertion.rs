@@ -1,5 +1,5 @@
-//! Authenticates the feed's reader: a service that signs an assertion with a key from its own key
-//! set.
+//! Authenticates the reader of the account event feed: a service that signs an assertion with a key
+//! from its own key set.
 //! Spec: §15.10 "The service key", §15.2
 
 use std::collections::BTreeMap;

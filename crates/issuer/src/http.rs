@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use crate::{Answer, Ask, Body};
 
-/// The largest form and the largest key set, bytes.
+/// The maximum size of a form or a key set, in bytes.
 const MOST_BYTES: usize = 64 * 1_024;
 /// The most open connections.
 const CONNECTIONS: usize = 512;

@@ -85,7 +85,8 @@ impl KeyChain {
         &self.records
     }
 
-    /// Replaces the key at `now`, and returns the old one. Unless it is revoked, it may sign for `grace` more seconds.
+    /// Replaces the key at `now`, and returns the old one. Unless the old key is revoked, it may
+    /// sign for `grace` more seconds.
     pub fn replace(&mut self, next: Signer, revoke: bool, now: u64, grace: u64) -> Signer {
         if let Some(old) = self.records.last_mut() {
             old.retired_at = Some(now.saturating_add(grace));

@@ -3,8 +3,9 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! [`Service`] is what daemons and directories talk to, without a socket or a clock; the development issuer uses it too.
-//! [`Issuer`] adds the sign-in page, the provider and the database.
+//! [`Service`] implements the routes that daemons and directories call. It has no socket or clock
+//! of its own, and the development issuer uses it too. [`Issuer`] adds the sign-in page, the
+//! provider and the database.
 #![forbid(unsafe_code)]
 
 mod answer;

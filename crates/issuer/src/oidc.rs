@@ -162,7 +162,7 @@ impl Provider {
             .into()
     }
 
-    /// Exchanges the code that the browser brought back for the person's account.
+    /// Exchanges the authorization code from the browser for the person's account.
     pub(crate) async fn redeem(&self, code: String, attempt: Attempt) -> Result<Account, Failure> {
         let request = self
             .client
@@ -181,7 +181,8 @@ impl Provider {
             })?;
         let token = tokens.id_token().ok_or("the provider gave no ID token")?;
         let mut claims = verify(&self.settings, self.keys.clone(), token, attempt.nonce)?;
-        // A provider may keep the profile out of the ID token. The address and its verification then come from one answer.
+        // A provider may omit the profile from the ID token. In that case, take both the email
+        // address and its verified flag from the userinfo response.
         if claims.get("email").and(verification(&claims)).is_none() {
             let subject =
                 claims["sub"].as_str().map(|subject| SubjectIdentifier::new(subject.to_owned()));
@@ -201,12 +202,13 @@ impl Provider {
 
 const NO_EMAIL: Refused = "the provider gave no email address";
 
-/// Returns the claim that says whether the address is verified. Entra says it with `xms_edov`.
+/// Returns the claim that says whether the email address is verified. Microsoft Entra uses
+/// `xms_edov` for this.
 fn verification(claims: &Value) -> Option<&Value> {
     claims.get("email_verified").or(claims.get("xms_edov"))
 }
 
-/// Replaces the address and its verification by those of the userinfo answer.
+/// Replaces the email address and its verified flag with those from the userinfo response.
 fn take_profile(claims: &mut Value, profile: &Value) {
     for name in ["email", "email_verified", "xms_edov"] {
         claims[name] = profile[name].clone();
@@ -254,7 +256,8 @@ fn verify(
 fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refused> {
     let email = claims["email"]
         .as_str()
-        // Unicode's rules would turn the Kelvin sign into `k`, and so one address into another.
+        // Lowercase only ASCII. Unicode's rules would turn the Kelvin sign into `k`, and so one
+        // address into another.
         .map(str::to_ascii_lowercase)
         .filter(|email| Email::parse(email).is_ok())
         .ok_or(NO_EMAIL)?;

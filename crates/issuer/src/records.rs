@@ -28,14 +28,15 @@ const LAYOUT: Layout = Layout {
         CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT NULL);",
     growth: &[Growth {
         schema: 2,
-        // A resumed subject keeps its row, so that a directory that restarts the feed still sees
-        // the event.
+        // A resumed account or device keeps its row, so that a directory that rereads the feed from
+        // the start still sees the event.
         steps: &[Step::Create("CREATE TABLE IF NOT EXISTS suspensions(subject TEXT PRIMARY KEY, kind TEXT NOT NULL, at INTEGER NOT NULL)")],
     }],
     ignored: &["_litestream_"],
     pages: Pages::SMALL,
 };
-/// How long a replaced key stays valid, seconds: the server may be signing with it while a command replaces it.
+/// How long a replaced key stays valid, in seconds. The server may still be signing with it while a
+/// command replaces it.
 const GRACE_S: u64 = 60;
 
 const SUSPENDED: &str = "account.suspended";
@@ -77,7 +78,8 @@ impl Records {
         random: &mut impl Random,
     ) -> Result<String, StoreError> {
         let kid = self.0.write(|tx| {
-            // A write comes first, so that two commands cannot both replace the same key.
+            // Take the write lock first with a dummy write, so that two commands cannot both
+            // replace the same key.
             tx.execute("UPDATE meta SET value = value", ())?;
             let mut chain = keys(tx)?;
             chain.replace(signer(random), revoke, now.0 / 1_000, GRACE_S);

@@ -24,7 +24,7 @@ use crate::service::{AUTHORIZE, EVENTS};
 use crate::visits::{self, Limit, VISIT_MS, Visits};
 use crate::{Answer, Outcome, ProviderSettings, Records, Service, pages};
 
-/// Wrong codes that one account may type in an hour. There are 20^8 codes.
+/// The number of wrong codes that one account may type per hour. There are 20^8 possible codes.
 const GUESSES_PER_HOUR: u64 = 10;
 /// How long the directory's keys are cached, in ms. This also limits how often a stranger can
 /// trigger a fetch.
@@ -101,7 +101,8 @@ impl Issuer {
             counts: upkeep::Counts::default(),
             visits: Visits::new(&mut SystemRandom),
             codes: Limit::new(config.sign_ins_per_hour),
-            // A person may need a second try, or another account.
+            // Allow three times as many callbacks, because a person may need a second try or
+            // another account.
             callbacks: Limit::new(config.sign_ins_per_hour.saturating_mul(3)),
             guesses: Limit::new(GUESSES_PER_HOUR),
             client_keys: (Mono(0), false),
@@ -341,7 +342,8 @@ impl State {
             });
         }
         Ok(match self.service.answer(&ask, now.wall, &mut SystemRandom) {
-            // The cached keys may be a former relay's, and after a 401 a new directory waits for an hour.
+            // The cached keys may belong to a previous relay, and a directory waits an hour after
+            // a 401. So return 503 unless the keys were just fetched.
             Outcome::Answer(Answer { status: 401, .. })
                 if self.client_keys.0 != now.mono.plus(CLIENT_KEYS_MS) =>
             {

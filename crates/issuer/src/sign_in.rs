@@ -13,7 +13,7 @@ use serde_json::Value;
 
 /// The lifetime of a code, in seconds.
 pub(crate) const LIFE_S: u64 = 600;
-/// A device that polls too early waits this much longer, ms.
+/// How much the polling interval grows when a device polls too early, in ms.
 const SLOWER_MS: u64 = 5_000;
 
 /// The maximum number of pending sign-ins. This also limits the chance of guessing a code.

@@ -11,10 +11,11 @@ use serde_json::json;
 use crate::Account;
 use crate::oidc::Attempt;
 
-/// The lifetime of a browser session, in ms. A session ends earlier once it has made a decision.
+/// The lifetime of a browser session, in ms. A session ends earlier once the person has approved or
+/// denied a device.
 pub(crate) const VISIT_MS: u64 = 600_000;
 const HOUR_MS: u64 = 3_600_000;
-/// The most keys of one [`Limit`].
+/// The maximum number of keys that one [`Limit`] tracks.
 const MOST_KEYS: usize = 100_000;
 
 /// The browser sessions, each identified by a random cookie. All other values derive from the

@@ -1,5 +1,5 @@
-//! The simulated devices of a load test, and their rounds: sign first, then send and receive while
-//! timing.
+//! The simulated devices of a load test. Each round first signs the messages, then times sending
+//! and receiving them.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -159,9 +159,9 @@ impl Crew {
     /// Signs a load on all cores, in sending order: round-robin, one in-flight window per sender at
     /// a time.
     ///
-    /// Ids and expiries derive from the signing time, and a relay indexes by them. If each sender's
-    /// mail were signed in one go, messages that arrive together would be seconds apart, unlike
-    /// with devices that sign as they send.
+    /// Ids and expiry times derive from the signing time, and a relay indexes by them. Real devices
+    /// sign as they send. If each sender's mail were signed in one go, messages that arrive
+    /// together would have signing times seconds apart, which is unrealistic.
     ///
     /// Errors: a text exceeds the message size limit.
     pub(crate) async fn sign(&self, load: Load) -> Result<Signed, Problem> {

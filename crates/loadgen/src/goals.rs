@@ -1,5 +1,5 @@
-//! Measures a relay against the project's performance goals. Each is a ratio to a baseline measured
-//! on the same machine in the same minute.
+//! Measures a relay against the project's performance goals. Each goal is a ratio to a baseline
+//! measured on the same machine in the same minute.
 //!
 //! Each measurement gets a fresh relay, so that it is not slowed by a database that another one
 //! filled.
@@ -78,7 +78,7 @@ pub(crate) async fn measure(
     let (alone, _) = run(1, 1, 1_000).await?;
     let least = skeleton::measure(&[Hop::Relay], folder)?;
     let (busy, commits) = run(16, 64, effort.messages).await?;
-    // About as many messages in flight, from more devices.
+    // Keep about the same total number of messages in flight, but send them from more devices.
     let (wide, _) = run(200, 5, effort.messages).await?;
     let acks = busy.times.len();
     let mut goals = vec![Goal {
@@ -128,7 +128,7 @@ pub(crate) async fn measure(
     }
     progress.end();
     goals.sort_by_key(|goal| goal.name);
-    // The latency run is short, so its steal would vanish in the overall average.
+    // The latency run is short, so its CPU steal time would vanish in the overall average.
     let steal = Steal(ticks.steal_since().0.max(alone.steal.0));
     Ok(Goals { goals, steal })
 }

@@ -7,8 +7,8 @@ use crate::party::{Machine, Problem, found, login};
 use crate::progress::Progress;
 use crate::relay::OwnRelay;
 
-/// The devices per team. Each is notified when a teammate connects, so one large team would measure
-/// that instead.
+/// The number of devices per team. Each device is notified when a teammate connects, so with one
+/// large team the test would measure those notifications instead.
 const TEAM: usize = 50;
 /// The file descriptors needed besides the connections.
 const OTHER_FILES: u64 = 64;

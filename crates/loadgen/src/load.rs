@@ -117,9 +117,9 @@ pub(crate) async fn run(
 impl Plan {
     /// Returns the next round, or `None` once the message limit or the time limit is reached.
     ///
-    /// A round that sent fewer messages than `asked` hit the time limit and is the last, even if
-    /// `spent` is slightly below the limit: it only counts from a round's first send to its last
-    /// ack.
+    /// If fewer messages were answered than `asked`, the previous round hit the time limit and was
+    /// the last. This holds even if `spent` is slightly below the limit, because `spent` only
+    /// counts from a round's first send to its last ack.
     fn next(&self, asked: usize, answered: usize, spent: Duration) -> Option<Load> {
         let left = self.messages.saturating_sub(asked);
         let most = self.time.map(|time| time.saturating_sub(spent));

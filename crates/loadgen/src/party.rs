@@ -38,7 +38,7 @@ pub struct Machine {
 impl Machine {
     /// Creates the device of the person `p<n>`. Device 0 is an admin.
     ///
-    /// Errors: none for a number of less than 31 digits.
+    /// Errors: only if `n` has 31 or more digits.
     pub fn new(n: usize, rng: &mut impl Random) -> Result<Self, Problem> {
         let identity = Identity::generate(rng);
         let member = Member {
@@ -173,8 +173,8 @@ pub fn mail(
     letter(place, from, (&end(to.0, to.1)?, to.0.enc), text, rng)
 }
 
-/// Builds mail in any realm, given the sender's anchor and signing key, and the recipient's
-/// encryption key.
+/// Builds mail for a team or a key directory, given the sender's anchor and signing key, and the
+/// recipient's encryption key.
 ///
 /// Errors: the text exceeds the message size limit.
 pub fn letter(

@@ -23,7 +23,7 @@ pub(crate) enum Pace {
 /// An envelope that is signed and ready.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
-    /// The message's index in the sheet.
+    /// The message's index in the `Sheet` that records its times.
     pub(crate) number: usize,
     /// The whole `send` frame.
     pub(crate) frame: String,
@@ -39,8 +39,8 @@ pub(crate) struct Outcome {
 /// The number of refusals per error code.
 pub(crate) type Refused = BTreeMap<String, usize>;
 
-/// A send that is later than this is timed from when it was due, so that a delay caused by the
-/// relay counts as latency. This is the timers' resolution.
+/// A send that is late by more than this is timed from when it was due, so that a delay caused by
+/// the relay counts as latency. The value is the resolution of the timers.
 const LATE: Duration = Duration::from_millis(2);
 
 /// The timeout for the next response while one is outstanding.

@@ -1,9 +1,9 @@
 //! A minimal message path with only cryptography, commits and sockets. It gives the best latency
 //! that tuning could reach with this store and these commits.
 //!
-//! The sum of the baselines is lower, because each is measured in a hot loop, while a real message
-//! meets sleeping threads and cold caches. Here each program is one thread on a blocking Unix
-//! socket, with no JSON parsing, rule checks or lookups.
+//! The sum of the baselines is lower than this latency, because each baseline is measured in a hot
+//! loop, while a real message meets sleeping threads and cold caches. Here each program is one
+//! thread on a blocking Unix socket, with no JSON parsing, rule checks or lookups.
 
 use std::error::Error;
 use std::hint::black_box;

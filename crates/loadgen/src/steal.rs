@@ -1,8 +1,8 @@
 //! Steal time: CPU time that a virtual machine needed but its host gave to others.
 //!
-//! The baselines barely show it, because they keep one core busy. A message wakes one thread after
-//! another, and each waits for the host again, so a crowded host multiplies latencies and their
-//! ratios.
+//! The baselines barely show steal time, because they keep one core busy. A message, however, wakes
+//! one thread after another, and each thread must wait for the host to schedule it. A busy host
+//! therefore multiplies the latencies and their ratios to the baselines.
 
 /// Clock ticks of all cores since the machine started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -65,8 +65,8 @@ pub(crate) async fn take_all(
 }
 
 /// Extracts a delivery's envelope id and sender by string search, to keep parsing cost out of the
-/// results. The envelope is canonical JSON, so its own `id` directly follows `from`, whose device
-/// is the first in the text.
+/// results. The envelope is canonical JSON, so its own `id` directly follows `from`, and the first
+/// device in the text is the sender's.
 fn named(text: &str) -> Option<(Ulid, MachineId)> {
     let env = text.strip_prefix(r#"{"t":"deliver","#)?;
     let after = |key: &str, length: usize| {

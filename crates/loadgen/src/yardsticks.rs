@@ -30,16 +30,16 @@ pub struct Yardsticks {
     /// this.
     pub verify_cpu: f64,
     /// Verifications per CPU second while all cores verify. Two hyperthreads of one core, common in
-    /// clouds, slow each other down. A relay under load is slowed in the same way, and the goal
-    /// does not allow for it.
+    /// clouds, slow each other down. A relay under load is slowed in the same way, but the relay's
+    /// CPU goal is not adjusted for this.
     pub verify_busy: f64,
     /// Median time to overwrite 4 KiB and sync.
     pub probe: Duration,
     /// Commits per second of one 1.5 KiB row, in a store configured like the relay's.
     pub commit: f64,
-    /// The CPU time for one message's rows, at 64 messages per commit: queued, marked as seen, and
-    /// deleted in the next batch. This plus one verification is the minimum cost for any relay that
-    /// stores what it acknowledges.
+    /// The CPU time that the database spends on one message, at 64 messages per commit. Each
+    /// message is queued, marked as seen, and deleted in the next batch. This plus one verification
+    /// is the minimum cost for any relay that stores what it acknowledges.
     pub rows: Duration,
 }
 

@@ -96,7 +96,7 @@ impl Connection {
                 .iter()
                 .map(|(statement, params)| Box::pin(maybe_done(self.ask(statement, params))))
                 .collect();
-            // The first poll sends a statement.
+            // Poll each future once, which sends its statement, before waiting for any response.
             for answer in &mut answers {
                 poll_immediate(answer).await;
             }
@@ -127,8 +127,8 @@ impl Connection {
         Ok((rows, stream.rows_affected().unwrap_or(0)))
     }
 
-    /// Blocks on `work` with a timeout. A late statement is never cancelled, because a commit that
-    /// waits for a standby would then report success.
+    /// Blocks on `work` with a timeout. A statement that times out is never cancelled on the
+    /// server, because cancelling a commit that waits for a standby makes it report success.
     fn wait<T>(
         &self,
         work: impl Future<Output = Result<T, tokio_postgres::Error>>,

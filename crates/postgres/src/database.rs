@@ -27,7 +27,8 @@ pub struct Database {
 pub struct Shard(String);
 
 impl Database {
-    /// What is shown in place of a URL. A password that was not percent-encoded could be in any part of it.
+    /// The text shown in place of a URL. The whole URL is hidden, because a password that was not
+    /// percent-encoded could be in any part of it.
     pub const REDACTED: &str = "postgres://…";
 
     /// Whether the text is meant as a PostgreSQL URL.

@@ -1,7 +1,8 @@
 //! Takes a shard's lease, and creates its tables.
 //!
-//! The server frees the lock when its session ends. A holder that is frozen or cut off keeps its session, so a relay that wants the
-//! lease ends a session that has been silent for too long. Only the server's clock is used.
+//! The server frees the lock when the holder's session ends. A holder that is frozen or cut off
+//! keeps its session, so a relay that wants the lease terminates any holder's session that has been
+//! idle for too long. Only the server's clock is used.
 
 use std::time::Duration;
 
@@ -23,8 +24,8 @@ pub(crate) const SERVING: &str = "SET application_name = 'messaging-relay'";
 pub(crate) const FENCE: &str =
     "UPDATE lease SET renewed_at = now(), term = CASE WHEN term = ?1 THEN term END";
 
-/// The session settings. Every statement has an index, but a plan made for an empty queue would
-/// ignore it. A commit must wait for the disk.
+/// The session settings. Sequential scans are off because every statement has an index, which a
+/// plan made while the queue is empty would ignore. A commit must wait for the disk.
 const SETTINGS: &str = "SET application_name = 'messaging-relay loading'; SET client_min_messages = error;
     SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off; SET plan_cache_mode = force_generic_plan;
     SET statement_timeout = 0;
@@ -157,7 +158,8 @@ impl Database {
              INSERT INTO lease VALUES (0, now(), 1)",
             sql::schema(layout.baseline),
         ))?;
-        // Keeps an envelope of ordinary size in its row, and spares the attempt to compress it.
+        // Keep an envelope of ordinary size inline in its row, and avoid the attempt to compress
+        // it.
         let inline =
             |table: &String| format!("ALTER TABLE {table} SET (toast_tuple_target = 8160);");
         connection.script(&tables(connection)?.iter().map(inline).collect::<String>())?;

@@ -1,10 +1,12 @@
-//! Reads libpq's parameters, from a URL's query and from the environment. One that is not supported is refused by name.
+//! Reads libpq's parameters from a URL's query and from the environment. An unsupported parameter
+//! gives an error that names it.
 
 use percent_encoding::percent_decode_str;
 
 pub(crate) const RULE: &str = "give postgres://USER@HOST[:PORT]/DATABASE, with known parameters only and special characters percent-encoded";
 
-/// Lists each parameter with its variable, the values that are harmless to ignore, and its refusal.
+/// Lists each unsupported parameter with its environment variable, the values that are harmless to
+/// ignore, and its error message.
 macro_rules! unsupported {
     ($($name:literal $variable:literal $($harmless:literal)*;)*) => {
         &[$(($name, $variable, &[$($harmless),*], concat!("the parameter ", $name, " (", $variable, ") is not supported, or not with this value"))),*]

@@ -1,7 +1,8 @@
-//! A session as the store uses it: writes wait for the next round trip, and small results are cached.
+//! A database session as the store uses it: writes are deferred until the next round trip, and
+//! small results are cached.
 //!
 //! The cache is safe because the lease holder is the only writer, and each write invalidates the
-//! results that name its table.
+//! cached results of all queries that name its table.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -35,7 +36,7 @@ struct State {
     /// The statements that have not been sent yet.
     queue: Vec<Queued>,
     transaction: Transaction,
-    /// When the lease was last renewed; `None` while the holder loads.
+    /// When the lease was last renewed, or `None` while the holder is still loading its state.
     renewed: Option<Instant>,
 }
 
@@ -138,7 +139,7 @@ impl Remote for Session {
             let tables = state.prepare(sql)?.tables;
             state.forget(tables);
             // Batch the write with an earlier run of the same statement, but never move it ahead of
-            // a command or another write to its table.
+            // a transaction command or of another write to its table.
             match state
                 .queue
                 .iter_mut()

@@ -1,4 +1,5 @@
-//! Rewrites an engine's SQL for PostgreSQL. The statements are ours, and have no `?` and no type name inside a literal.
+//! Rewrites an engine's SQL for PostgreSQL. Plain text replacement is safe because the statements
+//! are ours, and no string literal in them contains a `?` or a type name.
 
 /// Rewrites a schema. Text is ordered by bytes, as in SQLite.
 pub(crate) fn schema(sql: &str) -> String {
@@ -8,7 +9,8 @@ pub(crate) fn schema(sql: &str) -> String {
         .replace("WITHOUT ROWID", "")
 }
 
-/// Returns the form of a statement that takes an array for each parameter, if it has one. `types` are those of its parameters.
+/// Rewrites a statement to take an array for each parameter, if it can be rewritten that way.
+/// `types` lists the types of its parameters.
 pub(crate) fn for_arrays(sql: &str, types: &[&str]) -> Option<String> {
     let marks = |suffix: &dyn Fn(&str) -> String| {
         (1..)

@@ -44,7 +44,8 @@ impl Program {
     }
 }
 
-/// Runs the program that the arguments name, `built_as` when they name none. `args` begins with the program's name.
+/// Runs the program that the arguments name, or `built_as` if they name none. `args` begins with
+/// the program's name.
 pub fn main(built_as: Program, args: impl IntoIterator<Item = OsString>) -> ExitCode {
     program::run(args.into_iter().collect(), |args| dispatch(built_as, args))
 }

@@ -28,8 +28,8 @@ const RELAY: &str = "ws://127.0.0.1:8080";
 const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(0) };
 /// The size of the sealed body for 1 KiB of text.
 const BODY: usize = 1_060;
-/// The frames that follow a `hello` when there is a backlog: the welcome, a window of deliveries,
-/// and a notification to the other device.
+/// The number of frames that follow a `hello` when there is a backlog: the welcome, a window of
+/// deliveries, and a notification to the other device.
 const FIRST: usize = 66;
 /// Messages in each row of the table.
 const MESSAGES: usize = 12_800;

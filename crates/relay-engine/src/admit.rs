@@ -133,7 +133,7 @@ impl RelayEngine {
         self.close_with(conn, failure, code, out);
     }
 
-    /// Validates a `hello` in the order of §7, and links the device.
+    /// Validates a `hello` in the order of §7, and authenticates the connection as that device.
     fn hello(
         &mut self,
         turn: &mut Turn<'_>,
@@ -164,7 +164,7 @@ impl RelayEngine {
         }
     }
 
-    /// Links a device that is a current member of its team.
+    /// Admits a device that is a current member of its team.
     fn admit_member(
         &mut self,
         turn: &mut Turn<'_>,
@@ -196,7 +196,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Links a current device of a hosted person.
+    /// Admits a current device of a person in the directory.
     fn admit_device(
         &mut self,
         turn: &mut Turn<'_>,
@@ -216,7 +216,8 @@ impl RelayEngine {
         }
         let lapse = directory.lapse(&turn.tx, &hello.person, &hello.device)?;
         let welcome = directory::text::welcome(directory.sth_text());
-        // Written later, so that a returning person can fetch mail even while the disk is full.
+        // The person's activity is written to the database later, so that they can fetch mail even
+        // while the disk is full.
         directory.came.insert(hello.person.clone());
         let party = Party { realm: hello.realm, machine: hello.device };
         self.link(turn, conn, &party, VecDeque::new(), out)?;
@@ -225,7 +226,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Makes a connection the link of a party. Returns whether it replaced an older link.
+    /// Makes this the authenticated connection (link) of a device. Returns whether it replaced an
+    /// older link.
     fn link(
         &mut self,
         turn: &Turn<'_>,

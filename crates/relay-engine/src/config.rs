@@ -80,7 +80,7 @@ pub struct RelayLimits {
     pub seen_per_sender: u64,
     /// Remembered envelope IDs in total.
     pub seen_total: u64,
-    /// Unacknowledged deliveries from one sender on one link.
+    /// Unacknowledged deliveries from one sender on one connection.
     pub delivery_window: usize,
     /// Initial delay before an unacknowledged delivery is resent, in ms. It doubles with each
     /// attempt.

@@ -16,7 +16,7 @@ use crate::store::Party;
 #[derive(Debug)]
 pub(crate) struct Conns {
     all: BTreeMap<ConnId, Conn>,
-    /// The link of each online device, by realm.
+    /// The authenticated connection (link) of each online device, by realm.
     online: BTreeMap<Hash, BTreeMap<MachineId, ConnId>>,
     /// The number of devices online.
     linked: usize,
@@ -64,7 +64,7 @@ pub(crate) struct Link {
     pub(crate) presences: VecDeque<MachineId>,
     /// The socket's buffer is too full, so deliveries pause until it drains.
     pub(crate) paused: bool,
-    /// When its sign-in lapses, in a directory with such a limit.
+    /// When the device's sign-in expires, if the directory limits how long one lasts.
     pub(crate) lapse: Option<Lapse>,
     /// The entry of this link in [`Conns::redeliver`].
     redeliver: Option<Mono>,
@@ -289,7 +289,8 @@ impl Conns {
         self.all.iter().max_by_key(behind).map(|(id, _)| *id)
     }
 
-    /// Schedules a link's next redelivery. A paused or lapsed link has none.
+    /// Schedules a link's next redelivery. There is none while the link is paused or its sign-in
+    /// has expired.
     pub(crate) fn schedule(&mut self, id: ConnId, now: Ms) {
         let Some(Conn { state: State::Linked(link), .. }) = self.all.get_mut(&id) else { return };
         let next =

@@ -1,4 +1,4 @@
-//! The key directory: one realm of hosted persons, in place of the teams of other relays.
+//! The key directory. A relay in this mode serves one realm of hosted persons instead of teams.
 //! Spec: §15.10
 //!
 //! | module | what |
@@ -82,14 +82,14 @@ pub(crate) struct Directory {
     pub(crate) documents: Documents,
     /// Signs tree heads.
     epoch_key: SigningKey,
-    /// Every key that ever signed one.
+    /// Every key that ever signed a tree head.
     epoch_keys: Vec<MachineId>,
     /// Every rotation of the epoch key, oldest first.
     rotations: Vec<KeyRotation>,
     pub(crate) keyring: Keyring,
     persons: Persons,
     pub(crate) epochs: Epochs,
-    /// Connected devices whose removal no served epoch commits yet.
+    /// Connected devices that were removed, but whose removal is not in a published epoch yet.
     leaving: BTreeMap<MachineId, Leaving>,
     /// The email domains whose persons form an organisation.
     org_domains: Vec<String>,

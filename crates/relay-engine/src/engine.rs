@@ -42,14 +42,14 @@ pub struct RelayEngine {
     pub(crate) budgets: Budgets,
     pub(crate) quotas: Quotas,
     pub(crate) staged: Vec<Staged>,
-    /// Where the staged changes of the present input begin.
+    /// The index in `staged` where the current input's changes begin.
     mark: usize,
     /// Whether the effects of the present input are undone with its writes.
     pub(crate) staging: bool,
     /// The queue position of the next envelope.
     pub(crate) next_pos: Pos,
     pub(crate) prefetched: Prefetched,
-    /// Frames that wait for a window.
+    /// Cached frames that are waiting for room in a delivery window.
     pub(crate) shelf: FrameCache,
     /// Links with something to send.
     pub(crate) dirty: BTreeSet<ConnId>,
@@ -178,7 +178,8 @@ impl RelayEngine {
         frame: Prepared,
         out: &mut Effects<Out>,
     ) -> Result<(), StoreError> {
-        // A connection that was closed, or is about to be dropped, may still have frames in flight.
+        // Ignore frames still in flight from a connection that was closed, or is about to be
+        // dropped.
         if self.conns.get(conn).is_none() || self.conns.is_over(conn) {
             return Ok(());
         }
@@ -369,8 +370,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Makes a directory overwrite deleted personal data. Deleted envelopes are not overwritten,
-    /// because they are encrypted and numerous.
+    /// Makes a directory's database overwrite personal data when it is deleted. Deleted envelopes
+    /// are not overwritten, because they are encrypted and numerous.
     fn overwrite_persons(&mut self, turn: &mut Turn<'_>, input: &In) -> Result<(), StoreError> {
         if self.realms.directory.is_none() || !self.staging {
             return Ok(());
@@ -401,7 +402,8 @@ impl Machine for RelayEngine {
         match input {
             In::Frame { frame, .. } => match &frame.kind {
                 Kind::Send(_) | Kind::Presence(_) | Kind::RecvAck(_) => Batch::Shared,
-                // A link starts from what is committed, and a chain changes between batches only.
+                // These run alone: a new connection must start from committed state, and a team's
+                // roster chain may change only between batches.
                 Kind::Hello { .. } | Kind::Append { .. } | Kind::Return { .. } => Batch::Alone,
                 Kind::Directory(asked) if asked.ask.writes() => Batch::Alone,
                 Kind::Directory(_)
@@ -421,7 +423,8 @@ impl Machine for RelayEngine {
     }
 
     fn guarded(input: &In) -> bool {
-        // A frame writes once, undoes its own writes, or is alone in its batch.
+        // Only a tick needs a savepoint: a frame writes once, undoes its own writes, or is alone in
+        // its batch.
         matches!(input, In::Tick)
     }
 
@@ -485,8 +488,8 @@ impl Machine for RelayEngine {
         // The input's staged changes are kept until the batch ends.
         self.mark = self.staged.len();
         if !self.staging {
-            // Pages are the largest answers, and a batch may request many, so enforce the budget
-            // without waiting for the batch to end.
+            // Roster pages are the largest answers, and a batch may request many, so enforce the
+            // buffer budget without waiting for the batch to end.
             self.keep_to_budget(out);
         }
         Ok(())
@@ -505,7 +508,8 @@ impl Machine for RelayEngine {
                 self.undo(&change);
             }
         }
-        // Log a failing database once, not for every frame or for every frame of a lost batch.
+        // Log a failing database once, rather than for each frame that fails or belongs to a failed
+        // batch.
         let is_news = !self.health.is_known();
         self.failed(error);
         let place = match asked {

@@ -102,7 +102,7 @@ pub enum Place {
     Witness,
     /// Waking hosts: an answer of the account service that did not come, or could not be stored.
     Wake,
-    /// An epoch that changes nobody.
+    /// Making a heartbeat epoch, which contains no changed persons.
     Heartbeat,
     /// The account service's keys.
     Keys,
@@ -110,7 +110,7 @@ pub enum Place {
     Feed,
 }
 
-/// Why a socket was dropped. The vocabulary of `relay_slow_terminations_total{reason}`.
+/// Why a socket was dropped. These are the label values of `relay_slow_terminations_total{reason}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Slow {
     /// This socket's buffer exceeded its limit.

@@ -30,7 +30,7 @@ impl From<Failure> for Refusal {
 pub(crate) enum Halt {
     /// A rule refuses it.
     Refused(Refusal),
-    /// The store failed; the loop answers.
+    /// The database failed. The engine's loop sends the error reply.
     Store(StoreError),
 }
 

@@ -1,4 +1,5 @@
-//! Whether writes reach the disk: a failing store is a state with a probe and a back-off, never a crash.
+//! Tracks whether writes reach the disk. A failing database never crashes the relay: it is probed
+//! with back-off until it recovers.
 //! Spec: §7 "Store failures"
 
 use messaging_core::backoff::Backoff;

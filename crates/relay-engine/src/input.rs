@@ -38,7 +38,7 @@ pub enum In {
         /// The prepared frame.
         frame: Prepared,
     },
-    /// Bytes of [`Out::Send`] left the connection's queue for the kernel.
+    /// Bytes sent with [`Out::Send`] were passed from the connection's queue to the kernel.
     ///
     /// Reported once 256 KiB are unreported, or 16 KiB if the queue is empty. The engine counts
     /// what it sends, so it needs no report per frame.
@@ -78,9 +78,9 @@ pub enum Out {
         /// The connection.
         conn: ConnId,
     },
-    /// Close with a code after the queued messages. No more text follows, but a close that takes
-    /// too long for the total buffer budget may become an [`Out::Terminate`]. [`In::Closed`]
-    /// reports completion.
+    /// Close with a code after the queued messages. No more text follows. If the connection is
+    /// still closing when the total buffer budget is exceeded, an [`Out::Terminate`] may follow.
+    /// [`In::Closed`] reports completion.
     Close {
         /// The connection.
         conn: ConnId,

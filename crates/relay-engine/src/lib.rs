@@ -4,16 +4,16 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A shell prepares frames in its connection tasks ([`Preparer`]), puts [`In`]s into a
-//! [`Loop`](messaging_store::Loop) of one [`RelayEngine`], and carries out the [`Out`]s that the loop releases after its
-//! commit.
+//! The I/O layer prepares frames in its connection tasks ([`Preparer`]), feeds [`In`]s to a
+//! [`Loop`](messaging_store::Loop) that runs one [`RelayEngine`], and carries out the [`Out`]s that
+//! the loop releases after its commit.
 //!
 //! # Frames and links
 //! `prepare` does the stateless work, `admit` handles connections until `hello`, `route` accepts
 //! envelopes, `deliver` sends them, and `presence` handles presence.
 //! # Realms
-//! `realms` is routing's view of a realm. `teams` handles chains, appends, pages and removals.
-//! `directory` implements the other kind of relay.
+//! `realms` is routing's view of a realm. `teams` handles roster chains, appends, pages and
+//! removals. `directory` implements a relay that serves a key directory instead of teams.
 //! # Bounds
 //! `limits` has the rate limits, `quota` the queue's caps, `buffers` drops slow sockets, `purge`
 //! deletes expired rows, and [`Config`] has the operator's settings.

@@ -1,7 +1,9 @@
-//! Rate limits: frames, bytes and presences per device, and teams created per address.
+//! Rate limits: frames, bytes and presence announcements per device, and teams created per IP
+//! address.
 //! Spec: §7 "Rate limits"
 //!
-//! They live in memory, across connections, and are forgotten when they are full again.
+//! The token buckets are kept in memory, survive reconnects, and are dropped once they have
+//! refilled.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

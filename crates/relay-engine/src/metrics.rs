@@ -27,7 +27,7 @@ pub struct Metrics {
     pub rate_limited: u64,
     /// Sends refused for a full queue.
     pub queue_full: u64,
-    /// Sends refused because too many ids are remembered.
+    /// Sends refused because too many envelope IDs are remembered for deduplication.
     pub seen_full: u64,
     /// Rows deleted at expiry: `queue`, `seen`, `presence`.
     pub purged: BTreeMap<&'static str, u64>,
@@ -67,7 +67,7 @@ pub struct Gauges {
     pub queue_rows: u64,
     /// Bytes in the queue.
     pub queue_bytes: u64,
-    /// Remembered ids.
+    /// Envelope IDs remembered for deduplication.
     pub seen_rows: u64,
     /// Bytes waiting to be sent, all sockets.
     pub buffered_bytes: u64,

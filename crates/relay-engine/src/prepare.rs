@@ -83,9 +83,10 @@ pub(crate) struct Ready {
     pub(crate) payload: Payload,
     /// The fields used for pacing and waking. Set only for envelopes between hosted persons.
     pub(crate) mail: Option<Mail>,
-    /// Bytes of JCS without the body.
+    /// The size of the canonical JSON without the body, in bytes.
     pub(crate) header_bytes: usize,
-    /// Characters of a sealed body, bytes of JCS of a presence.
+    /// The body's size: in characters for a sealed body, or in bytes of canonical JSON for a
+    /// presence.
     pub(crate) body_len: usize,
     /// SHA-256 of its canonical text.
     pub(crate) digest: [u8; 32],
@@ -169,8 +170,8 @@ impl Ready {
     }
 }
 
-/// An entry with a valid shape and size. An invalid value is not kept while its frame waits,
-/// because the parsed form can be a hundred times larger than the text.
+/// A roster entry with a valid shape and size. Invalid JSON values are not kept while their frame
+/// waits, because the parsed form can be a hundred times larger than the text.
 #[derive(Debug)]
 pub(crate) struct Submitted {
     pub(crate) raw: Value,
@@ -348,8 +349,8 @@ impl Preparer {
         Box::new(Ready::of(checked, signed))
     }
 
-    /// Prepares a presence. Its payload is checked after the signature, so an envelope with an
-    /// invalid payload gets a placeholder until its header has been checked.
+    /// Prepares a presence. An invalid payload must be reported only after the header and signature
+    /// checks, so it is swapped for a placeholder to let the rest of the envelope parse.
     fn presence(&self, env: Value) -> Result<Box<Ready>, Failure> {
         let fault = match Checked::read(env.clone()) {
             Ok(checked) => return Ok(self.ready(&checked)),

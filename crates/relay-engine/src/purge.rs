@@ -11,12 +11,13 @@ use crate::staged::{Purged, Staged};
 use crate::store::queue::{self, QueueEntry};
 use crate::store::{Party, devices, pairs, persons, presence, seen, wakes};
 
-/// How often it runs, ms. Nothing expired is ever delivered or counted against a cap, so this is housekeeping.
+/// The purge interval, in ms. Nothing expired is ever delivered or counted against a cap, so the
+/// purge is only housekeeping.
 pub(crate) const PERIOD_MS: u64 = 60_000;
 /// Rows deleted per table per turn, which takes a few ms.
 const PIECE: usize = 1_000;
-/// Connected directory devices recorded as active per turn. This covers all of them within two
-/// hours.
+/// How many connected directory devices are recorded as active per turn. At this rate all of them
+/// are covered within two hours.
 const GREETED: usize = 100;
 
 impl RelayEngine {
@@ -51,9 +52,9 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Records activity for a batch of newly connected persons, and for the persons of a batch of
-    /// connected devices, since some stay connected for months. Returns whether more newly
-    /// connected persons remain.
+    /// Records activity for a batch of newly connected persons. Also does so for the owners of a
+    /// batch of connected devices, since some devices stay connected for months. Returns whether
+    /// more newly connected persons remain.
     fn record_activity(&mut self, turn: &mut Turn<'_>) -> Result<bool, StoreError> {
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(false) };
         let came: Vec<HostedPerson> = directory.came.iter().take(PIECE).cloned().collect();

@@ -1,4 +1,5 @@
-//! Quotas: counts queued envelopes and remembered IDs, and checks whether another envelope fits.
+//! Quotas: counts queued envelopes and the envelope IDs remembered for deduplication, and checks
+//! whether another envelope fits.
 //! Spec: §7 "Queue size and fairness"
 //!
 //! The counts are a cache of the database. Remembered IDs are counted at startup, and a recipient's

@@ -101,7 +101,8 @@ impl RelayEngine {
     /// Notifies the other members of a realm that a device connected or disconnected.
     pub(crate) fn tell_peers(&mut self, party: &Party, online: bool, out: &mut Effects<Out>) {
         if self.realms.directory.is_some() {
-            // In a directory, only a person's audience may learn anything about them.
+            // In a directory, only those allowed to see a person's presence may learn anything
+            // about them.
             return;
         }
         let frame: Arc<str> = text::peer(&party.machine, online).into();

@@ -23,8 +23,8 @@ use crate::store::seen::Seen;
 use crate::store::{Party, queue, seen};
 
 impl RelayEngine {
-    /// Checks header, both ends, signature, anchor, body size and time window, in that order; then dedupes, queues and
-    /// acknowledges.
+    /// Checks the header, sender and recipient, signature, anchor, body size and time window, in
+    /// that order; then deduplicates, queues and acknowledges.
     pub(crate) fn route(
         &mut self,
         turn: &mut Turn<'_>,
@@ -62,7 +62,8 @@ impl RelayEngine {
         let Ready { id, exp, .. } = env;
         let text = env.deliver.env();
         let bytes = text.len() as u64;
-        // An envelope is paced only once. A resend of an accepted one is acknowledged again.
+        // An envelope counts against the pacing limits only once. A resend of an accepted one is
+        // acknowledged again.
         let passed = match &env.mail {
             Some(_) if self.seen_before(turn, sender, id, &env.digest)? => return Ok(()),
             Some(mail) => Some(self.pace_mail(turn, recipient, env, mail)?),
@@ -196,7 +197,7 @@ impl Checks<'_> {
         Ok(())
     }
 
-    /// Steps 6 to 8: both ends, the signature, the anchor.
+    /// Steps 6 to 8: the sender and recipient, the signature, the anchor.
     pub(crate) fn ends(&self, view: Option<&impl RealmView>) -> Result<(), Halt> {
         let Ready { from, to, anchor, .. } = self.env;
         let Some(view) = view else { return refuse(Code::NotMember, "realm") };

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use messaging_core::ids::{MachineId, Sig};
 use messaging_core::keys::{BaseTable, PrecomputedKey, PublicKey};
 
-/// The number of valid signatures between two `rest` calls that makes a device busy. By then,
+/// A device counts as busy after this many valid signatures between two `rest` calls. By then,
 /// precomputing the key's multiples would have paid off.
 const BUSY: u32 = 4;
 

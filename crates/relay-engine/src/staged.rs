@@ -27,7 +27,7 @@ pub(crate) enum Staged {
     Forgotten { sender: Party, id: Ulid },
     /// A delivery is over.
     Ended { conn: ConnId, pos: Pos },
-    /// A free ack was used.
+    /// An ack used up an exemption from the rate limit.
     Paid { conn: ConnId },
     /// Bytes were queued on a socket by an effect that is discarded if its input fails.
     Sent { conn: ConnId, bytes: usize },
@@ -45,7 +45,8 @@ pub(crate) enum Staged {
     /// Activity was recorded for these newly connected persons, and for the persons of the
     /// connected devices up to `last`.
     Greeted { came: Vec<HostedPerson>, last: Option<MachineId> },
-    /// A person of the directory changed: by an entry of this operation, or by a statement.
+    /// A person in the directory changed, through a log entry with operation `op` or through a keys
+    /// statement.
     Marked { person: HostedPerson, op: Option<&'static str> },
     /// A device of the directory was removed.
     Unbound { device: MachineId, leaving: Leaving },
@@ -53,7 +54,7 @@ pub(crate) enum Staged {
     Blocked(MachineId),
     /// An accepted request is to be charged to this budget.
     Spent(Budget, Who),
-    /// An envelope was paced; counted already.
+    /// An envelope was counted against the pacing limits.
     Paced(Counts),
     /// A person was erased.
     Erased(ErasedBy),
@@ -65,7 +66,8 @@ pub(crate) enum Staged {
     Keys,
     /// An epoch was stored.
     Epoch,
-    /// Entries that no epoch can witness any more were dropped, and with them the devices that they bound.
+    /// Entries that no epoch can commit before their token expires were dropped, along with the
+    /// devices that they bound.
     Dropped { person: HostedPerson, from: u64, freed: Vec<MachineId> },
 }
 

@@ -23,7 +23,7 @@ pub enum Standing {
 }
 
 impl RelayEngine {
-    /// Looks a device up between two turns.
+    /// Returns a device's membership status. Call it between two turns of the engine.
     pub fn standing(
         &mut self,
         rows: &View<'_>,

@@ -120,7 +120,8 @@ const RELAY: Layout = Layout {
     pages: Pages { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
 };
 
-/// Returns the records to store in a new database alongside the layout's own.
+/// Returns the metadata records to store in a new database, alongside those that the database
+/// layout writes itself.
 #[must_use]
 pub fn first_records(relay: &str) -> [(&str, &str); 2] {
     [("write_probe", "0"), ("relay_id", relay)]
@@ -167,8 +168,8 @@ mod tests {
     use super::*;
     use messaging_store::Store;
 
-    /// Makes a baseline change visible in review. Once databases have been released, a change needs
-    /// a growth step instead.
+    /// Makes a change to the baseline schema visible in review. Once databases have been released,
+    /// a change needs a migration step in `growth` instead.
     #[test]
     fn the_baseline_is_the_one_on_record() {
         let store = Store::memory(&TEAM_RELAY, &first_records("ws://127.0.0.1:8080")).unwrap();

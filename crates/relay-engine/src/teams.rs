@@ -1,4 +1,4 @@
-//! Teams: their stored chains, appends, pages and removals.
+//! Teams: storing, appending to and paging through their roster chains, and removing members.
 //! Spec: §4, §7 "Paging", "roster.append", "Removal"
 
 mod append;

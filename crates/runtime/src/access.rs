@@ -1,8 +1,9 @@
 //! File ownership and permissions.
 //! Spec: §8.1
 //!
-//! Windows has access lists instead. There a [`Status`] has an equivalent owner and mode: this
-//! user, and 0700 for a private list, 0777 for one that lets others write, and 0755 for any other.
+//! Windows has access control lists instead. There a [`Status`] is emulated: the owner is this
+//! user, and the mode is 0700 for a private list, 0777 for one that lets others write, and 0755 for
+//! any other.
 
 use std::fs::Metadata;
 use std::io;
@@ -22,7 +23,7 @@ pub struct Status {
     pub gid: u32,
     /// Its permission bits, `0o777` and below.
     pub mode: u32,
-    /// Whether only their owners may remove the entries of this folder.
+    /// The sticky bit: whether entries in this folder may be removed only by their owners.
     pub sticky: bool,
     /// Its file type.
     pub kind: Kind,

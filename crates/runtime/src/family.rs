@@ -22,7 +22,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Returns how long before `later` it started, in ms.
+    /// Returns how long before `later` this process started, in ms.
     #[must_use]
     pub fn started_before(&self, later: &Self) -> u64 {
         let span = later.start.saturating_sub(self.start);
@@ -116,15 +116,15 @@ impl Family {
     }
 
     /// Returns the nearest ancestor that is not a shell or launcher, even if it is process 1. In a
-    /// container, process 1 may be the harness or just the reaper of orphans.
+    /// container, process 1 may be the program that runs the agent, or just the reaper of orphans.
     #[must_use]
     pub fn parent_program(&self) -> Option<Process> {
         self.starter().map(|(process, _)| *process)
     }
 
-    /// Returns the process that runs this process's agent: its host, or the process itself if a
-    /// person started it by hand. The terminal cannot be the host, because the person's other
-    /// commands descend from it too.
+    /// Returns the process that runs this process's agent: the nearest ancestor that is not a shell
+    /// or launcher, or this process itself if a person started it by hand. The terminal cannot
+    /// count as that process, because the person's other commands descend from it too.
     #[must_use]
     pub fn agents_host(&self) -> Option<Process> {
         self.agents_host_in(&System)

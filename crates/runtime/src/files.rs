@@ -1,4 +1,5 @@
-//! Creates, replaces and syncs files in the way that each system allows, and reads the process's limits on them.
+//! Creates, replaces and syncs files in the way that each system allows, and reads the process's
+//! file limits.
 //! Spec: §8.1, §7 "Limits" (raw sockets), "Store failures"
 
 use std::io::{self, Write as _};
@@ -25,7 +26,8 @@ pub fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Resolves every link of a path. On Windows the result has no `\\?\`, which other programs do not expect, unless it needs one.
+/// Resolves every link in a path. On Windows the result has the `\\?\` prefix only if the path
+/// needs it, because other programs do not expect it.
 pub fn real(path: impl AsRef<Path>) -> io::Result<PathBuf> {
     dunce::canonicalize(path)
 }

@@ -1,5 +1,5 @@
 //! Ends a server when its parent process ends, even if the parent is killed. Used by the demo's
-//! servers and the daemon's tau hub.
+//! servers and by the daemon's hub for the tau protocol.
 //! Spec: §11
 
 /// The variable that holds the id of the parent process to follow.

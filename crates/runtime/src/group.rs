@@ -1,4 +1,5 @@
-//! Starts, signals and watches a command with all its descendants: the operating system's part of a worker.
+//! Starts, signals and watches a command with all its descendants. This is the OS-specific part of
+//! running a worker (a background job that an agent starts).
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeMap;
@@ -6,7 +7,7 @@ use std::collections::BTreeMap;
 pub use crate::os::group::{Group, adopt_orphans, signal_of, wait};
 use crate::table::{Entry, System, Table as _};
 
-/// The first argument of a worker's keeper.
+/// The first argument of a keeper, the process that supervises a worker.
 pub const KEEPER: &str = "--worker-keeper";
 /// The variable that marks a group's processes, so that they can be found after their parents have
 /// exited.
@@ -14,8 +15,9 @@ pub const VARIABLE: &str = "MESSAGING_WORKER_GROUP";
 
 /// Lists the running processes that `is_root` picks, and their descendants.
 ///
-/// Another worker's keeper and its descendants are excluded, because it must commit that worker's
-/// files and report. A daemon is excluded too, because other clients depend on it.
+/// Another worker's keeper (its supervising process) and that keeper's descendants are excluded,
+/// because the keeper must still commit that worker's files and report the result. A daemon is
+/// excluded too, because other clients depend on it.
 pub(crate) fn members(is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
     let table = Vec::from_iter(System.pids().into_iter().filter_map(|pid| System.entry(pid)));
     let mut children = BTreeMap::<u32, Vec<&Entry>>::new();

@@ -43,8 +43,8 @@ impl Hosting {
         (Some(&stopped.relay) == relay).then_some(stopped)
     }
 
-    /// Writes a home's settings, or with `None` moves them aside. The relay's key and data are
-    /// kept.
+    /// Writes a home's settings. Given `None`, moves the existing settings aside instead. The
+    /// relay's key and data are kept.
     pub fn write(home: &Path, hosting: Option<&Self>) -> io::Result<()> {
         let path = home.join("relay/host.json");
         let Some(hosting) = hosting else { return files::rename(path, home.join(STOPPED)) };

@@ -4,7 +4,8 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! Only the I/O shells use this crate. Engines get time and randomness from their caller.
+//! Only the I/O layers around the engines use this crate. Engines get time and randomness from
+//! their caller.
 //!
 //! It is also the one interface to the operating system: [`access`], [`files`], [`lock`], [`local`], [`process`], [`family`],
 //! [`program`], [`group`], [`command`], [`follow`], [`stop`] and [`terminal`] have the same items on Linux, macOS and Windows.

@@ -1,7 +1,7 @@
 //! Ends a process, and reads what the system reports about it: memory, open files, CPU time, and whether it runs its installed program.
 //! Spec: §7
 //!
-//! A figure is `None` where the system does not report it.
+//! Each measurement is `None` where the system does not report it.
 
 use std::time::Duration;
 
@@ -52,7 +52,8 @@ pub fn is_replaced(pid: u32) -> bool {
     System.is_replaced(pid)
 }
 
-/// Blocks until a process exits, or for `patience`. Where the system does not report an exit, blocks for a second.
+/// Blocks until a process exits or `patience` has passed. Where the system does not report exits,
+/// sleeps for at most a second instead.
 pub fn wait_for_exit(pid: u32, patience: Duration) {
     #[cfg(target_os = "linux")]
     {
@@ -103,13 +104,14 @@ mod tests {
         assert!(!is_zombie(child.id()));
     }
 
-    /// macOS does not run a copy of a system program.
+    /// Linux only, because macOS refuses to run a copy of a system program.
     #[cfg(target_os = "linux")]
     #[test]
     fn a_deleted_program_counts_as_replaced() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("cat");
-        // Another test's child could inherit a file that this process has open for writing.
+        // Copy with `cp`, because another test's child could inherit a file that this process has
+        // open for writing.
         assert!(Command::new("cp").arg("/bin/cat").arg(&file).status().unwrap().success());
         let mut child = Command::new(&file).stdin(Stdio::piped()).spawn().unwrap();
         assert!(!is_replaced(child.id()));

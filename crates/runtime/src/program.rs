@@ -35,9 +35,9 @@ pub fn find(program: &OsStr, folder: &Path) -> Option<PathBuf> {
         .find(|file| is_executable(file))
 }
 
-/// Returns a path of this program that survives an upgrade: a link to it that is on `path` or was
-/// used to start it, or else its file. Homebrew and Nix keep the file in a folder that is named
-/// after the version.
+/// Returns a path to this program that survives an upgrade. Prefers a link to the program that is
+/// on `path` or was used to start it, and falls back to the program's own file. Homebrew and Nix
+/// keep that file in a folder that is named after the version.
 ///
 /// Errors: the path of this program cannot be determined.
 pub fn lasting_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf> {

@@ -53,7 +53,7 @@ pub(crate) trait Table {
     fn program(&self, pid: u32) -> Option<PathBuf>;
     /// The command line, starting with the program's name.
     fn arguments(&self, pid: u32) -> Vec<OsString>;
-    /// The environment that it was started with, as `NAME=value`.
+    /// The environment that the process was started with, as `NAME=value`.
     fn environment(&self, pid: u32) -> Vec<OsString>;
 
     /// The file that is open as standard input.
@@ -65,7 +65,8 @@ pub(crate) trait Table {
             .to_str()
             .is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
     }
-    /// Whether it belongs to its terminal's foreground job. True where the system has no jobs.
+    /// Whether the process belongs to its terminal's foreground job. True where the system has no
+    /// job control.
     fn is_foreground(&self, _pid: u32) -> bool {
         true
     }
@@ -76,7 +77,7 @@ pub(crate) trait Table {
 
 /// Reads a process's resource usage, and the state of its program file.
 pub(crate) trait Usage {
-    /// Resident memory, bytes.
+    /// Resident memory, in bytes.
     fn resident_bytes(&self, pid: u32) -> Option<u64>;
     /// Open files and sockets.
     fn open_files(&self, pid: u32) -> Option<u64>;

@@ -1,5 +1,5 @@
-//! Reads environment variables and paths, cleaning up what env files leave in them: CRLF line ends,
-//! and quotes or `~` that no shell processed.
+//! Reads environment variables and paths, and cleans up what env files leave in the values: CRLF
+//! line endings, and quotes or `~` that no shell has processed.
 //! Spec: §11, §7
 
 use std::ffi::OsString;

@@ -1,4 +1,4 @@
-//! Hooks' events. They are kept in memory only, and have no arguments of a tool.
+//! Events reported by hooks. They are kept in memory only, and never include a tool's arguments.
 
 use messaging_core::json::utf16_cut;
 use messaging_core::output;
@@ -73,7 +73,7 @@ pub(crate) async fn event(
         &Event::Activity { id: *id, endpoint, kind: *kind, tool, summary, agent },
     );
     match kind {
-        // A subagent's tool call is not one of its root's.
+        // A subagent's tool call does not count as a tool call of its root agent.
         ActivityKind::Tool if agent.is_none() || me.is_subagent() => {
             broker.live(&me.id, |live| live.tool_at = wall())
         }

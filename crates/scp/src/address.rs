@@ -1,4 +1,4 @@
-//! Addresses, as SCP writes them and as the daemon does.
+//! Addresses, in SCP's format and in the daemon's.
 
 use messaging_core::ids::{Label, PersonId, SessionAddress, SessionName};
 
@@ -41,7 +41,7 @@ impl Address {
         self.name().as_str() == MAILBOX
     }
 
-    /// Writes it as SCP does.
+    /// Formats the address in SCP's format.
     pub(crate) fn shown(&self, protocol: Protocol) -> String {
         let name = if self.is_human() { "me" } else { self.name().as_str() };
         match self {
@@ -73,7 +73,7 @@ impl Device {
         }
     }
 
-    /// Reads an address of SCP. A malformed part names nobody, so it is `not_found`.
+    /// Parses an SCP address. A malformed part cannot name anybody, so the error is `not_found`.
     pub(crate) fn parse(&self, text: &str) -> Result<Address> {
         let (person, label, name) = match text.split('/').collect::<Vec<_>>()[..] {
             [name] | ["me" | "local", name] => (self.person.as_str(), self.label.as_str(), name),
@@ -89,7 +89,7 @@ impl Device {
         }
     }
 
-    /// Writes an address as the daemon does.
+    /// Converts an address to the daemon's format.
     pub(crate) fn full(&self, address: &Address) -> SessionAddress {
         match address {
             Address::Local(name) => SessionAddress::new(&self.person, name, &self.label),

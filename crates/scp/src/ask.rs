@@ -1,4 +1,4 @@
-//! What becomes of a sent message: the wait for its reply, and its receipts.
+//! Tracks a sent message: waits for its reply, and reports its receipts.
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
@@ -81,7 +81,7 @@ pub(crate) async fn resume(call: &Call<'_>, request: Resume) -> Result<Asked<Res
     Ok(Asked { answer: wait(call, &request.id, until, false).await?, request })
 }
 
-/// How far a copy has got.
+/// The delivery progress of one recipient's copy of a message.
 pub(crate) struct Progress {
     pub(crate) stage: Stage,
     pub(crate) code: Option<Code>,
@@ -101,7 +101,8 @@ pub(crate) async fn progress(broker: &Broker, sender: &Endpoint, sent: &Sent) ->
     }
 }
 
-/// Waits for what becomes of a request. With `returns_held`, a request that waits for the other person's approval ends the wait.
+/// Waits for the outcome of a request. With `returns_held`, it also returns if the request is
+/// waiting for the other person's approval.
 async fn wait(
     Call { broker, connection, me, .. }: &Call<'_>,
     id: &str,

@@ -20,7 +20,7 @@ pub(crate) struct Entry {
     id: Option<i64>,
     pub(crate) at: Timestamp,
     event: String,
-    /// An address; `None` for a client that is not bound.
+    /// An address, or `None` for a client that is not bound to an endpoint.
     endpoint: Option<String>,
     /// The id of a message or a hold.
     #[serde(rename = "ref")]

@@ -33,13 +33,15 @@ pub(crate) struct Broker {
     pub(crate) link: RefCell<Option<Rc<Link>>>,
     endpoints: RefCell<BTreeMap<String, Endpoint>>,
     live: RefCell<HashMap<String, Live>>,
-    /// Held while an endpoint is claimed, registered, given a scope or ended.
+    /// Locked while an endpoint is being claimed, registered, given a scope or ended.
     pub(crate) claiming: Mutex<()>,
-    /// The ids of messages whose `send` records their deliveries itself.
+    /// The ids of messages that are being sent. `send` records the deliveries of these messages
+    /// itself.
     pub(crate) sending: RefCell<HashSet<String>>,
-    /// Until when a delivery is offered to a hook.
+    /// For each delivery that is offered to a hook, the time at which the offer expires.
     pub(crate) offers: RefCell<HashMap<i64, Ms>>,
-    /// The prompts of grants that are not spent. They are bodies, so they stay in memory.
+    /// The prompts of unspent grants. They count as message bodies, so they are kept in memory
+    /// only.
     pub(crate) prompts: RefCell<HashMap<String, String>>,
     pub(crate) activity: RefCell<VecDeque<Activity>>,
     pub(crate) watchers: RefCell<Vec<Weak<Connection>>>,
@@ -60,7 +62,7 @@ pub(crate) struct About {
 pub(crate) struct Link {
     pub(crate) client: Client,
     pub(crate) device: Device,
-    /// The endpoints whose keys it holds.
+    /// The ids of the endpoints whose sessions are registered on this connection.
     pub(crate) held: RefCell<HashSet<String>>,
 }
 
@@ -72,25 +74,26 @@ pub(crate) enum Presence {
     Offline,
 }
 
-/// The state of an endpoint that a restart forgets.
+/// The part of an endpoint's state that is lost when the server restarts.
 #[derive(Default)]
 pub(crate) struct Live {
     pub(crate) connections: u32,
-    /// Until when it counts as present after a restart.
+    /// The time until which the endpoint counts as present after a server restart.
     pub(crate) grace: Ms,
     pub(crate) ended_at: Option<Ms>,
     pub(crate) tool_at: Ms,
-    /// When a stop push last showed one of its messages.
+    /// When one of this endpoint's messages was last shown to its spawner's stop hook (a stop
+    /// push).
     pub(crate) pushed_at: Option<Ms>,
-    /// The hop of the last message that it read, and when.
+    /// The hop count of the last message that the endpoint read, and when it read it.
     pub(crate) received: Option<(u64, Ms)>,
-    /// The presence that watchers were last told.
+    /// The presence that was last reported to watchers.
     pub(crate) told: Option<Presence>,
     pub(crate) seat: Option<WorkerSeat>,
 }
 
 impl Live {
-    /// Returns the hop of a message that it read lately.
+    /// Returns the hop count of the last message that the endpoint read, if it read it recently.
     pub(crate) fn causal_hop(&self, now: Ms) -> Option<u64> {
         self.received
             .filter(|(_, at)| now.since(*at) <= CAUSAL_WINDOW_S * 1_000)
@@ -271,7 +274,8 @@ impl Broker {
         self.changes.send_replace(());
     }
 
-    /// Waits for a change, or a second. Returns `false` if the time is over or the client has gone.
+    /// Waits for a change, for at most a second. Returns `false` if `until` has passed or the
+    /// client has disconnected.
     pub(crate) async fn wait(&self, connection: &Connection, until: Instant) -> bool {
         if Instant::now() >= until || connection.is_closing() {
             return false;

@@ -1,4 +1,5 @@
-//! Claims: finds the endpoint that a client asks for, or decides where a new one belongs.
+//! Handles claims, which are a client's requests to act as an endpoint. Finds the endpoint that the
+//! client asks for, or decides where in the tree a new one belongs.
 
 mod place;
 mod subagent;
@@ -51,7 +52,7 @@ pub(crate) struct Claimed {
 }
 
 impl Claim {
-    /// Returns the claim of a tool shell that has only a grant.
+    /// Builds the claim for an agent's shell that has only a grant.
     pub(crate) fn of_shell(grant: String, lineage: Vec<String>, cwd: Option<String>) -> Self {
         Self { grant: Some(grant), lineage, cwd, ..Self::default() }
     }
@@ -93,7 +94,8 @@ impl Claim {
         Ok(row)
     }
 
-    /// Whether the claim comes from the harness that spent a grant as `spender`.
+    /// Whether the claim comes from the same harness as `spender`, the endpoint that redeemed the
+    /// grant.
     fn is_from(&self, spender: &Endpoint, wish: &Endpoint) -> bool {
         match &spender.process {
             Some(process) if !self.lineage.is_empty() || self.process.is_some() => {
@@ -107,7 +109,7 @@ impl Claim {
     }
 }
 
-/// Returns the endpoint of a claim. The caller holds `claiming`.
+/// Finds or creates the endpoint for a claim. The caller must hold the `claiming` lock.
 pub(crate) async fn claim(
     broker: &Rc<Broker>,
     origin: &Origin<'_>,
@@ -156,7 +158,8 @@ pub(crate) async fn claim(
     create(broker, origin, claim, grant, wish).await
 }
 
-/// Gives a new endpoint its parent. Returns the grant that it spends: the presented one, or one that is bound to its lineage.
+/// Sets a new endpoint's parent. Returns the grant that the endpoint redeems: the presented one, or
+/// one that is bound to a process in the claim's lineage (its ancestor processes).
 fn position(
     broker: &Broker,
     origin: &Origin<'_>,
@@ -199,14 +202,16 @@ fn position(
     Ok(Some(grant))
 }
 
-/// Follows a claim's lineage to the nearest agent, and to an unspent grant that is bound to a process on the way.
+/// Walks up a claim's ancestor processes. Returns the nearest agent, and any unspent grant that is
+/// bound to one of the processes on the way.
 fn anchor(broker: &Broker, claim: &Claim) -> Result<(Option<Endpoint>, Option<Grant>)> {
     let grants = if claim.lineage.is_empty() { Vec::new() } else { broker.db.open_grants()? };
     let mut unspent = None;
     for key in origin::placing(&claim.lineage).filter(|key| Some(*key) != claim.process.as_ref()) {
         let bound = || grants.iter().filter(|grant| grant.bind_process.as_ref() == Some(key));
         unspent = unspent.or_else(|| bound().find(|grant| grant.is_redeemable(wall())).cloned());
-        // A further process of a worker stays below that worker, although it has lost the token.
+        // Another process of the same worker is placed below that worker, even though it does not
+        // have the grant's token.
         let spender = |grant: &Grant| {
             broker.endpoint(grant.spender.as_ref()?).ok().filter(|row| !row.is_gone)
         };
@@ -218,7 +223,8 @@ fn anchor(broker: &Broker, claim: &Claim) -> Result<(Option<Endpoint>, Option<Gr
     Ok((None, unspent))
 }
 
-/// Places a new endpoint, and gives it the groups and allowances of its claim and its grant.
+/// Creates an endpoint, and gives it the groups and allow list entries from its claim and its
+/// grant.
 async fn create(
     broker: &Rc<Broker>,
     origin: &Origin<'_>,
@@ -262,7 +268,7 @@ async fn join(broker: &Broker, mut row: Endpoint, wish: &Endpoint) -> Result<Cla
     let has_ended = broker
         .live(&id, |live| live.ended_at)
         .is_some_and(|at| wall().since(at) < HOOK_ENDED_GRACE_S * 1_000);
-    // Most hooks change only a time, which is not worth a commit.
+    // Most hooks change only a timestamp, which is not worth a database commit.
     let needs_commit = has_moved
         || (row.hook_at.is_none() && wish.hook_at.is_some())
         || (row.session.is_none() && wish.session.is_some());

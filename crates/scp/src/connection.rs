@@ -26,7 +26,7 @@ pub(crate) struct Connection {
     /// The client's process, as the kernel reports it.
     pub(crate) pid: Option<u32>,
     pub(crate) binding: RefCell<Option<Binding>>,
-    /// An empty text ends the output.
+    /// The lines to write to the client. An empty string ends the output.
     output: mpsc::UnboundedSender<String>,
     queued: Cell<usize>,
     is_closing: Cell<bool>,
@@ -69,7 +69,7 @@ pub(crate) async fn serve(broker: Rc<Broker>, stream: Stream) {
     });
     let (reader, mut writer) = stream.into_split();
     let room = Arc::new(Semaphore::new(REQUESTS as usize));
-    // A task of its own, so that a `hello` is never cut short.
+    // Read in a separate task, so that a `hello` is never cancelled halfway.
     let reading = spawn_local(read(
         Rc::clone(&broker),
         Rc::clone(&connection),
@@ -150,7 +150,8 @@ async fn read(
             }
             drop(permit);
         };
-        // Requests that follow a `hello` in the same write need its binding.
+        // Finish a `hello` before reading on, because requests that follow it in the same write
+        // need the binding that it creates.
         if is_hello { request.await } else { drop(spawn_local(request)) }
     }
     connection.is_closing.set(true);

@@ -22,7 +22,8 @@ use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
 use crate::protocol::{Timestamp, derived_id, is_message_id, new_id};
 use crate::store::{self, Delivery, Endpoint, SYSTEM, Sent};
 
-/// What the daemon says of a message. Unlike its [`Extension`], the sender cannot forge `from` and `relation`.
+/// The daemon's record of a message. The sender writes the message's [`Extension`], but cannot
+/// forge `from` and `relation`.
 pub(crate) struct Mail<'a> {
     pub(crate) envelope: Ulid,
     pub(crate) from: Address,
@@ -38,7 +39,7 @@ pub(crate) struct Mail<'a> {
     pub(crate) expires: Ms,
 }
 
-/// Numbers an item that has reached an endpoint's session.
+/// Records an item that has reached an endpoint's session as a delivery with a sequence number.
 pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -> Result<()> {
     let agent = item.from.agent.clone().map_or_else(|| MAILBOX.parse(), Ok)?;
     let from =
@@ -177,7 +178,7 @@ fn sender(broker: &Broker, from: &Address, extension: &Extension) -> Result<Send
     })
 }
 
-/// Builds a message of the server's own. An endpoint gets at most one for each `about`.
+/// Builds a notice from the server itself. An endpoint gets at most one for each `about`.
 pub(crate) fn notice(to: &Endpoint, about: Ulid, thread: String, words: String) -> Delivery {
     let head = Envelope {
         seq: None,

@@ -109,7 +109,7 @@ pub(crate) struct Attachment {
     pub(crate) path: String,
 }
 
-/// What SCP adds to a message. The sender writes it, so it proves nothing.
+/// The SCP fields in a message's metadata. The sender writes them, so they cannot be trusted.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Extension {

@@ -1,4 +1,4 @@
-//! SCP's errors, and which of them each refusal of the daemon becomes.
+//! SCP's errors, and the mapping from the daemon's refusals to them.
 
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
@@ -16,7 +16,7 @@ pub(crate) enum Kind {
     MethodNotFound,
     Unauthorized,
     NotFound,
-    /// A scope excludes the recipient. Only the audit log tells this from `NotFound`.
+    /// A scope excludes the recipient. Only the audit log distinguishes this from `NotFound`.
     OutOfScope,
     ScopeRefused,
     PolicyRefused,
@@ -117,7 +117,8 @@ impl Error {
     /// Translates the code of a message that `msg.send` rejected at once.
     pub(crate) fn rejected(code: Code) -> Self {
         match code {
-            // A refusal by another device comes later, so this one is from this device's judge.
+            // A refusal by another device arrives later, so this one must be from this device's
+            // judge (an optional message check).
             Code::Refused => Kind::JudgeRefused.error("this device's judge refused the message"),
             Code::RateLimited => Kind::InboxFull.error(Reason::InboxFull.message()),
             code => Self::translate(code, None, code.meaning()),

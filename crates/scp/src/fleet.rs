@@ -25,7 +25,7 @@ use crate::reach::Node;
 use crate::store::Endpoint;
 use crate::view::{self, EndpointKind, Fleet, Peer, Status, View};
 
-/// A change that watchers are told. It never has a body.
+/// A change that is reported to watchers. It never includes a message body.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum Event<'a> {

@@ -1,4 +1,4 @@
-//! Grants: single-use tokens that place a new endpoint.
+//! Grants: single-use tokens that give a new endpoint its place in the tree of agents.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::store::{self, Endpoint, Grant};
 use crate::titles::{self, TITLE_CHARS};
 use crate::{groups, origin, peek};
 
-/// The most grants of one endpoint that can still be redeemed.
+/// The maximum number of unspent, still redeemable grants per issuing endpoint.
 const MAX_UNSPENT: usize = 256;
 
 #[derive(Deserialize)]
@@ -149,7 +149,8 @@ pub(crate) async fn grant(
     })
 }
 
-/// Gives a new endpoint its grant's groups. A spawn has the rest already; any other grant is spent here, with its title and peek.
+/// Adds a new endpoint to its grant's groups. A spawn grant has otherwise been applied already. Any
+/// other grant is marked as spent here, and its title and peek setting are applied.
 pub(crate) async fn redeem(broker: &Broker, row: &Endpoint, grant: &Grant) -> Result<()> {
     if !grant.is_spawn() {
         broker.db.write(|tx| {

@@ -1,4 +1,5 @@
-//! Groups. The daemon has the members. This server adds an owner, and groups that are still empty.
+//! Groups. The daemon stores their members. This server additionally stores each group's owner, and
+//! groups that are still empty.
 
 use std::collections::BTreeMap;
 
@@ -119,7 +120,8 @@ pub(crate) async fn check_invite(
     check(broker, names, |group| broker.controls(actor, &group.owner)).await
 }
 
-/// Adds an endpoint to groups, after one of the checks. `owner` gets those that do not exist.
+/// Adds an endpoint to groups. Call it after `check_join` or `check_invite`. Groups that do not
+/// exist are created with `owner` as their owner.
 pub(crate) async fn join(
     broker: &Broker,
     row: &Endpoint,

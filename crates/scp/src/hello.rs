@@ -1,4 +1,4 @@
-//! `hello`: binds a connection by the first mode that applies.
+//! `hello`: binds a connection to an endpoint, using the first mode that applies.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -21,10 +21,11 @@ use crate::{limits, link};
 pub(crate) enum Mode {
     /// The endpoint itself, its tool shell, or the person.
     Full,
-    /// A process below the endpoint. It can only narrow scopes.
+    /// A descendant process of the endpoint. It can only narrow scopes.
     Lineage,
     Hook,
-    /// A hook of another process than the one that holds the endpoint. It gets empty results.
+    /// A hook that runs for a different process than the one that holds the endpoint. It gets empty
+    /// results.
     ForeignHook,
     /// It sees all endpoints, and acts as none.
     Observer,
@@ -161,7 +162,8 @@ async fn bind(
     Ok((session(claimed.id), (!claim.exact).then(|| secret("kre_"))))
 }
 
-/// Binds a tool shell by its grant or its harness's process, and anything else as an observer.
+/// Binds an agent's shell to its endpoint, which is found by the grant or by the harness's process.
+/// Binds any other client as an observer.
 async fn observe(broker: &Rc<Broker>, origin: &Origin<'_>, params: Params) -> Result<Binding> {
     let Some(token) = params.grant else {
         let Some(row) = origin::first_holder(broker, &params.harness_lineage) else {

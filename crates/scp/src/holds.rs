@@ -1,4 +1,5 @@
-//! Holds: mail and tasks that wait for the person's approval, because of consent or the judge.
+//! Holds: mail and tasks that wait for the person's approval, because of the consent rules or the
+//! judge (an optional message check).
 
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
@@ -99,7 +100,7 @@ pub(crate) struct Holds {
     holds: Vec<Hold>,
 }
 
-/// Lists the holds. The daemon keeps none that was answered.
+/// Lists the holds. The daemon does not keep holds that were answered.
 pub(crate) async fn list(Call { broker, .. }: &Call<'_>, query: Query) -> Result<Holds> {
     let is_wanted = matches!(query.state.as_deref(), None | Some("held" | "all"));
     let held = all(broker).await?.filter(|_| is_wanted);

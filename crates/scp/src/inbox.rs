@@ -20,9 +20,10 @@ use crate::params::{Seqs, Wait};
 use crate::protocol::Timestamp;
 use crate::store::{self, Delivery, Endpoint, Mark};
 
-/// The most text in one page, which keeps it below the limit of a connection's output.
+/// The maximum text in one page, in bytes. It keeps a page below the limit on a connection's queued
+/// output.
 const PAGE_BYTES: usize = 2 << 20;
-/// Room for the line that names what a body leaves out.
+/// The bytes reserved for the line that lists what was omitted from a body.
 const NOTE_BYTES: usize = 4_096;
 
 /// Fetches a delivery with its text. `None` if the daemon no longer has it.
@@ -63,7 +64,8 @@ fn is_output(artifact: &A2aObject) -> bool {
     artifact.members().get("artifactId").is_some_and(|id| id == "output" || id == "stderr")
 }
 
-/// Returns a message's text. A last line names its files, and any text beyond SCP's limit.
+/// Returns a message's text. If the message has files, or text beyond SCP's size limit, a final
+/// line says what was omitted.
 fn body(message: &A2aObject, id: Ulid) -> String {
     let mut text = message.text();
     let others = message.parts().filter(|(content, _)| !matches!(content, Content::Text(_)));
@@ -109,7 +111,8 @@ pub(crate) async fn read(
     Ok(page)
 }
 
-/// Makes the reader's next message count one hop more than this one.
+/// Records that the endpoint read this message, so that the next message it sends has a hop count
+/// one higher.
 pub(crate) fn received(broker: &Broker, row: &Endpoint, envelope: &Envelope) {
     broker.live(&row.id, |live| live.received = Some((envelope.hop, wall())));
 }
@@ -118,7 +121,8 @@ pub(crate) fn seqs(envelopes: &[Envelope]) -> Vec<i64> {
     envelopes.iter().filter_map(|envelope| envelope.seq).collect()
 }
 
-/// Tells the daemon how far deliveries got. It comes first, so that a crash in between shows a message again instead of losing it.
+/// Reports the stage of deliveries to the daemon. Call it before updating this server's database,
+/// so that a crash in between shows a message again instead of losing it.
 pub(crate) async fn report(
     broker: &Broker,
     row: &Endpoint,
@@ -143,7 +147,7 @@ pub(crate) async fn report(
     Ok(())
 }
 
-/// Acknowledges deliveries, and returns how many were new.
+/// Acknowledges deliveries, and returns how many were not acknowledged before.
 pub(crate) async fn acknowledge(broker: &Broker, row: &Endpoint, seqs: &[i64]) -> Result<usize> {
     report(broker, row, seqs, AckStage::Read).await?;
     mark(broker, row, seqs, Mark::Acked)

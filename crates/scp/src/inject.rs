@@ -1,4 +1,5 @@
-//! What hooks call: offers of fresh mail within a budget, and the holds of a stop.
+//! The methods that hooks call. They offer new mail within a size budget, and decide whether an
+//! agent must be kept from stopping.
 
 use messaging_ipc::params::inbox::AckStage;
 use messaging_ipc::scalars::True;
@@ -20,7 +21,8 @@ use crate::protocol::new_id;
 use crate::push::{self, Workers};
 use crate::store::{Budgets, Delivery, Endpoint, Mark};
 
-/// The bytes of a block's tags and attribute names, and of the line after it.
+/// The size in bytes of the tags and attribute names around a rendered message, plus the line after
+/// it.
 const FRAME_BYTES: usize = 200;
 const NUDGES: usize = 5;
 
@@ -32,7 +34,8 @@ pub(crate) fn is_fresh(broker: &Broker, one: &Delivery) -> bool {
     one.injected_at.is_none() && !is_held(broker, one)
 }
 
-/// Keeps other hooks from these deliveries for 10 s. Returns the id of the hold, if there are any.
+/// Reserves these deliveries for 10 s, so that other hooks are not offered them. Returns the
+/// reservation's id, or `None` if there are no deliveries.
 pub(crate) fn hold(broker: &Broker, seqs: impl IntoIterator<Item = i64>) -> Option<String> {
     let held: Vec<_> =
         seqs.into_iter().map(|seq| (seq, wall().plus(INJECT_HOLD_S * 1_000))).collect();
@@ -57,7 +60,7 @@ fn block_bytes(envelope: &Envelope) -> usize {
 #[derive(Serialize)]
 pub(crate) struct Offer {
     messages: Vec<Envelope>,
-    /// Also has the messages that are too large to show.
+    /// The sequence numbers of the offered messages, including those that are too large to show.
     offered: Vec<i64>,
     hold: Option<String>,
     more: usize,
@@ -73,7 +76,8 @@ pub(crate) async fn offer(
     budget: usize,
 ) -> Result<Offer> {
     let chosen = &candidates[..candidates.len().min(most)];
-    // Held while their text is fetched, so that a hook in parallel gets others.
+    // Reserve the deliveries while their text is fetched, so that a concurrent hook gets different
+    // ones.
     hold(broker, chosen.iter().map(|one| one.seq));
     let mut messages = Vec::new();
     let mut offered = Vec::new();
@@ -127,7 +131,7 @@ pub(crate) struct Injection {
     stop: Option<Stop>,
 }
 
-/// A spawned worker's parent and steer key.
+/// A spawned worker's parent, and the steer key (the secret that marks the parent's messages).
 #[derive(Serialize)]
 struct Intro {
     intro: String,
@@ -194,7 +198,8 @@ fn intro(broker: &Broker, row: &Endpoint) -> Result<Option<Intro>> {
     }))
 }
 
-/// Finds what holds a stop: a required reply, a question that was never pointed out, or a parent's late instruction.
+/// Finds what keeps an agent from stopping: a required reply, an unanswered question that it was
+/// never reminded of, or a late instruction from its parent.
 async fn stop(
     call @ Call { broker, me, .. }: &Call<'_>,
     params: &Params,

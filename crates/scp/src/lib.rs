@@ -2,8 +2,9 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! It only translates. The daemon has the mail, and decides consent, scopes and limits. This server keeps what SCP adds:
-//! endpoints, tokens, sequence numbers, offers and grants. Everything runs on one thread.
+//! It only translates. The daemon stores the mail, and enforces consent, scopes and limits. This
+//! server stores what SCP adds: endpoints, tokens, sequence numbers, offers and grants. Everything
+//! runs on one thread.
 #![forbid(unsafe_code)]
 
 mod activity;

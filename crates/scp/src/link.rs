@@ -1,4 +1,5 @@
-//! Keeps the daemon in step: connects, registers the endpoints that are present, and handles its events.
+//! Keeps this server in sync with the daemon: connects, registers the endpoints that are present,
+//! and handles the daemon's events.
 
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -30,7 +31,8 @@ use crate::{ask, delivery, fleet, workers};
 /// The most endpoints that are present at once. The rest of the daemon's 200 sessions stay free for native agents.
 const MAX_PRESENT: usize = 150;
 
-/// Serves one connection to the daemon after another. `tried` is told when the first attempt is over.
+/// Connects to the daemon and handles its events, reconnecting whenever the connection ends.
+/// `tried` is signalled when the first attempt is over.
 pub(crate) async fn follow(broker: &Rc<Broker>, tried: oneshot::Sender<()>) -> Infallible {
     let mut tried = Some(tried);
     loop {
@@ -84,7 +86,8 @@ async fn begin(broker: &Rc<Broker>, client: Client) -> Result<()> {
     workers::resume(broker)
 }
 
-/// Registers an endpoint's session, unless that is done, and numbers the mail that came meanwhile. The caller holds `claiming`.
+/// Registers an endpoint's session if it is not registered yet, and assigns sequence numbers to the
+/// mail that arrived meanwhile. The caller must hold the `claiming` lock.
 pub(crate) async fn register(broker: &Broker, id: &str) -> Result<Endpoint> {
     let link = broker.link()?;
     let row = broker.endpoint(id)?;
@@ -118,7 +121,7 @@ fn registration(broker: &Broker, row: &Endpoint) -> Result<Register> {
     }
     let parent =
         row.parent.as_ref().filter(|id| *id != HUMAN).map(|id| broker.endpoint(id)).transpose()?;
-    // A worker got its place with `worker.spawn`.
+    // A worker already got its parent and scope from `worker.spawn`.
     let needs_place = row.keeper.is_none();
     Ok(Register {
         name: Some(row.handle.clone()),
@@ -129,7 +132,8 @@ fn registration(broker: &Broker, row: &Endpoint) -> Result<Register> {
     })
 }
 
-/// Releases the subagent that was seen longest ago, if too many endpoints are present. Its next hook registers it again.
+/// If too many endpoints are present, unregisters the least recently seen subagent. Its next hook
+/// registers it again.
 async fn make_room(broker: &Broker) -> Result<()> {
     let present = broker.endpoints(|row| row.is_present);
     if present.len() < MAX_PRESENT {
@@ -142,7 +146,7 @@ async fn make_room(broker: &Broker) -> Result<()> {
     }
 }
 
-/// Makes `messaging` in the harness's shell act as the endpoint.
+/// Makes `messaging` commands that run in the harness's shell act as this endpoint.
 pub(crate) fn take_seat(broker: &Broker, row: &Endpoint) {
     broker.live(&row.id, |live| live.seat = None);
     let (Some(host), Some(server), Ok(agent)) = (row.seat, Process::own(), row.client_kind())

@@ -9,7 +9,8 @@ use messaging_runtime::clock::wall;
 use messaging_runtime::family::{Family, Process};
 use messaging_runtime::lock::Locked;
 
-/// Allows for the line's whole seconds, and for a holder that is slow to write it, in ms.
+/// The tolerance when comparing a process's start time with the time in a lock file, in ms. The
+/// file has only whole seconds, and its holder may be slow to write it.
 const SLACK_MS: u64 = 1_500;
 
 /// Both locks of a server, held until it is dropped.
@@ -21,8 +22,8 @@ pub(crate) struct Locks {
 impl Locks {
     /// Takes the lock in the socket's folder, and the lock on this home's database. Writes `<pid>:<seconds>` into both.
     ///
-    /// Another broker may rely on that line alone, so a line that names a live holder counts as a lock. One that is
-    /// in both files is ours, from before a crash.
+    /// Another broker may rely on that line alone, so a line that names a live process counts as a
+    /// lock. The exception is a line that is in both files, which this server wrote before a crash.
     pub(crate) fn take(shared_path: &Path, own_path: &Path) -> Result<Self, TryLockError> {
         let mut shared = Locked::open(shared_path)?;
         let mut own = Locked::open(own_path)?;
@@ -57,14 +58,16 @@ fn write(lock: &mut Locked, line: &str) -> io::Result<()> {
     file.write_all(line.as_bytes())
 }
 
-/// Returns when another live process started. This process has only just started, so it serves as the clock.
+/// Returns the start time of another live process. It is measured relative to this process, which
+/// has only just started.
 fn started(pid: u32) -> Option<Ms> {
     let own = Process::own().filter(|own| own.pid != pid)?;
     let other = Family::of(pid)?.me;
     other.lives().then(|| wall().minus(other.started_before(&own)))
 }
 
-/// Whether a lock's line names a process that can have written it. One that started later only has the same id.
+/// Whether a lock file's line names a process that could have written it. A process that started
+/// after the line was written has only reused the pid.
 fn names_holder(line: &str, started: impl Fn(u32) -> Option<Ms>) -> bool {
     let (pid, seconds) = line.trim().split_once(':').unwrap_or((line.trim(), ""));
     let written = seconds.parse::<u64>().ok().map(|seconds| Ms(seconds.saturating_mul(1_000)));

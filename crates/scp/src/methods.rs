@@ -43,7 +43,8 @@ pub(crate) struct Call<'a> {
     pub(crate) me: Endpoint,
 }
 
-/// Who may call a method. Each includes the person, and all but `Person` every bound endpoint.
+/// Who may call a method. The person is always allowed. Every variant except `Person` also allows
+/// any bound endpoint.
 #[derive(Clone, Copy, PartialEq)]
 enum Who {
     Bound,

@@ -32,7 +32,8 @@ impl<'a> Origin<'a> {
         self.family.iter().map(|family| family.me).chain(ancestors.map(|(process, _)| *process))
     }
 
-    /// Records which of the client's processes the endpoint's key names, if any.
+    /// If the endpoint's process key names the client's process or one of its ancestors, records
+    /// that process in the endpoint.
     pub(crate) fn verify(&self, row: &mut Endpoint) {
         let claimed = row.process.as_deref().and_then(pid).filter(|pid| *pid > 1);
         let is_claimed = |process: &Process| Some(process.pid) == claimed;
@@ -86,7 +87,8 @@ pub(crate) fn is_alive(key: &str) -> bool {
     pid(key).and_then(Family::of).is_some_and(|family| family.me.lives())
 }
 
-/// Returns the keys of a lineage that can place a client: the first 64 that have a start time.
+/// Returns the process keys in `lineage` that can determine a client's place in the tree: the first
+/// 64 that have a start time.
 pub(crate) fn placing(lineage: &[String]) -> impl Iterator<Item = &String> {
     lineage.iter().filter(|key| key.matches(':').count() >= 2).take(64)
 }
@@ -96,7 +98,7 @@ pub(crate) fn holder(broker: &Broker, key: &String) -> Option<Endpoint> {
     shallowest(broker, |row| row.process.as_ref() == Some(key))
 }
 
-/// Returns the agent that holds the first key of a lineage that any agent holds.
+/// Returns the agent that holds the first held process key in `lineage`.
 pub(crate) fn first_holder(broker: &Broker, lineage: &[String]) -> Option<Endpoint> {
     placing(lineage).find_map(|key| holder(broker, key))
 }

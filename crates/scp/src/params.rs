@@ -33,12 +33,13 @@ pub(crate) fn decode<T: DeserializeOwned>(params: Value) -> Result<T> {
 }
 
 fn remove_nulls(members: &mut Map<String, Value>) {
-    // `title` clears the title for a `text` of null.
+    // Keep a null `text`, because the `title` method uses it to clear the title.
     members.retain(|name, value| !value.is_null() || name == "text");
     members.values_mut().filter_map(Value::as_object_mut).for_each(remove_nulls);
 }
 
-/// Reads one of an enum's words, for a member whose error has its place in the order of checks.
+/// Parses an enum value from a string parameter. Used for parameters whose errors must be reported
+/// at a specific point in the order of checks.
 pub(crate) fn word<T: DeserializeOwned>(name: &str, word: Option<&str>) -> Result<Option<T>> {
     let read = |word: &str| {
         json::decode(&word.into())
@@ -63,7 +64,7 @@ pub(crate) struct ByEndpoint {
     pub(crate) endpoint: Option<String>,
 }
 
-/// A `wait_s`.
+/// The `wait_s` parameter: how long to wait, in seconds.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct Wait(f64);

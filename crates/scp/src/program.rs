@@ -28,7 +28,7 @@ pub struct Options {
     pub home: PathBuf,
     /// Where the daemon's sockets are.
     pub place: Place,
-    /// What it speaks.
+    /// The protocol revision that the server speaks.
     pub protocol: Protocol,
     /// The folder of its socket; `None` for the protocol's own.
     pub folder: Option<PathBuf>,

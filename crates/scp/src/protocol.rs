@@ -88,7 +88,8 @@ pub(crate) fn secret(prefix: &str) -> String {
     format!("{prefix}{}", data_encoding::HEXLOWER.encode(&random::bytes::<32>(&mut SystemRandom)))
 }
 
-/// Returns a prefix, a time in nine digits of base 36, and 16 hex digits that follow from `seed`.
+/// Builds an id from a prefix, a time as nine base-36 digits, and 16 hex digits derived from
+/// `seed`.
 pub(crate) fn derived_id(prefix: &str, at: Ms, seed: &str) -> String {
     let digit = |place| char::from_digit(u32::try_from(at.0 / 36_u64.pow(place) % 36).ok()?, 36);
     format!("{prefix}_{}{:.16}", (0..9).rev().filter_map(digit).collect::<String>(), hash(seed))

@@ -1,4 +1,5 @@
-//! The stop push: a spawner waits at its stop for its workers' messages.
+//! The stop push: when an agent that spawned workers is about to stop, its stop hook waits for
+//! their messages and shows them.
 
 use messaging_core::time::Ms;
 use messaging_ipc::call as ipc;
@@ -16,7 +17,7 @@ use crate::methods::Call;
 use crate::params::{Nothing, Wait};
 use crate::store::{Delivery, Endpoint, Grant};
 
-/// An endpoint's spawns that its stop waits for: those without `no_push`.
+/// The grants of the workers that an endpoint waits for before it stops: those without `no_push`.
 pub(crate) struct Workers(Vec<Grant>);
 
 impl Workers {
@@ -31,7 +32,8 @@ impl Workers {
         self.0.iter().filter(|grant| !grant.is_over)
     }
 
-    /// Whether a delivery is a message or the hand-back of one of them.
+    /// Whether a delivery is a message from one of these workers, or its final result (the
+    /// hand-back).
     pub(crate) fn wrote(&self, one: &Delivery) -> bool {
         self.0.iter().any(|grant| {
             grant.spender.as_ref() == Some(&one.head.from.endpoint)
@@ -39,7 +41,8 @@ impl Workers {
         })
     }
 
-    /// Whether a push may show a delivery now. After a push, a live worker's next message waits, so that it cannot use up the budget.
+    /// Whether a push may show a delivery now. After a push, a running worker's next message is
+    /// delayed, so that one worker cannot use up the limited number of pushes.
     fn is_due(&self, broker: &Broker, one: &Delivery) -> bool {
         let sender = &one.head.from.endpoint;
         let is_live = self.live().any(|grant| grant.spender.as_ref() == Some(sender));
@@ -52,7 +55,7 @@ fn is_in_gap(pushed_at: Option<Ms>, now: Ms) -> bool {
     pushed_at.is_some_and(|at| now.since(at) < PUSH_GAP_S * 1_000)
 }
 
-/// Starts the gap for the senders of the deliveries that a push has shown.
+/// Starts the delay until the next push, for each sender whose delivery a push has shown.
 pub(crate) fn shown(broker: &Broker, row: &Endpoint, seqs: &[i64]) -> Result<()> {
     for seq in seqs {
         if let Some(one) = broker.db.by_seq(&row.id, *seq)? {
@@ -74,7 +77,8 @@ pub(crate) async fn prompted(
     if *mode == Mode::ForeignHook {
         return Ok(Prompted { prompted: false });
     }
-    // For the daemon an update is the person's act, unless the session has a parent.
+    // The daemon treats a session update as an action by the person, unless the session has a
+    // parent.
     let update = Update {
         key: me.key.clone(),
         state: None,
@@ -124,7 +128,7 @@ pub(crate) async fn stop_wait(
         let is_over = is_prompted || pushes_left == 0 || *mode == Mode::ForeignHook;
         let workers = Workers::of(broker, me)?;
         let unread = inject::unread(call)?;
-        // This includes a message that was too large for an injection.
+        // This includes messages that were too large to be shown by `inject`.
         let due: Vec<&Delivery> = unread
             .iter()
             .filter(|one| workers.is_due(broker, one) && !inject::is_held(broker, one))

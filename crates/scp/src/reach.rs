@@ -1,4 +1,5 @@
-//! Predicts the daemon's scope decisions, for lists and for checks before a send. The daemon decides.
+//! Predicts the daemon's scope decisions, for lists and for checks before a send. The final
+//! decision is always the daemon's.
 
 use messaging_core::ids::SessionName;
 use messaging_ipc::shapes::WorkerScope;
@@ -69,7 +70,7 @@ impl Node {
         self.ancestors.last().unwrap_or(self.address.name())
     }
 
-    /// Whether `actor` is the person, or one of its ancestors.
+    /// Whether `actor` is the person, or an ancestor of this session.
     pub(crate) fn is_below(&self, actor: &Endpoint) -> bool {
         actor.is_human() || self.ancestors.contains(&actor.handle)
     }

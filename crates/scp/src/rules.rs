@@ -1,6 +1,7 @@
 //! SCP's rules, as the daemon can enforce them: presets, and one list of further local agents.
 //!
-//! An endpoint's scope is the narrowest of its caps. The daemon has that scope and the list; this server has who set each cap.
+//! An endpoint's scope is the narrowest of its caps (the limits set on it). The daemon stores that
+//! scope and the allow list. This server stores who set each cap.
 
 mod caps;
 mod view;
@@ -26,7 +27,8 @@ pub(crate) use caps::{Cap, Preset, Selectors, change, inherit, limiting};
 pub(crate) use view::preset_name;
 use view::{Direction, ScopeView};
 
-/// Errors: `not_found` for the first name that no agent has. An allow list holds sessions, so it cannot wait for one.
+/// Errors: `not_found` for the first name that no agent has. An allow list holds existing sessions,
+/// so it cannot name an agent that has not joined yet.
 pub(crate) async fn check_exist(broker: &Broker, names: &[SessionName]) -> Result<()> {
     if names.is_empty() {
         return Ok(());
@@ -115,7 +117,8 @@ fn check_widener(Call { me, mode, .. }: &Call<'_>, row: &Endpoint) -> Result<()>
     Ok(())
 }
 
-/// Whether a cap from above forbids `actor` to add to the endpoint's allow list.
+/// Whether a cap set by someone above `actor` in the tree forbids `actor` to add to the endpoint's
+/// allow list.
 fn is_capped_above(broker: &Broker, actor: &Endpoint, row: &Endpoint) -> bool {
     row.caps.iter().any(|cap| !cap.is_inherited() && !broker.controls(actor, &cap.by))
 }
@@ -161,7 +164,8 @@ pub(crate) async fn set(
         None => row.remove_cap(&me.id),
     })
     .await?;
-    // Checked above. An endpoint cannot change its own list in the daemon.
+    // Permission was checked above. Act as the person, because the daemon does not let an endpoint
+    // change its own allow list.
     allow_reachable(broker, &broker.human()?, &row, others).await?;
     broker.audit(&Entry::new("scope_set", row.address(), Detail::by(me)))?;
     ScopeView::fetch(broker, me, row.handle).await
@@ -227,7 +231,8 @@ struct Unmirrored {
     fix: String,
 }
 
-/// Adds agents to an endpoint's allow list, and the endpoint to theirs where the caller controls them.
+/// Adds agents to an endpoint's allow list. Also adds the endpoint to the allow list of each of
+/// those agents that the caller controls.
 pub(crate) async fn widen(
     call @ Call { broker, me, .. }: &Call<'_>,
     params: Widen,

@@ -30,7 +30,7 @@ use crate::{inbox, policy};
 
 pub(crate) use draft::Params;
 
-/// The bytes that the daemon stores around a message's text, at most.
+/// The maximum number of bytes that the daemon stores in addition to a message's text.
 const OVERHEAD_BYTES: usize = 2_048;
 
 struct Recipient {
@@ -47,7 +47,8 @@ pub(crate) struct Outcome {
     pub(crate) deliveries: Vec<Delivered>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) duplicate: Option<True>,
-    /// The recipients that were refused after another had the message.
+    /// Warnings about recipients that were refused after the message had already been sent to
+    /// another recipient.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
 }
@@ -69,7 +70,7 @@ struct Outgoing<'a> {
     draft: Draft,
     /// The delivery that it answers.
     parent: Option<Delivery>,
-    /// A new id. A repeat keeps the id of the first call instead.
+    /// A newly generated message id. A repeated call keeps the id from the first call instead.
     new_id: String,
     thread: String,
     digest: String,
@@ -108,7 +109,8 @@ pub(crate) async fn post(
     let link = broker.link()?;
     let addresses: Vec<_> = recipients.iter().map(|to| link.device.full(&to.address)).collect();
     let asked = to_value((&draft.extension, &draft.body, &thread, &draft.reply_to, &addresses))?;
-    // Keyed, so that a stored hash says nothing of a short body.
+    // Include the session key in the hash, so that a short body cannot be guessed from the stored
+    // hash.
     let digest = draft.client_id.as_ref().map(|_| hash(&format!("{} {asked}", me.key.as_str())));
     let earlier = if digest.is_some() { broker.db.sent_in(&me.id, &thread)? } else { Vec::new() };
     let first = earlier.into_iter().find(|sent| Some(&sent.digest) == digest.as_ref());
@@ -119,7 +121,8 @@ pub(crate) async fn post(
             "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"
         )));
     }
-    // With a `client_id` too, because the daemon would answer each retry with the first rejection.
+    // Also check in advance if there is a `client_id`, because after a rejected send the daemon
+    // would answer every retry with the same rejection.
     if first.is_none() && (recipients.len() > 1 || digest.is_some()) {
         let bytes = (draft.body.len() + OVERHEAD_BYTES) as u64;
         let check = msg::Check {
@@ -169,10 +172,11 @@ fn inherited(
         .ok_or_else(Error::no_message)
 }
 
-/// Returns the thread of a message that answers none.
+/// Returns the thread for a message that is not a reply.
 fn thread(broker: &Broker, me: &Endpoint, draft: &Draft) -> Result<String> {
     let Some(name) = &draft.thread else {
-        // A repeat has to name the same thread, also after a crash.
+        // Derive the thread from `client_id`, because a repeated call must use the same thread,
+        // even after a crash.
         return Ok(draft.client_id.as_ref().map_or_else(
             || new_id("thr"),
             |id| derived_id("thr", Ms(0), &format!("{} {id}", me.id)),
@@ -212,7 +216,8 @@ impl Outgoing<'_> {
                 .and_then(|result| self.record(address, result));
             let (id, seq) = match copied {
                 Ok(copied) => copied,
-                // Once one recipient has it, an error would make the client send it again. Only a `client_id` makes that safe.
+                // Once one recipient has the message, returning an error would make the client send
+                // it again. That is only safe with a `client_id`.
                 Err(error)
                     if number == 0
                         || (self.draft.client_id.is_some() && error.kind == Kind::Unavailable) =>
@@ -239,7 +244,7 @@ impl Outgoing<'_> {
         Ok(outcome)
     }
 
-    /// Returns the daemon's id of the mail that the copy for `to` answers.
+    /// If `to` sent the message that this one replies to, returns the daemon's id of that message.
     fn answered(&self, to: &Address) -> Option<Ulid> {
         self.parent
             .as_ref()

@@ -151,7 +151,7 @@ impl Db {
         self.deliveries(filter, params![sent.endpoint, sent.thread, sent.id, wall().as_i64()])
     }
 
-    /// Returns the requests and the parent's messages, which can hold a stop.
+    /// Returns the requests and the parent's messages, which can keep an agent from stopping.
     pub(crate) fn stop_candidates(&self, endpoint: &str) -> Stored<Vec<Delivery>> {
         let filter = "endpoint = ?1 AND expires > ?2
             AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER BY seq";
@@ -281,7 +281,8 @@ pub(crate) fn audit(tx: &mut Tx<'_>, entry: &Entry) -> Stored<()> {
     .map(drop)
 }
 
-/// Adds a delivery, unless the endpoint has its envelope. Returns its `seq`, and whether it is new.
+/// Adds a delivery, unless the endpoint already has one for the same envelope. Returns its `seq`,
+/// and whether it is new.
 pub(crate) fn deliver(tx: &mut Tx<'_>, delivery: &Delivery) -> Stored<(i64, bool)> {
     let Delivery { endpoint, envelope, head, expires, .. } = delivery;
     let known = "SELECT seq FROM deliveries WHERE endpoint = ?1 AND envelope = ?2";
@@ -313,7 +314,8 @@ pub(crate) enum Mark {
     Restated,
 }
 
-/// Records a step for some of an endpoint's deliveries. Returns for how many it is new.
+/// Records a step for some of an endpoint's deliveries. Returns how many of them did not have that
+/// step yet.
 pub(crate) fn mark(tx: &mut Tx<'_>, endpoint: &str, seqs: &[i64], mark: Mark) -> Stored<usize> {
     let member = match mark {
         Mark::Injected(_) => "$.injected_at",

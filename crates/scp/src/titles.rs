@@ -88,7 +88,8 @@ pub(crate) async fn of_subagent(
     Ok(Changed { changed: fill(broker, &subagent, &params.title, Source::Summary).await? })
 }
 
-/// Sets a title from a text, unless one was given. A summary also replaces an inferred title. Returns whether it changed.
+/// Infers a title from a text, unless a title was set explicitly. A summary also replaces an
+/// earlier inferred title. Returns whether the title changed.
 async fn fill(broker: &Broker, row: &Endpoint, text: &str, source: Source) -> Result<bool> {
     let title = first_line(text);
     let current = peek::switch(broker, row, row.handle.clone(), None).await?.title;

@@ -1,4 +1,5 @@
-//! The workers that spawn grants become. This server is the keeper of each, and hands its result back once.
+//! Workers created from spawn grants. This server supervises each one, and delivers its final
+//! result (the hand-back) to the spawner once.
 
 use std::rc::Rc;
 
@@ -33,7 +34,7 @@ pub(crate) async fn spawn(
     mut grant: Grant,
 ) -> Result<Grant> {
     let issuer = link::register(broker, &grant.issuer).await?;
-    // Both secrets follow from the grant, so that a repeat after a crash finds the same worker.
+    // Derive both secrets from the grant, so that a retry after a crash finds the same worker.
     let derive = |purpose| {
         SessionKey::parse(&format!(
             "{:.43}",
@@ -113,7 +114,7 @@ async fn stop(process: Process) {
     }
 }
 
-/// Ends the spawns whose spawner has died, and those that expired before anybody joined.
+/// Ends the spawns whose spawner has died, and those whose grant expired before a worker joined.
 pub(crate) async fn end_orphans(broker: &Rc<Broker>) -> Result<()> {
     for grant in broker.db.open_grants()?.into_iter().filter(Grant::is_spawn) {
         let is_orphan =
@@ -197,7 +198,8 @@ async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
     let mut grant = broker.db.grant(id)?.ok_or_else(Error::not_found)?;
     let name = grant.name.as_ref().map_or_else(|| format!("worker-{id:.6}"), ToString::to_string);
     if grant.spender.is_none() && !grant.is_over {
-        // It never joined, but its output needs a place in the daemon.
+        // The worker never joined, so create a stand-in under which the daemon can store its
+        // output.
         let stand_in = Endpoint::new(format!("{name:.56}-{id:.6}").parse()?, "cli")?;
         grant = spawn(
             broker,

@@ -57,7 +57,7 @@ impl<T> Extend<T> for Effects<T> {
 }
 
 /// Effects whose writes are on disk. Only a [`Loop`](crate::Loop) creates them, after its commit,
-/// and shells act on nothing else.
+/// and the I/O layer performs no other effects.
 ///
 /// A caller cannot make one:
 /// ```compile_fail

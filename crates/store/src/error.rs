@@ -83,9 +83,10 @@ impl From<rusqlite::Error> for StoreError {
 pub enum Refusal {
     /// The file is no SQLite database.
     NotADatabase,
-    /// It has tables and no record of a generation: made by a release before the first reset, or by something else.
+    /// It has tables but no generation number, so it was made by a release that predates generation
+    /// numbers, or by another program.
     NoGeneration,
-    /// It is of another generation.
+    /// It belongs to another generation, which is an incompatible database format.
     Generation,
     /// Only a later release can read it.
     MinReader,

@@ -28,7 +28,8 @@ pub struct Fault {
     pub error: StoreError,
 }
 
-/// Which steps fail. The plain value, [`FaultPlan::none`], fails none and costs one comparison a step.
+/// Which steps fail. The default, [`FaultPlan::none`], fails none and costs one comparison per
+/// step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FaultPlan {
     faults: Vec<Fault>,

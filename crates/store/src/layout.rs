@@ -1,21 +1,22 @@
-//! A store's layout: its records, its baseline schema and its migrations.
+//! A store's layout: its metadata records, its baseline schema and its migrations.
 //! Spec: §8.8
 
 /// One kind of store: the relay's or the daemon's.
 ///
-/// Its records are in a table with the columns `key` and `value`, and always include `generation`
-/// and `min_reader`.
+/// Its metadata records are in a table with the columns `key` and `value`, and always include
+/// `generation` and `min_reader`.
 #[derive(Clone, Copy, Debug)]
 pub struct Layout {
     /// The table of records (`meta`, `kv`).
     pub records: &'static str,
     /// Where the schema number is stored.
     pub schema_at: SchemaAt,
-    /// Stores of another generation are refused.
+    /// The format generation. A store of another generation is incompatible, and is refused.
     pub generation: u32,
     /// The newest schema that this release knows.
     pub schema: u32,
-    /// The lowest schema that can read a store made by this release.
+    /// The lowest schema version that a release must know in order to read a store made by this
+    /// release.
     pub min_reader: u32,
     /// Additional records that must match exactly (`impl`, `kind`). They are written to a new
     /// store.
@@ -54,13 +55,13 @@ pub struct Pages {
     pub bytes: u32,
     /// Maximum number of cached pages.
     pub kept: u32,
-    /// Bytes of write-ahead log between two checkpoints, each of which costs two syncs. A log that
-    /// a reader made grow beyond twice this is truncated when it restarts.
+    /// Bytes of write-ahead log between two checkpoints, each of which costs two syncs. If a reader
+    /// has caused the log to grow beyond twice this size, the log is truncated when it restarts.
     pub log_bytes: u32,
 }
 
 impl Pages {
-    /// Pages of 4 KiB, 2 MiB of them in memory and 4 MiB in the log: for rows of any kind.
+    /// General-purpose sizes: 4 KiB pages, a 2 MiB cache and a 4 MiB write-ahead log.
     pub const SMALL: Self = Self { bytes: 4_096, kept: 512, log_bytes: 4 << 20 };
 }
 

@@ -1,5 +1,5 @@
-//! SQLite plumbing for both servers: opening a store, and committing one turn of a state machine as
-//! one transaction.
+//! SQLite plumbing for the relay and the daemon: opening a store, and committing one turn of a
+//! state machine as one transaction.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!

@@ -20,7 +20,7 @@ use crate::tx::{Ledger, Tx, View};
 /// An open store, migrated to this version's schema.
 pub struct Store {
     pub(crate) conn: Connection,
-    /// The server that has the rows. `conn` is then empty.
+    /// The database server that holds the rows, if any. `conn` is then an empty database.
     pub(crate) remote: Option<Box<dyn Remote>>,
     /// The store's path, while it is open exclusively.
     pub(crate) alone: Option<PathBuf>,
@@ -29,7 +29,8 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the store at `path`, or creates it (mode 0600) with `records` beside the layout's own.
+    /// Opens the store at `path`, or creates it (mode 0600) with the metadata `records` in addition
+    /// to the layout's own.
     ///
     /// Uses WAL, `synchronous=FULL`, enforced foreign keys and a busy timeout of 5 s. Errors:
     /// [`OpenError::Refused`] for an incompatible store, which is left byte-for-byte unchanged.
@@ -105,8 +106,8 @@ impl Store {
 
     /// Moves everything from the write-ahead log into the file and empties the log. For a clean stop.
     ///
-    /// Does not wait for readers: a program that follows the log reads all the time, and the log is
-    /// then kept.
+    /// Does not wait for readers. A replication tool that follows the log reads constantly, and in
+    /// that case the log is not emptied.
     pub fn checkpoint(&self) -> Result<(), StoreError> {
         self.view().fold_log().map(drop)
     }
@@ -290,7 +291,7 @@ pub(crate) fn verdict(conn: &Connection, layout: &Layout) -> Result<Verdict, Ope
     Ok(Verdict::Ours { schema: schema.unwrap_or(0) })
 }
 
-/// Refuses a store whose records are not those of `layout`.
+/// Refuses a store whose metadata records do not match `layout`.
 pub(crate) fn check_records(
     layout: &Layout,
     record: impl Fn(&str) -> Result<Option<String>, OpenError>,

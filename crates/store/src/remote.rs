@@ -1,9 +1,10 @@
 //! A store whose rows are in a database server.
 //! Spec: §7 "Store failures"
 //!
-//! Engines write their SQL once, in the part of the language that SQLite and PostgreSQL share, with rusqlite's types for
-//! parameters and rows. rusqlite creates those only for a statement of its own, so a remote store passes values through
-//! `SELECT ?1, ?2, …` on an empty database in memory. That costs about a microsecond.
+//! Engines write their SQL once, in the subset that SQLite and PostgreSQL share, with rusqlite's
+//! types for parameters and rows. rusqlite can create those types only from its own statements, so
+//! a remote store converts values by running `SELECT ?1, ?2, …` on an empty in-memory database.
+//! That costs about a microsecond.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, Params, Row, params_from_iter};
@@ -31,7 +32,7 @@ pub trait Remote: Send {
     /// Whether a transaction is open, and none of its statements has failed.
     fn in_transaction(&self) -> bool;
 
-    /// Renews the lease if that is due.
+    /// Renews this session's lease as the only writer, if that is due.
     fn renew(&self) -> Result<(), StoreError>;
 
     /// Whether the session has ended permanently. Another process may be the writer now.

@@ -325,8 +325,8 @@ mod tests {
             std::fs::remove_file(folder.path().join("new.db")).unwrap();
             assert_eq!(std::fs::read(&old).unwrap(), bytes, "the old one is left as it is");
         }
-        // Only the rows under the damaged page are lost. At worst that page is the root of one
-        // table.
+        // Only the rows stored in or below the damaged B-tree page are lost. At worst that page is
+        // the root of one table.
         assert!(least >= 1_900, "{least}");
     }
 

@@ -30,7 +30,8 @@ impl View<'_> {
         Ok(FileBytes { used, free: free.saturating_mul(page) })
     }
 
-    /// Gives free pages back to the system once they are 4 MiB and a quarter of the file. Call it outside a transaction.
+    /// Returns free pages to the file system once they amount to at least 4 MiB and a quarter of
+    /// the file. Call it outside a transaction.
     ///
     /// The first time, it rewrites the file so that later calls only move pages.
     pub fn shrink(&self) -> Result<(), StoreError> {
@@ -41,7 +42,7 @@ impl View<'_> {
         if self.row("PRAGMA auto_vacuum", (), |row| row.get::<_, i64>(0))? == Some(2) {
             return self.each("PRAGMA incremental_vacuum", (), |_| Ok(true));
         }
-        // The copy may be too large for memory.
+        // `VACUUM` makes a temporary copy, which may be too large for memory.
         let rewritten = self
             .conn
             .execute_batch("PRAGMA auto_vacuum = INCREMENTAL; PRAGMA temp_store = FILE; VACUUM");

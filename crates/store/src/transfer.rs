@@ -22,7 +22,7 @@ struct Table {
 }
 
 impl Store {
-    /// Whether the store has only its records.
+    /// Whether the store contains nothing but its metadata records.
     pub fn is_empty(&self, layout: &Layout) -> Result<bool, OpenError> {
         for table in tables(layout)?.iter().filter(|table| table.name != layout.records) {
             if !table.page(self.view(), None)?.is_empty() {

@@ -74,8 +74,8 @@ pub trait Machine {
     /// Handles an input whose writes were undone: drops its staged changes and answers it.
     ///
     /// Called once per input: right after its `handle` failed, or when the whole batch is lost. In
-    /// the latter case it is called in order for each input that is not free and was not already
-    /// refused.
+    /// the latter case it is called in order for each input that is not `Batch::Free` and was not
+    /// already refused.
     fn refused(
         &mut self,
         ticket: Self::Ticket,
@@ -128,7 +128,7 @@ pub enum Outcome {
 /// Statistics of a commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Commit {
-    /// Writing statements; 0 means that nothing was written and nothing synced.
+    /// The number of write statements; 0 means that nothing was written or synced.
     pub writes: u64,
     /// Rows that they changed.
     pub changed: u64,
@@ -305,7 +305,8 @@ impl<M: Machine> Loop<M> {
         self.settle(now, Outcome::Committed(commit), batch, out);
     }
 
-    /// Handles a lost batch: refuses each input in order, and keeps the effects of free inputs.
+    /// Handles a lost batch: refuses each input in order, except that `Batch::Free` inputs keep
+    /// their effects.
     fn lose(
         &mut self,
         now: Now,

@@ -39,7 +39,7 @@ enum In {
     Put(Vec<(i64, i64)>),
     Alone(i64, i64),
     Ping(i64),
-    /// A free input that writes anyway.
+    /// A `Batch::Free` input that writes anyway.
     Cheat,
     /// Writes without a savepoint. With `true`, reverts its writes when a later one fails.
     Bare(Vec<(i64, i64)>, bool),

@@ -102,7 +102,8 @@ impl<'a> View<'a> {
 
 /// A batch's open transaction, as one input sees it. Reads include the writes of earlier inputs.
 ///
-/// The transaction begins with the batch's first write; each guarded input that writes after that has a savepoint of its own.
+/// The transaction begins with the batch's first write. Each later input that writes gets its own
+/// savepoint, if `Machine::guarded` asks for one.
 pub struct Tx<'a> {
     view: View<'a>,
     ledger: &'a mut Ledger,
@@ -218,7 +219,8 @@ enum Undo {
 }
 
 impl Ledger {
-    /// Starts an input. A free input may not write, and a guarded input's writes can be undone.
+    /// Starts an input. `may_write` is false for a `Batch::Free` input, and `guarded` means that
+    /// its writes can be undone.
     pub(crate) fn begin_input(&mut self, may_write: bool, guarded: bool) {
         self.may_write = may_write;
         self.guarded = guarded;

@@ -1,10 +1,10 @@
 //! Preallocates space in the write-ahead log before commits need it.
 //! Spec: §7 "Group commit"
 //!
-//! A commit that extends the log file must also sync the file's length, which takes longer than its
-//! rows. A new store would pay that for its first few thousand pages, which is a day for a small
-//! team. So once a log is in use, it is padded with zeros to the length at which it restarts.
-//! SQLite overwrites the zeros, and stops reading at the last valid frame.
+//! A commit that extends the log file must also sync the file's length, which takes longer than
+//! syncing its rows. A new store would pay that cost for its first few thousand pages, which is a
+//! day of use for a small team. So once a log is in use, it is padded with zeros to the length at
+//! which it restarts. SQLite overwrites the zeros, and stops reading at the last valid frame.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -20,8 +20,8 @@ use crate::stat::{free_bytes, stat};
 const WRITE: usize = 1 << 16;
 /// Bytes in front of each page in the log.
 const FRAME_HEADER: u64 = 24;
-/// How many full logs must fit on the disk before preallocating. The zeros must not take the last
-/// free bytes from a checkpoint, a key file or a replica.
+/// Preallocate only if the free disk space is at least this many times a full log. The zeros must
+/// not take the last free bytes from a checkpoint, a key file or a replica.
 const AMPLE: u64 = 8;
 
 /// The log's file, and how long it is known to be.

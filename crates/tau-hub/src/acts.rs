@@ -195,7 +195,7 @@ fn known(view: &View<'_>, address: &Address) -> Result<Contact, Error> {
     contacts::get(view, address)?.ok_or_else(missing)
 }
 
-/// Drops the envelopes and the work that wait for an address.
+/// Drops the queued envelopes and the queued work for an address.
 fn cut_off(tx: &mut Tx<'_>, address: &Address) -> Result<(), Error> {
     outbox::clear(tx, address)?;
     Ok(work::clear(tx, address)?)

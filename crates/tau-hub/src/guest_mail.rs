@@ -1,4 +1,5 @@
-//! Decides what a mail to a guest becomes: a reply, a new thread, or a refusal.
+//! Decides what becomes of mail sent to a guest (the session that represents a tau contact in the
+//! daemon): a reply, a new thread, or a refusal.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
@@ -13,7 +14,7 @@ use crate::store::work::{self, About};
 use crate::store::{self, Counted};
 use crate::{Error, Node, acts, receive};
 
-/// The most threads that agents begin with one contact in an hour.
+/// The maximum number of threads that agents may start with one contact per hour.
 const THREADS: u32 = 5;
 
 /// A mail in a guest's inbox.
@@ -27,7 +28,8 @@ pub(crate) struct Letter {
     pub(crate) has_files: bool,
 }
 
-/// Queues a letter for the guest's contact, or tells its sender why not. `to` is `None` for the hub's own guest.
+/// Queues a letter for the contact that the guest represents, or tells the letter's sender why it
+/// was not sent. `to` is `None` for the guest that sends the hub's own notices.
 pub(crate) fn take(
     node: &Node,
     tx: &mut Tx<'_>,

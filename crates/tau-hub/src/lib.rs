@@ -10,9 +10,10 @@
 //! [`acts`] changes contacts and queues messages. [`outbox`] posts them. [`spine`] calls this tau's
 //! own spine.
 //! # The hub
-//! [`main`] runs the loops. `link` fetches envelopes, and `receive` turns each into rows. `turns`
-//! runs commands for them. `mailroom` delivers them as mail and processes the guests' mail
-//! (`guest_mail`). [`outbox`] sends. [`status`] reports the hub's state.
+//! [`main`] runs the loops. `link` fetches envelopes, and `receive` records each in the database.
+//! `turns` runs the commands that answer them. `mailroom` delivers them as mail, and processes the
+//! mail sent to guests, the sessions that represent contacts (`guest_mail`). [`outbox`] sends.
+//! [`status`] reports the hub's state.
 #![forbid(unsafe_code)]
 
 pub mod acts;

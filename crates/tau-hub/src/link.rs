@@ -1,5 +1,5 @@
-//! Waits for envelopes at this tau's spine, on its doorbell WebSocket or, if that fails, by long
-//! poll.
+//! Waits for envelopes at this tau's spine. It listens on a WebSocket that announces new mail (the
+//! doorbell), or uses long polls if that fails.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -19,11 +19,11 @@ use crate::status::{State, Status};
 use crate::{Error, receive};
 
 const PING: Duration = Duration::from_secs(30);
-/// A doorbell that is silent for this long has dropped.
+/// A doorbell connection that is silent for this long is considered dead.
 const SILENCE: Duration = Duration::from_secs(75);
 /// The longest time between two fetches.
 const SAFETY_NET: Duration = Duration::from_secs(300);
-/// A doorbell that drops sooner counts as a failed attempt.
+/// A doorbell connection that lasts less than this counts as a failed attempt.
 const STABLE: Duration = Duration::from_secs(60);
 const ATTEMPTS: u32 = 3;
 /// How long the hub polls before it tries the doorbell again.
@@ -78,7 +78,8 @@ impl Waiter<'_> {
                 failures = 0;
             } else if failures > 0 {
                 sleep(Duration::from_millis(RETRY.nth(failures - 1))).await;
-                // Mail keeps flowing, and no attempt counts while the spine cannot be reached at all.
+                // Fetch between attempts, so that mail keeps flowing. This blocks while the spine
+                // is unreachable, so an outage does not count as doorbell failures.
                 self.fetch_until_done(0).await?;
             }
         }
@@ -107,7 +108,7 @@ impl Waiter<'_> {
         Ok(())
     }
 
-    /// Fetches on every ring, and returns why the doorbell ended.
+    /// Fetches whenever the doorbell announces mail, and returns why its connection ended.
     async fn listen(&mut self, mut socket: Doorbell) -> Error {
         let dropped = |why: &str| Error::new(Code::RelayUnavailable, format!("the doorbell {why}"));
         self.status.doorbell.reconnects = self.status.doorbell.connects;

@@ -1,5 +1,5 @@
-//! Connects the hub to the daemon. It registers a guest for each contact, delivers the contact's
-//! messages as that guest's mail, and reads the guest's inbox.
+//! Connects the hub to the daemon. It registers a guest session to represent each contact, delivers
+//! the contact's messages as mail from that guest, and reads the guest's inbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,7 +29,8 @@ use crate::store::{contacts, mail};
 pub(crate) const MAILBOX: &str = "cli";
 const RETRY: Duration = Duration::from_secs(1);
 
-/// A contact's guest, or `None` for the hub's own.
+/// Identifies a guest session by its contact's address, or `None` for the guest that sends the
+/// hub's own notices.
 type Guest = Option<Address>;
 
 /// One connection to the daemon.
@@ -82,7 +83,8 @@ impl Mailroom<'_> {
         }
     }
 
-    /// Gives each accepted contact a guest, and ends the guests of the others.
+    /// Registers a guest session for each accepted contact, and unregisters the guests of all other
+    /// contacts.
     async fn register_guests(&mut self) -> Result<(), Error> {
         self.key(&None).await?;
         for (address, stays) in contacts::guests(&self.hub.node.view())? {
@@ -155,7 +157,7 @@ impl Mailroom<'_> {
             Err(error) => error.code,
         };
         let is_progress = match refusal {
-            // The mail that it answers has been deleted.
+            // The mail that this one replies to has been deleted, so retry without the reference.
             Code::NotFound if mail.reply_to.take().is_some() => true,
             _ if mail.session.take().is_some() => {
                 mail.reply_to = None;
@@ -179,7 +181,8 @@ impl Mailroom<'_> {
         Ok(is_progress)
     }
 
-    /// Sends a mail as its guest. Returns its id, and the code if it was rejected.
+    /// Sends a mail from its contact's guest session. Returns the mail's ID, and the error code if
+    /// it was rejected.
     async fn send(&mut self, mail: &Mail) -> Result<(Ulid, Option<Code>), Error> {
         let key = self.key(&mail.contact().cloned()).await?;
         let me = self.client.call::<call::DaemonStatus>(&Nothing {}).await?.identity;

@@ -1,4 +1,5 @@
-//! Queues and posts envelopes. The hub and a command may post the same one at once: the spine keeps it once.
+//! Queues and posts envelopes. The hub and a command may post the same envelope concurrently,
+//! because the receiving spine drops duplicates.
 
 use std::time::Duration;
 
@@ -62,7 +63,8 @@ pub(crate) fn queue(
     now: Ms,
 ) -> Result<Entry, Error> {
     let chars = content.text().chars().count();
-    // Escapes can make a text of few characters too large. The box is encoded twice.
+    // JSON escapes can make even a short text too large. The factor 16/9 is there because the
+    // sealed box is base64-encoded twice.
     if chars > TEXT_CHARS
         || json!(content).to_string().len() * 16 / 9 + OVERHEAD_BYTES > ENVELOPE_BYTES
     {
@@ -160,8 +162,8 @@ pub(crate) async fn serve(hub: &Hub) {
     }
 }
 
-/// Posts a contact's envelopes until one has to wait. A refusal of `own` is returned, and any other
-/// is reported by mail.
+/// Posts a contact's envelopes until one has to wait. If the envelope `own` is refused, that is
+/// returned as an error. Any other refusal is reported by mail.
 async fn flush(node: &Node, address: &Address, own: Option<&Id>) -> Result<(), Error> {
     let (identity, from) = node.own()?;
     while let Some((seq, outgoing)) = outbox::oldest(&node.view(), address, 1)?.pop() {
@@ -224,7 +226,7 @@ fn settle(
     Ok(true)
 }
 
-/// Seals an envelope with a fresh time and box, and posts it.
+/// Seals an envelope again with the current time, and posts it.
 async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgoing) -> Tried {
     let Outgoing { address, place, content, .. } = outgoing;
     let header = Header {
@@ -260,7 +262,7 @@ async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgo
         200 if body["status"] == "duplicate" => Tried::Relayed,
         429 | 500.. => Tried::Later,
         status => {
-            // Only the protocol's own codes are repeated: the body is a stranger's text.
+            // Pass on only the protocol's own error codes, because the body is untrusted text.
             let (why, next) = match body["error"].as_str() {
                 Some("stale") => (" (stale)", "check this device's clock."),
                 Some("bad_signature") => (

@@ -19,7 +19,8 @@ use crate::store::work::{self, About, Mail, Turn, Unchecked};
 use crate::store::{self, Counted, contacts, mail};
 use crate::{Contact, Direction, Entry, Error, Node, peers, turns};
 
-/// The limit on contact requests that wait for the person, and on those that wait for their card.
+/// The limit on contact requests that wait for the person's answer, and on those whose sender's
+/// card has not been fetched yet.
 const REQUESTS: u32 = 200;
 const CARDS_AT_ONCE: usize = 8;
 
@@ -38,7 +39,8 @@ pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error>
     if contact::step(state, kind).is_none() {
         return Ok(Err("not_a_contact"));
     }
-    // A stranger's card may take seconds, and contacts' envelopes must not wait behind it.
+    // Fetching a stranger's card may take seconds, so queue the request instead of delaying
+    // contacts' envelopes.
     if matches!(state, None | Some(State::PendingIn)) {
         if work::count::<Unchecked>(&node.view())? >= REQUESTS {
             return Ok(Err("too_many_requests"));
@@ -153,7 +155,8 @@ fn record(
     Ok(Ok(()))
 }
 
-/// Queues a message as mail, and as a turn if a command answers it.
+/// Queues a message for delivery as mail, and also for an automatic reply if a command is set to
+/// answer it.
 fn route(
     tx: &mut Tx<'_>,
     settings: &Settings,
@@ -191,7 +194,8 @@ fn route(
     )?)
 }
 
-/// Returns the limit that forbids a command or an agent to answer a message with these `hops`.
+/// Describes the limit, if any, that forbids a command or an agent to answer a message with this
+/// number of `hops`.
 pub(crate) fn limit(
     view: &View<'_>,
     settings: &Settings,

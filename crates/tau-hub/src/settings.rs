@@ -29,7 +29,7 @@ pub struct Settings {
     pub name: String,
     /// The URL of this tau's spine.
     pub spine: Option<String>,
-    /// Whether commands answer at all.
+    /// Whether the commands that answer messages automatically are enabled.
     pub auto_reply: bool,
     /// The command that answers for the main tau.
     pub auto_reply_command: Option<Vec<String>>,
@@ -39,7 +39,7 @@ pub struct Settings {
     pub max_hops: u32,
     /// The most answers by commands and agents to one contact in an hour.
     pub max_auto_replies_per_hour: u32,
-    /// The public note's file, below `tau/`.
+    /// The file under `tau/` that holds the owner's public note, which automatic replies may share.
     pub public_note: String,
     /// How the hub waits for mail.
     pub link: Link,
@@ -54,7 +54,7 @@ pub struct Settings {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Link {
-    /// On the doorbell, and by long poll while that fails.
+    /// On the spine's WebSocket (the doorbell), or by long poll while that fails.
     #[default]
     Auto,
     /// On the doorbell.
@@ -70,7 +70,7 @@ pub struct Exposed {
     pub sub: Sub,
     /// The session that gets its messages.
     pub session: Option<messaging_core::ids::SessionName>,
-    /// Whether those messages ask for a wake.
+    /// Whether those messages should wake the session's agent.
     #[serde(default)]
     pub wake: bool,
     /// The command that answers them.

@@ -42,7 +42,7 @@ pub struct Health {
     pub date: Option<SystemTime>,
 }
 
-/// An envelope in the mailbox. Nothing in it is trusted.
+/// An envelope in the spine's mailbox. Nothing in it is trusted.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Update {
     pub(crate) seq: i64,
@@ -127,7 +127,7 @@ impl Spine {
         self.call("POST", "/hub/ack", Some(json!({"seqs": seqs})), WAIT).await.map(drop)
     }
 
-    /// Opens the doorbell. `None` if the spine has none.
+    /// Opens the WebSocket on which the spine announces mail. Returns `None` if the spine has none.
     pub(crate) async fn doorbell(&self) -> Result<Option<Doorbell>, Error> {
         let target =
             Request::to("GET", &self.url).map_err(|why| self.unavailable(why.explained()))?;

@@ -52,7 +52,7 @@ pub struct Doorbell {
     pub connects: u64,
     /// The number of connections after the first.
     pub reconnects: u64,
-    /// The number of rings, including each connection's greeting.
+    /// The number of notifications received, including each connection's greeting.
     pub rings: u64,
     /// The number of fallbacks to polling.
     pub fallbacks: u64,

@@ -43,7 +43,7 @@ CREATE TABLE counted (address TEXT NOT NULL, what TEXT NOT NULL, at INTEGER NOT 
     pages: Pages::SMALL,
 };
 
-/// How many handled ids are kept. The protocol asks for 1,000.
+/// How many IDs of handled envelopes are kept to detect duplicates. The protocol asks for 1,000.
 const HANDLED: i64 = 10_000;
 const HOUR_MS: u64 = 3_600_000;
 
@@ -88,7 +88,7 @@ pub(crate) fn mark_handled(tx: &mut Tx<'_>, from: &Address, id: &Id) -> Result<(
     tx.execute("DELETE FROM handled WHERE seq <= ?1", [tx.last_insert_rowid() - HANDLED]).map(drop)
 }
 
-/// Counts what went to a contact in the last hour.
+/// Counts the answers or new threads sent to a contact in the last hour.
 pub(crate) fn in_last_hour(
     view: &View<'_>,
     address: &Address,

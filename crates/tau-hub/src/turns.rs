@@ -20,7 +20,8 @@ use crate::{Entry, Error, acts, receive};
 
 const AT_ONCE: usize = 4;
 const TIME: Duration = Duration::from_secs(120);
-/// The output that is kept: more than the longest answer.
+/// The maximum number of bytes of a command's output that are kept. It exceeds the longest possible
+/// answer.
 const OUTPUT_BYTES: u64 = 256 * 1_024;
 
 /// Returns the command that answers a message.

@@ -1,4 +1,5 @@
-//! Cloud mode: state documents, files and the brain.
+//! Cloud mode: state documents, files, and the health check of the service at `BRAIN_URL` (the
+//! brain).
 
 use std::time::Duration;
 
@@ -45,7 +46,8 @@ pub(crate) fn decoded(part: &str) -> String {
     percent_decode_str(part).decode_utf8_lossy().into_owned()
 }
 
-/// Whether a name has at most `most` characters, starts with a letter or digit, and goes on with those or `others`.
+/// Whether a name has at most `most` characters, starts with a letter or digit, and contains only
+/// letters, digits and the characters in `others`.
 pub(crate) fn is_name(name: &str, most: usize, others: &str) -> bool {
     name.len() <= most
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -145,7 +147,8 @@ async fn delete(db: &Db, sql: &'static str, key: String) -> Handled {
     Ok(http::reply(200, &json!({"deleted": deleted > 0})))
 }
 
-/// `/hub/brain`. The URL is the operator's, so it may be a private address.
+/// Handles `/hub/brain`. The operator chooses the URL that it calls, so that may be a private
+/// address.
 pub(crate) async fn brain(spine: &Spine) -> Handled {
     const UNAVAILABLE: Error = Error::Code(503, "brain_unavailable");
     let request = spine.config.brain.as_ref().ok_or(UNAVAILABLE)?;

@@ -23,7 +23,7 @@ use crate::mailbox;
 use crate::serve::Spine;
 
 const OPEN: usize = 4;
-/// The maximum number of queued rings per socket. More would tell its hub nothing new.
+/// The maximum number of queued notifications per socket. More would tell the hub nothing new.
 const WAITING: usize = 1_024;
 /// How long a hub may take to read a frame.
 const WRITE_TIME: Duration = Duration::from_secs(10);
@@ -45,7 +45,7 @@ impl Doorbells {
         }
     }
 
-    /// Returns a receiver that changes with the next ring.
+    /// Returns a receiver that changes when the next envelope is announced.
     pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
         self.polls.subscribe()
     }

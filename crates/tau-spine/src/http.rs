@@ -94,7 +94,8 @@ pub(crate) fn header(request: &Request, name: HeaderName) -> Option<&str> {
     request.headers().get(name)?.to_str().ok()
 }
 
-/// Reads a body of at most `limit` bytes. One that is declared larger is refused unread.
+/// Reads a body of at most `limit` bytes. A body whose declared length is larger is refused without
+/// being read.
 pub(crate) async fn body(request: &mut Request, limit: usize) -> Result<Bytes, Error> {
     if request.body().size_hint().lower() > limit as u64 {
         return Err(TOO_LARGE);

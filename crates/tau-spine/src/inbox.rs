@@ -23,9 +23,10 @@ use crate::serve::Spine;
 
 /// The most card fetches at once.
 pub(crate) const FETCHES: usize = 32;
-/// Clients are hashed into this many lanes. Each may use a quarter of the fetches, so one client cannot take them all.
+/// Clients are hashed into this many lanes. Each lane may use a quarter of the concurrent fetches,
+/// so one client cannot take them all.
 const LANES: usize = 256;
-/// How long a card may take, with the wait for a free fetch.
+/// How long fetching a card may take, including the wait for a free slot.
 const FETCH_TIME: Duration = Duration::from_secs(5);
 const CARD_MS: u64 = 3_600_000;
 /// The maximum number of cached cards, and of keys in a per-minute counter. A full counter is
@@ -46,7 +47,7 @@ pub(crate) struct Gate {
     lanes: [Semaphore; LANES],
 }
 
-/// Counts envelopes a minute in bounded memory.
+/// Counts envelopes per minute for each key, in bounded memory.
 struct Counter {
     limit: usize,
     hasher: RandomState,
@@ -129,7 +130,7 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     let from = header.from.clone();
     let id = header.id.clone();
     let wire = envelope.wire().to_string();
-    // Use a separate task, so that the doorbell rings even if the sender disconnects during the
+    // Use a separate task, so that the hub is notified even if the sender disconnects during the
     // commit.
     let queued = tokio::spawn(async move {
         let arrival = spine
@@ -181,7 +182,8 @@ async fn sender_key(
     if cards.len() >= REMEMBERED {
         cards.retain(|_, (_, until)| now < *until);
     }
-    // A flood of new senders never pushes a known one out.
+    // When the cache is full, do not evict, so that a flood of new senders cannot push out a known
+    // one.
     if cards.len() < REMEMBERED {
         cards.insert(sender.clone(), (key, now.plus(CARD_MS)));
     }

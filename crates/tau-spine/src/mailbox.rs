@@ -29,7 +29,8 @@ pub(crate) enum Arrival {
     Full,
 }
 
-/// Runs the last three checks, and stores the envelope if it passes. Times are Unix seconds.
+/// Checks for a duplicate, the sender's hourly limit and a full mailbox, and stores the envelope if
+/// it passes. Times are Unix seconds.
 pub(crate) fn queue(
     tx: &mut Tx<'_>,
     (sender, id): (&str, &str),
@@ -81,7 +82,7 @@ pub(crate) fn ack(tx: &mut Tx<'_>, seqs: &[i64]) -> Result<usize, StoreError> {
     seqs.iter().map(|seq| tx.execute("DELETE FROM mailbox WHERE seq = ?1", [seq])).sum()
 }
 
-/// Deletes envelopes after seven days, and seen ids after one.
+/// Deletes envelopes after seven days, and seen IDs after one day.
 pub(crate) fn sweep(tx: &mut Tx<'_>, now: i64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM mailbox WHERE received_at < ?1", [now - 7 * DAY])?;
     tx.execute("DELETE FROM seen WHERE at < ?1", [now - DAY]).map(drop)

@@ -97,7 +97,8 @@ fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
     served
 }
 
-/// Deletes old rows, and keeps the brain awake.
+/// Deletes old rows every minute, and calls the service at `BRAIN_URL` to keep it awake if that is
+/// enabled.
 async fn each_minute(spine: &Arc<Spine>) {
     let mut minutes = tokio::time::interval(Duration::from_secs(60));
     minutes.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

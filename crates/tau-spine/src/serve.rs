@@ -30,7 +30,7 @@ pub(crate) const CONNECTIONS: usize = 2_048;
 /// How long a client may take to send a request's head, or stay idle.
 const HEAD_TIME: Duration = Duration::from_secs(15);
 const HEAD_BYTES: usize = 16 * 1_024;
-/// The most of an unwanted body that is discarded.
+/// The maximum number of bytes of an unwanted body that are read and discarded.
 const DISCARDED_BYTES: usize = 8 << 20;
 
 /// The state shared by all requests.
@@ -65,7 +65,7 @@ impl Spine {
         address.ok_or(Error::BadRequest("the Host header is not a tau address"))
     }
 
-    /// Completes the published card.
+    /// Builds the full card from the fields that the hub published.
     pub(crate) fn card(&self, address: &Address, published: &Published) -> Value {
         json!({
             "v": 1, "address": address, "name": published.name, "sign_key": published.sign_key, "box_key": published.box_key,

@@ -1,18 +1,18 @@
-//! The public card that a spine serves for its tau.
+//! The public card with a tau's name and keys, which its spine (mailbox server) serves.
 
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::{Address, Key, Malformed};
 
-/// The path of a card below an address.
+/// The URL path of a card, relative to a tau's address.
 pub const CARD_PATH: &str = "/.well-known/tau.json";
-/// The largest card.
+/// The maximum size of a card, in bytes.
 pub const CARD_BYTES: usize = 8 * 1_024;
 /// The longest display name, in code points.
 pub const NAME_CHARS: usize = 80;
 
-/// The parts of a card that are used. Its `inbox` is never followed.
+/// The fields of a card that we use. The card's `inbox` URL is ignored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Card {
     /// The display name, which the card's owner chose.

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use crate::identity::SIGNED_PREFIX;
 use crate::{Address, Binding, Id, Identity, Key, Malformed, SealedBox, b64u};
 
-/// Where envelopes are posted, below an address.
+/// The URL path to which envelopes are posted, relative to a tau's address.
 pub const INBOX_PATH: &str = "/net/inbox";
-/// The largest envelope.
+/// The maximum size of an envelope, in bytes.
 pub const ENVELOPE_BYTES: usize = 65_536;
 
 /// What an envelope is for.
@@ -23,7 +23,7 @@ pub enum Kind {
     ContactAccept,
     /// Carries text between contacts.
     Message,
-    /// A visit of tau's own software. A spine queues it, and our hub drops it.
+    /// A `visit` envelope, which tau's own software sends. A spine queues it, and our hub drops it.
     Visit,
 }
 

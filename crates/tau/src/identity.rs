@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::{Malformed, b64u};
 
-/// The bytes that are signed before every payload.
+/// The prefix that is prepended to every payload before it is signed.
 pub(crate) const SIGNED_PREFIX: &[u8] = b"tau-net/1\n";
 
 /// A public key of 32 bytes, in base64url on the wire.

@@ -52,7 +52,7 @@ name! {
 }
 
 name! {
-    /// The name of a sub-tau: a specialist behind a tau's address.
+    /// The name of a sub-tau: a specialist agent that is reached through a tau's address.
     Sub, is_sub, "a sub-tau's name has 2 to 31 lowercase letters, digits or hyphens, and starts with a letter"
 }
 
@@ -70,7 +70,7 @@ impl Address {
         Self::parse(bare.trim_end_matches(crate::CARD_PATH).trim_end_matches('/'))
     }
 
-    /// Whether the host is one that development may reach over plain HTTP.
+    /// Whether the host is local, and so may be reached over plain HTTP during development.
     pub fn is_local(&self) -> bool {
         matches!(self.0.split([':', '/']).next(), Some("localhost" | "127.0.0.1"))
     }

@@ -65,7 +65,7 @@ pub enum Content {
     },
 }
 
-/// The recipient's key has a small order, so a box for it would have no secret.
+/// The recipient's key is a small-order point, so the shared secret would be all zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnusableKey;
 

@@ -4,7 +4,7 @@ use messaging_core::peer_text::is_hidden;
 
 use crate::{Address, NAME_CHARS, Sub, TEXT_CHARS};
 
-/// The most log entries in a frame.
+/// The maximum number of log entries in a prompt.
 pub const HISTORY_LINES: usize = 10;
 const HISTORY_CHARS: usize = 1_000;
 const NO_REPLY: &str = "[no reply]";
@@ -34,7 +34,7 @@ pub struct Frame<'a> {
 }
 
 impl Frame<'_> {
-    /// Returns the prompt. No untrusted text in it contains a marker.
+    /// Returns the prompt. The `<<<` and `>>>` markers are neutralized in all untrusted text.
     pub fn render(&self) -> String {
         let audience =
             self.own_sub.map(|sub| format!(" for you, /{sub}, a specialist of your owner's tau,"));

@@ -107,7 +107,7 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
             tell(&format!("round {}: {}", round + 1, named(victims)));
             Ok::<_, Problem>(())
         });
-        // The agents stop even after a failure: the scope waits for them.
+        // Stop the agents even after a failure, because the thread scope waits for them.
         for order in &orders {
             order.stop(killed.is_err());
         }
@@ -134,9 +134,9 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
 /// Instructions for a running agent.
 #[derive(Debug, Default)]
 struct Orders {
-    /// The total number of messages to send so far.
+    /// The total number of messages that the agent has been told to send so far.
     to_send: AtomicUsize,
-    /// Stop after sending them.
+    /// Whether to stop once those messages are sent.
     finish: AtomicBool,
     /// Stop immediately.
     abort: AtomicBool,
@@ -153,7 +153,7 @@ impl Orders {
     }
 }
 
-/// The three processes.
+/// The three processes under test: the relay and two daemons.
 struct House {
     relay: Relay,
     daemons: [Daemon; 2],

@@ -1,4 +1,5 @@
-//! The clocks of one process: a wall clock that may be wrong and may jump, and a monotonic one that starts with it.
+//! The clocks of one process: a wall clock that may be wrong and may jump, and a monotonic clock
+//! that starts when the process does.
 
 use crate::agenda::At;
 use messaging_core::time::{Mono, Ms, Now};

@@ -123,7 +123,7 @@ impl Line {
         Self { nonce, address: IpAddr::V4(Ipv4Addr::new(10, b, c, d)), frames }
     }
 
-    /// Returns the maximum number of persons per line.
+    /// Returns the maximum number of persons that one `Line` binds.
     #[must_use]
     pub const fn most() -> u32 {
         A_LINE
@@ -244,7 +244,7 @@ impl Crowd {
         texts
     }
 
-    /// Binds all devices of a line. Errors: a binding was refused.
+    /// Binds all devices in a `Line`. Errors: a binding was refused.
     pub fn bind(&mut self, now: Now, line: Line) -> Result<usize, Problem> {
         let conn = self.next_conn();
         let mut inputs = vec![In::Opened { conn, address: line.address, nonce: line.nonce }];
@@ -264,7 +264,7 @@ impl Crowd {
         Err(refusal.map_or_else(|| "no answer".to_owned(), |(_, text)| text.to_string()).into())
     }
 
-    /// Builds the lines that bind a second device to each of these persons.
+    /// Builds the batches of frames that bind a second device to each of these persons.
     pub fn second_devices(
         &self,
         numbers: &[u32],
@@ -321,7 +321,8 @@ impl Crowd {
     }
 }
 
-/// Runs an errand locally, in place of the relay's shell and the services it contacts.
+/// Runs one of the engine's external jobs locally, in place of the relay's I/O layer and the
+/// services it contacts.
 #[must_use]
 pub fn run(errand: Errand) -> Answer {
     match errand {

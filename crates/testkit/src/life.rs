@@ -36,13 +36,13 @@ pub struct Life {
     closing: bool,
     /// Devices that are retired.
     gone: BTreeSet<usize>,
-    /// Devices whose messages are currently not required to arrive.
+    /// Devices whose messages are currently allowed to get lost.
     disturbed: BTreeSet<usize>,
     /// Whether the relay's clock is wrong.
     relay_wrong: bool,
 }
 
-/// A device and its home.
+/// A simulated device and its home directory.
 struct Seat {
     label: String,
     client: Option<ClientId>,

@@ -19,15 +19,15 @@ pub struct Profile {
     pub misfortune: u64,
     /// The percentage of faults that break a connection.
     pub cuts: u64,
-    /// The percentage that partition a device for a while.
+    /// The percentage of faults that partition a device for a while.
     pub partitions: u64,
-    /// The percentage that crash a process.
+    /// The percentage of faults that crash a process.
     pub crashes: u64,
-    /// The percentage that fail one store write, or all writes for a while.
+    /// The percentage of faults that fail one store write, or all writes for a while.
     pub store_faults: u64,
-    /// The percentage that fail a file write.
+    /// The percentage of faults that fail a file write.
     pub file_faults: u64,
-    /// The percentage that make a clock jump.
+    /// The percentage of faults that make a clock jump.
     pub clock_jumps: u64,
     /// The maximum offset of a device's clock, in ms. Beyond the protocol's skew limit, delivery is
     /// not guaranteed.
@@ -139,7 +139,8 @@ impl Profile {
         profile
     }
 
-    /// The profile of a seed in a key directory: some persons, each with several devices.
+    /// Returns a seed's profile for a run with a key directory: a few persons, each with several
+    /// devices.
     #[must_use]
     pub fn of_directory(seed: u64) -> Self {
         let mut profile = Self::of(seed);
@@ -156,15 +157,15 @@ impl Profile {
         profile.actions = profile.actions.max(60);
         if dice.chance(LIARS) {
             profile.lie = dice.pick(&[Lie::Key, Lie::Removal, Lie::History, Lie::History]).copied();
-            // A removal needs the circle scenario, in which a person loses a device.
+            // Lying about a removal needs the circle scenario, in which a person loses a device.
             profile.circle |= profile.lie == Some(Lie::Removal);
         }
         profile.calm_clocks();
         profile
     }
 
-    /// Limits clock skew in a circle. A future-dated grant is deferred until its time, and a circle
-    /// compares its persons' grants.
+    /// Limits clock skew in the circle scenario. That scenario compares grants across devices, and
+    /// a future-dated grant is deferred until its time.
     fn calm_clocks(&mut self) {
         if self.circle {
             self.clock_reach = self.clock_reach.min(120_000);

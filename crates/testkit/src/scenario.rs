@@ -2,7 +2,7 @@
 //! guarantees are checked.
 //!
 //! Actions are chosen during the run by seeded randomness. What clients observe determines what
-//! they can do next, and the same seed always observes the same.
+//! they can do next, and the same seed always produces the same observations.
 
 mod absence;
 mod agents;
@@ -55,7 +55,7 @@ pub struct Scenario {
     profile: Profile,
     dice: Dice,
     world: World,
-    /// The persons, by their names in the realm.
+    /// The persons, by their names in the team or key directory.
     persons: Vec<String>,
     seats: Vec<Seat>,
     agents: Vec<agents::Agent>,
@@ -451,7 +451,7 @@ impl Scenario {
             Asked::Send(_) | Asked::Line(_)
                 if code == "binding_invalid" && self.world.has_new_account_key() =>
             {
-                // This is as legitimate as a failure to fetch the key.
+                // Treat this as a legitimate refusal, like a failure to fetch the key.
                 self.refused(client, asked, "jelly_unavailable");
             }
             Asked::Register(agent)

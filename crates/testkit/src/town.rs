@@ -1,6 +1,6 @@
-//! Simulates a town: hosted persons and their key directory. Devices are bound, linked, replaced
-//! and lost, persons are erased, the account service goes down, disks fail, and the process dies
-//! between any two steps of an epoch.
+//! Simulates a town: a key directory and the persons that it hosts. Devices are bound, linked,
+//! replaced and lost, persons are erased, the account service goes down, disks fail, and the
+//! process dies between any two steps of an epoch.
 //! Spec: §15.10
 //!
 //! Every entry that the directory accepted must stay in the log exactly once. An untrusting client
@@ -49,7 +49,7 @@ pub struct Town {
 struct Citizen {
     account: String,
     person: HostedPerson,
-    /// The account service deleted the account, or the person asked to be forgotten.
+    /// Whether the account service deleted the account, or the person asked to be forgotten.
     leaves: bool,
 }
 
@@ -62,7 +62,7 @@ const HOUR: u64 = 60 * MINUTE;
 const START: Now = Now { wall: Ms(1_700_000_000_000), mono: Mono(1_000_000) };
 
 impl Town {
-    /// Whether a seed is a town.
+    /// Whether a seed runs as a town simulation.
     #[must_use]
     pub fn is_of(seed: u64) -> bool {
         Dice::stream(seed, 8).chance(TOWNS)
@@ -157,7 +157,8 @@ impl Town {
         self.outside.witness_fails = false;
         self.outside.calm = true;
         self.note("everything works again");
-        // A failed feed is polled again within an hour, and then every six hours.
+        // The directory retries a failed deletion feed within an hour, and then polls it every six
+        // hours.
         self.pass(8 * HOUR);
         self.die();
         self.start();

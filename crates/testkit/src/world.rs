@@ -53,7 +53,7 @@ pub type ClientId = u64;
 pub struct Crash {
     /// The number of queued inputs that are handled before the crash.
     pub inputs: usize,
-    /// The number of released effects that are carried out before the crash.
+    /// The number of the committed turn's outputs that are carried out before the crash.
     pub effects: usize,
     /// Whether connections drop without a close, as on power loss.
     pub silent: bool,
@@ -88,7 +88,7 @@ enum Event {
     Line(ClientId, Arc<str>),
     Hung(ClientId),
     Reminder(u64),
-    /// An errand of the directory ends.
+    /// An external job (errand) of the directory completes.
     Errand(u32, Box<Errand>),
     /// The account service's response to a daemon, or `None` on failure.
     Web(usize, u32, WebId, Option<WebAnswer>),

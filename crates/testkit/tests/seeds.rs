@@ -84,8 +84,8 @@ fn worlds_of_a_key_directory_hold_also_when_it_lies() {
     assert_eq!(again.fingerprint, reports[0].fingerprint);
 }
 
-/// Seed 5069, where mail waits at the daily limit for strangers, covers sixteen hours and is left
-/// to `simulate`.
+/// Seed 5069, in which mail is delayed by the daily limit on mail to strangers, simulates sixteen
+/// hours. It is omitted here, and can be run with `simulate`.
 #[test]
 fn what_the_rules_of_a_key_directory_allow_is_no_violation() {
     for (seed, what) in [

@@ -25,7 +25,8 @@ pub(crate) enum ToolAddress {
 const CHARS: usize = 200;
 
 impl ToolAddress {
-    /// Reads an address; `None` for anything else, group forms included.
+    /// Parses a single recipient's address. Returns `None` for anything else, including a group
+    /// address.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if text.len() > CHARS {
             return None;

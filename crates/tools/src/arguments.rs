@@ -128,7 +128,7 @@ pub(crate) enum Role {
     Asked,
 }
 
-/// A state by its short name, or one of the two groups.
+/// A filter on task states: one state by its short name, all open states, or all final ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StateWord {
     One(TaskState),

@@ -40,8 +40,8 @@ struct Look {
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// Waits until a question has an outcome, or until `until` on the link's clock, and adds the
-    /// outcome to `shown`.
+    /// Waits until a question has an outcome or the link's clock reaches `until`, and adds the
+    /// outcome to `shown`, the tool's result.
     pub(crate) async fn awaited(
         &self,
         session: &Session,
@@ -100,7 +100,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let params = ReadItem { key: session.key.clone(), id: sent.envelope_id };
         let (stage, code) = match self.ask::<ItemRead>(&params).await? {
             Item::Sent { stage, code, .. } => (stage, code),
-            // Not expected: the id of a sent item never matches a received one.
+            // Should not happen: the id of a sent item never matches a received one.
             Item::Received { .. } => (sent.stage, sent.code),
         };
         let state = match &sent.task_id {
@@ -114,7 +114,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let listed = self.ask::<ContactsList>(&Nothing {}).await?;
             let entry = listed.entries.iter().find(|entry| entry.address.as_str() == sent.to);
             look.present = entry.is_some();
-            // Prefer the current value, because a repeated send returns the original expectation.
+            // Prefer the contact list's current estimate of when the recipient will see the
+            // message, because a repeated send returns the estimate from the first send.
             let expect = entry.and_then(|entry| entry.expect).or(sent.expect);
             look.nobody = notes::nobody(stage, expect, is_cut_off(&listed));
         }

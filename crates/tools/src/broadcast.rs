@@ -1,4 +1,4 @@
-//! `messaging_send` to a group: one mail to each member, in one context.
+//! `messaging_send` to a group: sends each member a separate message, all with the same context id.
 //! Spec: §11 "Groups, notes and peek"
 
 use messaging_core::code::Code;
@@ -74,7 +74,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     );
                     return Err(error.if_unknown(&sent, notes::REPEAT_SEND));
                 }
-                // These are about the message, so every member would get the same refusal.
+                // These errors concern the message itself, so every member would get the same
+                // refusal.
                 Err(error) if matches!(error.code, Code::SecretRefused | Code::TooLarge) => {
                     return Err(error);
                 }
@@ -91,7 +92,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// Derives the key of one member's copy, so that a repeated call sends each copy once.
+/// Derives the idempotency key for one member's copy, so that a repeated call sends each copy only
+/// once.
 fn member_key(key: &Printable<1, 128>, member: &str) -> Result<Printable<1, 128>, ToolError> {
     let hash = messaging_core::jcs::canonical(&json!([key, member])).ok().map(|text| text.hash());
     hash.and_then(|hash| Printable::parse(hash.as_str()).ok())

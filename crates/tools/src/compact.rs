@@ -35,7 +35,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         text.trim().to_owned()
     }
 
-    /// Writes a line for a person and for each of their agents, then what the agents say about themselves in one fence.
+    /// Writes one line for a person and one for each of their agents. The agents' descriptions of
+    /// themselves follow, together in one fence.
     fn person_lines(&self, person: &Value, text: &mut String) {
         let can = person.get("can").unwrap_or(&Value::Null);
         let _ = write!(
@@ -84,7 +85,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// Writes an object's single values on one line, then each list and inner object under its name.
+/// Writes an object's scalar fields on one line, then each list and nested object under its name.
 fn write_members(members: &Map<String, Value>, indent: &str, text: &mut String) {
     let mut line = Vec::new();
     let mut nested = Vec::new();
@@ -134,7 +135,8 @@ fn scalar(value: &Value) -> String {
     }
 }
 
-/// The content of a fenced string. No other string of a result starts like a fence: its `<` would have been escaped.
+/// Returns the content of a fenced string, or `None` if it is not fenced. No other string in a
+/// result can start like a fence, because its `<` would have been escaped.
 fn unfenced(text: &str) -> Option<&str> {
     let (_, rest) = text.strip_prefix(FENCE)?.split_once('>')?;
     Some(rest.rsplit_once("</messaging-peer-")?.0)

@@ -35,8 +35,8 @@ struct Found<'a> {
     colleague: Option<&'a Person>,
 }
 
-/// A row's sort key: the own person first, then by person, then by address. A person's own row has
-/// an empty address.
+/// A row's sort key: the session's own person comes first, then rows sort by person and by agent
+/// address. The row for a person, rather than an agent, has an empty address.
 type Row = (bool, String, String);
 
 fn cursor(row: &Row) -> String {
@@ -159,8 +159,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let tie = found.reach.and_then(|reach| reach.org).unwrap_or(OrgTie::None);
         let org = if is_team || person == own { OrgTie::Same } else { tie };
         shown.insert("org".into(), json!(org));
-        // A handle that matches the address grammar needs no fence. A stranger's handle is hidden,
-        // because it may equal a colleague's.
+        // A handle that matches the address grammar is harmless, so it needs no fence. The handle
+        // of someone outside the organisation is hidden, because it may equal a colleague's.
         let handle = found.agents.iter().find_map(|entry| entry.handle.as_ref());
         let handle =
             handle.filter(|_| org == OrgTie::Same).or_else(|| found.colleague?.handle.as_ref());
@@ -258,7 +258,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown
     }
 
-    /// Truncates and fences a presence text, whose length only the sender's daemon limits.
+    /// Truncates and fences a presence text. Only the sender's daemon limits its length, and that
+    /// daemon is not trusted.
     fn short(&self, text: &PeerText, from: &str, kind: FenceKind) -> String {
         self.fenced(messaging_core::json::utf16_cut(text.as_untrusted(), 200), from, kind)
     }

@@ -155,7 +155,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Renders a chat message from byte `start`, and returns the offset to continue at. A message
-    /// is truncated only if it is the first in its answer.
+    /// is truncated only if it is the first in the tool's answer.
     fn line(
         &self,
         line: &ChatLine,
@@ -364,8 +364,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// Returns a chat message's author. An outgoing message is ours, except for a daemon's
-/// notification, which quotes untrusted names.
+/// Returns a chat message's author. An outgoing message counts as ours, unless it is a notice from
+/// the daemon, because notices quote untrusted names.
 fn author_of(line: &ChatLine) -> Author {
     match line.direction {
         Direction::Out if line.notice.is_none() => Author::Ours,

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::link::LinkError;
 
-/// A tool's error. Its message contains no value, body or peer text.
+/// A tool's error. Its message never contains an argument's value, a message body or peer text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ToolError {
     /// The code of §13.

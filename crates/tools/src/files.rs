@@ -30,7 +30,8 @@ pub(crate) fn text_only(text: Part) -> Result<Parts, ToolError> {
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// Returns a text and files as parts, with the files that were stored for `route`.
+    /// Converts a text and attachments to message parts. Also returns the files that could not be
+    /// sent inline and were stored separately for the recipient in `route`.
     pub(crate) async fn parts(
         &self,
         text: Option<Part>,

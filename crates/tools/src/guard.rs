@@ -1,8 +1,9 @@
-//! A guarded peer turn: the tools see only one person's items and write only to that person.
+//! Restrictions for a guarded turn, an agent's turn started by another person's message: the tools
+//! see only that person's items and write only to that person.
 //! Spec: §11 "Peer turns"
 //!
-//! The restrictions are enforced in a link between the tools and the daemon, so they apply to every
-//! tool and every way of naming an item. A method that is not listed here is refused.
+//! The restrictions are enforced by a wrapper around the tools' link to the daemon, so they apply
+//! to every tool and every way of naming an item. A method that is not listed here is refused.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
@@ -23,12 +24,12 @@ use serde_json::Value;
 
 use crate::link::{AgentLink, LinkError, Session};
 
-/// The message of `guarded_turn`.
+/// The error message for `guarded_turn`.
 pub(crate) const GUARDED: &str = "this turn is guarded: it can access only the agents, mail and tasks of the person who started it";
 /// The maximum number of pages to search for the person's items.
 const PAGES: usize = 100;
 
-/// A link that is limited to one person.
+/// A link to the daemon that gives access only to one person's items.
 pub(crate) struct Guarded<'a, L> {
     pub(crate) link: &'a L,
     pub(crate) peer: &'a PersonId,
@@ -85,7 +86,8 @@ impl<L: AgentLink> AgentLink for Guarded<'_, L> {
                 Conversation::Agent { person, .. } => self.check(&person)?,
                 Conversation::Room(_) => return Err(refused()),
             },
-            // The tools use the last three only for ids that passed a check above.
+            // The last three methods need no check, because the tools call them only with ids that
+            // passed a check above.
             Method::DaemonStatus | Method::InboxAck | Method::SentList | Method::OutboxStatus => {}
             _ => return Err(refused()),
         }

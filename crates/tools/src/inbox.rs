@@ -37,7 +37,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let mut before =
             asked.cursor.as_ref().map(|cursor| entry_cursor("cursor", cursor)).transpose()?;
-        // Reset the news flag before listing, so that anything that arrives later sets it again.
+        // Reset the flag that marks unreported arrivals before listing, so that anything that
+        // arrives later sets it again.
         self.tells_unread();
         let mut room = OutputBudget::new(self.budget());
         let mut items = Vec::new();
@@ -82,7 +83,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(Value::Object(answer))
     }
 
-    /// Acknowledges items as handed to the agent. Pass only items that are in a completed result.
+    /// Acknowledges items as handed to the agent. Pass only items that a finished tool result
+    /// shows.
     pub(crate) async fn hand(&self, session: &Session, ids: Vec<Ulid>) -> Result<(), ToolError> {
         for some in ids.chunks(100) {
             if let Ok(ids) = List::new(some.to_vec()) {

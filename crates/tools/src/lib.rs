@@ -86,7 +86,7 @@ pub struct Options {
 pub struct Answer {
     /// The tool's result, or its refusal.
     pub result: Result<Value, ToolError>,
-    /// New items since the last answer that reported any.
+    /// Counts of the items that arrived or changed since they were last reported, if there are any.
     pub news: Option<News>,
 }
 
@@ -109,11 +109,12 @@ pub struct Tools<L, R> {
     rng: Arc<Mutex<R>>,
     options: Options,
     state: Arc<Mutex<State>>,
-    /// The state of guarded turns. It is separate, so that they do not consume the session's news.
+    /// The state of guarded turns. It is kept separately, so that a guarded turn does not mark the
+    /// session's new items as already reported.
     guarded_state: Arc<Mutex<State>>,
     is_guarded: bool,
-    /// The people, besides the own person, to whom the agent may send chat messages. If `None`,
-    /// only the options apply.
+    /// The people, besides the session's own person, to whom the agent may send chat messages. If
+    /// `None`, only the options apply.
     recipients: Option<Vec<PersonId>>,
 }
 
@@ -132,7 +133,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Lets the agent write to its own person's chat and to those of `persons`. It cannot read them.
+    /// Lets the agent send chat messages to its own person and to `persons`. This does not let it
+    /// read those chats.
     #[must_use]
     pub fn writing_to(self, persons: Vec<PersonId>) -> Self {
         Self { recipients: Some(persons), ..self }
@@ -274,8 +276,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Like [`ask`](Self::ask), but reports an address that the daemon does not know as
-    /// `unknown_address`. If the call also has a reference, only errors that are clearly about the
-    /// address are converted.
+    /// `unknown_address`. If the call also refers to an item by id (`referring`), only errors that
+    /// are clearly about the address are converted.
     pub(crate) async fn ask_at<C: Call>(
         &self,
         params: &C::Params,

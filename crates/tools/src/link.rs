@@ -17,7 +17,7 @@ use serde_json::Value;
 /// The session that the tools act for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
-    /// Its key. Never shown.
+    /// The key that identifies the session to the daemon. It is never shown to the agent.
     pub key: SessionKey,
     /// The name it was given.
     pub name: SessionName,
@@ -37,7 +37,7 @@ impl Session {
 pub struct LinkError {
     /// The code of §13.
     pub code: Code,
-    /// What happened, without the code and without any value.
+    /// What happened. It includes neither the code nor any parameter's value.
     pub message: String,
     /// The parameter at fault, when the daemon named one.
     pub field: Option<String>,
@@ -58,7 +58,7 @@ impl LinkError {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SpawnRequest {
-    /// The preset's name.
+    /// The name of the preset that selects which agent program to run.
     pub harness: String,
     /// The task.
     pub prompt: Str<1, PROMPT_BYTES>,
@@ -66,7 +66,7 @@ pub struct SpawnRequest {
     pub name: Option<SessionName>,
     /// Its title.
     pub title: Option<Str<1, 64>>,
-    /// Its scope.
+    /// Whom the worker may message.
     pub scope: Option<WorkerScope>,
     /// Its working folder.
     pub cwd: Option<Str<1, 4_096>>,
@@ -128,7 +128,8 @@ pub trait AgentLink: Send + Sync {
         async {}
     }
 
-    /// Waits a short while for the upload of stored files. Returns the reason if it is still going on.
+    /// Waits a short while for stored files to upload. If the upload has not finished, returns the
+    /// reason.
     ///
     /// Errors: the upload failed permanently.
     fn await_uploads(
@@ -165,7 +166,7 @@ pub trait AgentLink: Send + Sync {
         async { Err(LinkError::new(Code::Forbidden, "this client does not start workers")) }
     }
 
-    /// Calls a method of the agent tier.
+    /// Calls one of the daemon's methods that are open to agents.
     ///
     /// Errors: the daemon's refusal, or a failure to reach it. If the daemon may have executed the
     /// call, the code is `daemon_unavailable` or `internal`.

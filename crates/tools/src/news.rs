@@ -1,4 +1,5 @@
-//! News: counts of items that a session has not seen, reported once with the next result.
+//! News: counts of the items that a session has not seen. They are reported once, with the next
+//! tool result.
 //! Spec: §11 "MCP server"
 
 use std::collections::BTreeSet;
@@ -44,7 +45,8 @@ pub(crate) struct Changes {
     /// Whether something arrived since the last report, or there has been no report yet.
     fresh: bool,
     tasks: BTreeSet<Ulid>,
-    /// Changed tasks that a result has shown since, which hooks need not show again.
+    /// Changed tasks that a tool result has already shown, so that the harness's hooks need not
+    /// show them again.
     shown: Vec<Ulid>,
 }
 
@@ -65,7 +67,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             Event::Inbox { .. } => state.changes.fresh = true,
             Event::Task { origin: Origin::Peer, task, .. } => {
                 state.changes.fresh = true;
-                // A new request is in the inbox, and counts there.
+                // A new task request is already counted as an unread inbox item, so do not also
+                // count it as a changed task.
                 let is_request =
                     task.role == TaskRole::Executor && task.status.state == TaskState::Submitted;
                 if !is_request && state.changes.tasks.len() < TASKS {
@@ -98,8 +101,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Adds `undelivered` to a tool's result: the sends that were refused or expired since the last
-    /// report. Then acknowledges everything that the result shows, to remove it from the daemon's
-    /// news.
+    /// report. Then acknowledges everything that the result shows, so that the daemon does not
+    /// report it again.
     pub async fn add_undelivered(&self, result: &mut Value) {
         let Ok(Session { key, .. }) = self.link().session().await else { return };
         let list = ListNews {

@@ -45,7 +45,7 @@ pub(crate) const REPEAT_CANCEL: &str =
     "call messaging_task_cancel again, which is safe. If the daemon stays down, tell your person.";
 const CONSENT: &str = "Their person must approve the request first.";
 
-/// The note of a send that succeeded, when waiting for its answer failed.
+/// Returns the note for a send that succeeded, after which waiting for the answer failed.
 pub(crate) fn wait_failed(code: messaging_core::code::Code) -> String {
     format!(
         "It was sent, but waiting for the answer failed ({code}). The answer comes to your inbox. To wait again, call \
@@ -58,7 +58,7 @@ pub(crate) fn of_send(result: &SendResult) -> String {
     match (result.stage, result.expect) {
         (Stage::Rejected | Stage::Expired, _) => of_stage(result.stage, result.code),
         (Stage::Held, _) => CONSENT.to_owned(),
-        // The recipient is on this device, so being offline does not matter.
+        // The message was delivered on this same device, so being offline does not matter.
         (Stage::Delivered, Some(Expect::Offline)) => of_stage(result.stage, None),
         (_, None) => "Sent.".to_owned(),
         (_, Some(expect)) => of_expect(expect).to_owned(),

@@ -34,7 +34,8 @@ pub(crate) struct Spot {
     pub(crate) section: usize,
     pub(crate) part: usize,
     pub(crate) offset: usize,
-    /// The item's last update time in ms, used to detect changes between pages.
+    /// The item's last update time when the cursor was created, in ms. Used to detect changes
+    /// between pages.
     pub(crate) as_of: u64,
 }
 

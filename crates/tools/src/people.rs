@@ -20,7 +20,7 @@ const NO_ANSWER: [Code; 3] =
     [Code::DirectoryUnavailable, Code::RelayUnavailable, Code::RateLimited];
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// Resolves `me` and, in a directory realm, a handle.
+    /// Resolves an address: replaces `me` and, in a directory realm, a handle with the person's id.
     pub(crate) async fn place(
         &self,
         mut address: ToolAddress,
@@ -55,8 +55,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         false
     }
 
-    /// Finds colleagues and contacts by the start of a name or handle. If the directory does not answer, the result has
-    /// only those known on this device, and comes with the directory's error.
+    /// Finds colleagues and contacts by the start of a name or handle. If the directory does not
+    /// answer, returns only the matches known on this device, together with the directory's error.
     pub(crate) async fn find(
         &self,
         start: Str<1, 64>,

@@ -28,7 +28,7 @@ pub(crate) struct Progress {
     messages: Vec<(Ulid, Vec<usize>)>,
 }
 
-/// The byte limit for the session's own text in a delivery status.
+/// The maximum bytes of the session's own sent text that a delivery status shows.
 const OWN: usize = 4_000;
 /// The maximum number of messages whose progress is tracked.
 const MESSAGES: usize = 64;
@@ -230,7 +230,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown.insert("truncated".into(), true.into());
             shown.insert("cursor".into(), next.cursor().into());
         }
-        // Send the receipt only now that the result is built, and only for what it shows.
+        // Send the receipt only now that the result is built, and mark the message as read only if
+        // all of it has been shown.
         if whole {
             let params = ReadItem { key: session.key.clone(), id: item.id };
             self.ask::<ItemRead>(&params).await?;

@@ -22,7 +22,7 @@ use crate::parts::{Section, Spot};
 use crate::shown::{Author, consent_of, from_of, put};
 use crate::{Tools, notes};
 
-/// The byte limit for a task's status text. A task's full answer shows the complete text
+/// The byte limit for a task's status text in its summary. Reading the task shows the complete text
 /// separately.
 pub(crate) const STATUS: usize = 1_200;
 
@@ -65,9 +65,9 @@ fn unread(record: &TaskRecord) -> usize {
     all.iter().filter(|one| !was_read(one.stage)).count()
 }
 
-/// Converts a section index to a cursor number that stays stable when sections are added. The
-/// `border` sections of the first kind get odd numbers, and those of the second kind get even
-/// numbers.
+/// Converts a section index to a number for a cursor that stays valid when sections are added. A
+/// task has two growing lists of sections (request messages and artifacts). The `border` sections
+/// of the list shown first get odd numbers, and those of the other list get even numbers.
 const fn stable_section_number(number: usize, border: usize) -> usize {
     match number.checked_sub(border) {
         None | Some(0) => number.saturating_mul(2).saturating_sub(1),
@@ -108,7 +108,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Renders the fields that a task has both in a list and in its full answer.
+    /// Renders the fields that are common to a task's list entry and its full view.
     #[allow(
         clippy::too_many_arguments,
         reason = "the two records have these in common and no type"
@@ -152,7 +152,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown
     }
 
-    /// Renders a task's full answer from position `start`.
+    /// Renders the full view of a task, starting at position `start`.
     pub(crate) fn task(
         &self,
         session: &Session,

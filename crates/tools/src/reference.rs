@@ -19,11 +19,11 @@ use crate::link::AgentLink;
 const PAGES: usize = 20;
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// Resolves a reference to an id. `unseen` is whether `last` may refer to an item that has not
-    /// been shown yet.
+    /// Resolves a reference to an id. `unseen` is whether the reference `last` may resolve to an
+    /// item that the agent has not been shown yet.
     ///
     /// Errors: `not_found`; `invalid_request` for a suffix that matches several ids;
-    /// `invalid_state` for an unseen `last`.
+    /// `invalid_state` if `last` is an item that has not been shown and `unseen` is false.
     pub(crate) async fn resolve(
         &self,
         field: &str,
@@ -55,9 +55,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Resolves a reference to a task in which this session has `role`. Accepts the task's id, the
-    /// id of mail that belongs to it (which hooks show for a request), or the id of the request
-    /// that this session sent (which `messaging_send` returns as `id`).
+    /// Resolves a reference to a task in which this session has `role`. Accepts three kinds of id:
+    /// the task's own; that of a message belonging to the task (which the harness's hooks show for
+    /// a request); or that of the request that this session sent (which `messaging_send` returns as
+    /// `id`).
     ///
     /// Errors: those of [`Self::resolve`].
     pub(crate) async fn resolve_task(

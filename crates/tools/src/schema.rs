@@ -48,7 +48,8 @@ impl Tool {
     }
 
     /// Returns a minimal argument schema: names, types and hints. The schema costs tokens in every
-    /// model request, so limits are omitted. A call that exceeds one is refused with the rule.
+    /// model request, so limits are omitted. A call that exceeds a limit gets an error that states
+    /// it.
     pub fn short_input_schema(&self) -> Value {
         let mut schema = self.input_schema();
         shorten(&mut schema);
@@ -126,7 +127,8 @@ impl Tool {
     }
 }
 
-/// The eight tools, in the order in which they are listed. None grants, adds contacts or administers anything.
+/// The eight tools, in the order in which they are listed. None of them grants permissions, adds
+/// contacts or performs administration.
 pub const TOOLS: [Tool; 8] = [
     Tool {
         name: "messaging_contacts",
@@ -248,8 +250,8 @@ fn number(least: u64, most: u64, default: u64) -> Value {
     json!({ "type": "integer", "minimum": least, "maximum": most, "default": default })
 }
 
-/// Builds the schema of a number that only some calls accept. It has no default, which a host could
-/// add to calls that refuse it.
+/// Builds the schema of a numeric argument that only some calls accept. It declares no default,
+/// because a host could fill the default into calls that refuse the argument.
 fn number_with(least: u64, most: u64, what: &str) -> Value {
     json!({ "type": "integer", "minimum": least, "maximum": most, "$comment": what })
 }
@@ -566,7 +568,8 @@ mod tests {
             }
             bytes += tool.name.len() + tool.short_description().len() + short.to_string().len();
         }
-        // Harnesses add up to 2.6 kB of their own, and the goal is 6 kB.
+        // The tool definitions should take at most 6 kB in total, and harnesses add up to 2.6 kB of
+        // their own.
         assert!(bytes < 3_400, "{bytes}");
     }
 

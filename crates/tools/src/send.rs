@@ -255,7 +255,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         call: &Value,
         arguments: &Value,
     ) -> Result<Printable<1, 128>, ToolError> {
-        // A client's call id may exceed the integer range of wire JSON.
+        // A client's call id may be an integer too large for wire JSON. If so, hash it as a string.
         let id = if jcs::canonical(call).is_ok() { call.clone() } else { json!(call.to_string()) };
         let of = json!({ "instance": self.options().instance, "id": id, "args": arguments });
         let wrong = || {

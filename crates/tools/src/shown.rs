@@ -45,7 +45,8 @@ pub(crate) fn consent_of(
     json!(class)
 }
 
-/// Returns the attributes that an item's fence gets from its sender's relation.
+/// Returns the extra attributes for an item's fence: the sender's relation in the tree of workers,
+/// and any steer key.
 pub(crate) fn lineage(item: &InboxItem) -> Option<Lineage<'_>> {
     Some(Lineage { relation: item.relation?.as_str(), key: item.steer_key.as_deref() })
 }

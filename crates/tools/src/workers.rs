@@ -22,7 +22,8 @@ use crate::fault::ToolError;
 use crate::link::{AgentLink, Session, SpawnRequest};
 use crate::output_budget::OutputBudget;
 
-/// The longest wait in a single daemon call, in ms. A link times out a call after 30 s.
+/// The longest wait in a single daemon call, in ms. It must stay below 30 s, after which the link
+/// times out.
 const POLL_MS: u64 = 20_000;
 /// The shortest piece of an output that is worth showing, in bytes.
 const LEAST_OUTPUT: usize = 64;
@@ -134,7 +135,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Shows as many workers as fit, and keeps hooks from showing their results again.
+    /// Renders as many workers as fit, and acknowledges their results so that the harness's hooks
+    /// do not show them again.
     async fn listed_workers(&self, session: &Session, workers: &[Worker]) -> Value {
         let mut observed = Vec::new();
         for worker in workers {
@@ -171,7 +173,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Shows a worker with its own texts fenced, and at most the last `bytes` of its output.
+    /// Renders a worker, fencing the texts that it wrote. Includes at most the last `bytes` bytes
+    /// of its output.
     fn worker(&self, worker: &Worker, observed: &str, bytes: usize) -> Value {
         let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
         let mut shown = json!(worker);
@@ -230,7 +233,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// Overrides the next step for `not_found`, whose default is about mail.
+/// Replaces the suggested next step of a `not_found` error, because the default suggestion is about
+/// mail.
 fn if_missing(error: ToolError, step: &'static str) -> ToolError {
     ToolError { step: (error.code == Code::NotFound).then_some(step).or(error.step), ..error }
 }

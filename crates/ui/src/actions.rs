@@ -21,10 +21,10 @@ pub(crate) use agents::{Surroundings, spawn_title};
 /// An action that the backend performs for the person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
-    /// Fetches the sentence that describes an answer.
+    /// Fetches the sentence that describes what this answer to a request would do.
     Preview(Ulid, Answer),
     Answer(Ulid, Answer),
-    /// Accepts, declines or blocks a tau's contact request.
+    /// Accepts, declines or blocks a contact request from the tau network.
     Tau(Address, Answer),
     /// Acknowledges an alert.
     Dismiss(String),
@@ -266,7 +266,8 @@ fn conversation(
     let selected = entries.clone().find(|entry| Some(entry.cursor().id) == message);
     let mut keys = Vec::new();
     if session.as_str() == MAILBOX {
-        // The address of a message names the device, which the conversation does not.
+        // Use the address from a message, because it names the device and the conversation does
+        // not.
         let address =
             |entry: Option<&ConvEntry>| match entry.and_then(|it| it.peer().address.as_ref()) {
                 Some(address) => address.to_string(),

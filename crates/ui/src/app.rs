@@ -57,7 +57,7 @@ pub(crate) struct App {
     moved_at: Option<Mono>,
     /// Unsent text, by purpose.
     pub(crate) drafts: Vec<(Purpose, Editor)>,
-    /// The last read mark that was sent, so that it is sent once.
+    /// The last mark-as-read action that was sent, so that it is not sent again.
     marked: Option<Act>,
     acts: Vec<Act>,
 }
@@ -66,7 +66,8 @@ pub(crate) struct App {
 pub(crate) enum Mode {
     Browse,
     Help,
-    /// The sentence for this answer is being fetched. Keys are dropped, so none can confirm it unseen.
+    /// The description of this answer is being fetched. Keys are ignored, so that the person cannot
+    /// confirm the answer before seeing it.
     Previewing(Ulid, Answer),
     /// A confirmation prompt. `y` runs the action, but only once the question has been drawn.
     Confirm {
@@ -206,7 +207,7 @@ impl App {
         keys
     }
 
-    /// Advances the times in the lists.
+    /// Refreshes the relative times shown in the lists.
     pub(crate) fn tick(&mut self, now: Now) {
         self.today = now.wall;
         let wrapped = self.wrapped;
@@ -214,7 +215,7 @@ impl App {
         self.wrapped = wrapped;
     }
 
-    /// Lists the unsent texts, with the one that is being typed.
+    /// Lists the unsent texts, including the one that is being typed.
     pub(crate) fn unsent(&self) -> Vec<(Purpose, String)> {
         let open = match &self.mode {
             Mode::Input { purpose, editor, .. } if purpose.is_kept() && !editor.is_empty() => {
@@ -317,7 +318,7 @@ impl App {
                 self.mode = Mode::Browse;
                 "Not answered"
             }
-            // The mark is sent again with the next update.
+            // The mark-as-read action is sent again with the next update.
             Act::ReadRoom(..) | Act::ReadMail(_) if self.away.is_some() => {
                 return self.marked = None;
             }

@@ -286,7 +286,7 @@ impl Actor {
         Ok(Update::Done(done))
     }
 
-    /// Updates the tau contact. For an acceptance, the hub sends the reply.
+    /// Answers a contact request from the tau network. If it is accepted, the hub sends the reply.
     fn answer_tau(
         &self,
         address: &Address,

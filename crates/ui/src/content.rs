@@ -75,15 +75,17 @@ pub(crate) struct Hit {
     pub(crate) text: PeerText,
 }
 
-/// The bodies of the shown conversation, by id and time of the last change. Each costs a call.
+/// A cache of the shown conversation's message bodies, by ID and time of last change. Fetching a
+/// body costs one call.
 pub(crate) type Bodies = HashMap<(Ulid, Ms), Vec<Body>>;
 
 const PAGE: u64 = 50;
-/// The most text of one message that is shown, in UTF-16 units. Wrapping more would delay keys.
+/// The maximum length of a message's displayed text, in UTF-16 units. Wrapping more would delay the
+/// response to keys.
 const SHOWN: usize = 20_000;
 
 impl Thread {
-    /// Returns the other side, as the daemon names it.
+    /// Returns the other party of the conversation, in the form that the daemon uses.
     pub(crate) fn with(&self) -> Conversation {
         match self {
             Self::Room(room) => Conversation::Room(room.clone()),

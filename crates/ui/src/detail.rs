@@ -1,7 +1,7 @@
 //! Writes the detail text of the selected row.
 //!
-//! A peer's text is escaped, and always follows a label or a bar. Only our own text starts a line,
-//! so a peer cannot imitate a heading or another message.
+//! A peer's text is escaped, and always follows a label or a vertical bar. Only our own text starts
+//! a line, so a peer cannot imitate a heading or another message.
 
 mod agents;
 
@@ -279,7 +279,8 @@ impl<'a> Writer<'a> {
         self.document.messages.push((id, start..self.document.lines.len()));
     }
 
-    /// Writes the first line of a message, below its day if that is new. Returns the line's number.
+    /// Writes the first line of a message, preceded by the date if the day has changed. Returns the
+    /// line's number.
     fn head(&mut self, at: Ms, author: &str, direction: Direction, stage: Span<'static>) -> usize {
         let day = self.clock.day(at);
         if day != self.day {
@@ -354,7 +355,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Writes a peer's text behind the bar.
+    /// Writes a peer's text, with a vertical bar before each line.
     fn quote(&mut self, text: &str) {
         self.quote_in(text, PLAIN);
     }
@@ -374,7 +375,7 @@ impl<'a> Writer<'a> {
         self.document.lines.push(Line::styled(cut(&line(text), self.width), STRONG));
     }
 
-    /// Writes our own sentence.
+    /// Writes a sentence of our own, as opposed to a peer's text.
     fn prose(&mut self, text: &str, style: Style) {
         let rows = behind(self.width, "", "", &line(text));
         self.document.lines.extend(rows.into_iter().map(|row| Line::styled(row, style)));

@@ -18,7 +18,7 @@ use crate::theme::{ACCENT, BAD, DIM, GOOD, KEY, PLAIN, SELECTED, STRONG, WARN};
 
 /// The smallest terminal that is usable.
 const SMALLEST: (u16, u16) = (40, 12);
-/// The width from which the first view gives its lists half of the screen.
+/// The minimum terminal width at which the first view gives its lists half of the screen.
 const WIDE: u16 = 110;
 /// The most rows that the input box grows to.
 const INPUT_ROWS: usize = 6;
@@ -194,7 +194,8 @@ fn prompt_height(mode: &Mode, room: usize) -> u16 {
     }
 }
 
-/// Draws the question or the input box. Both span the screen, where no peer's text can reach.
+/// Draws the question or the input box. Both span the full width of the screen, which no peer's
+/// text can do.
 fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
     let padding = Padding::horizontal(1);
     match mode {
@@ -212,7 +213,8 @@ fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
             let block = panel(title, ACCENT, area).padding(padding);
             let inner = block.inner(area);
             frame.render_widget(editor.widget(), inner);
-            // An input method draws at the terminal's own cursor.
+            // Move the terminal's own cursor to the editor's, because an input method (IME) draws
+            // there.
             let is_cursor =
                 |at: &Position| frame.buffer_mut()[*at].modifier.contains(Modifier::REVERSED);
             if let Some(at) = inner.positions().find(is_cursor) {

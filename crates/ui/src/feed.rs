@@ -58,8 +58,8 @@ impl Feed {
     /// Waits until it is time to [`read`](Self::read). Cancelling the wait loses no event.
     pub async fn changed(&mut self) {
         if let (false, Some((_, events))) = (self.is_stale, &mut self.link) {
-            // Any event means a change, and so does the end of the connection.
-            // The daemon does not see a merge.
+            // Any event means a change, and so does the end of the connection. The daemon is not
+            // told about git merges, so poll for those.
             let awaits_merge = self.unmerged.values().any(|is_unmerged| *is_unmerged);
             tokio::select! {
                 _ = events.next() => {}
@@ -88,7 +88,7 @@ impl Feed {
         read
     }
 
-    /// Makes a read due, after a change that the daemon does not see.
+    /// Schedules a read now, after a change that the daemon does not see.
     pub(crate) fn invalidate(&mut self) {
         self.check_merges_at = Instant::now();
         self.is_stale = true;

@@ -64,7 +64,8 @@ impl Keyboard {
     /// Errors: the terminal cannot be set up.
     pub fn open(mode: Mode) -> io::Result<Self> {
         let (send, events) = mpsc::channel(256);
-        // Created first, so that an early return restores the terminal.
+        // Create the keyboard before changing the terminal, so that an early return drops it and
+        // restores the terminal.
         let checks = tokio::time::interval(CHECK);
         let keyboard =
             Self { mode, events, signals: Endings::listen(), jobs: JobControl::listen(), checks };
@@ -106,7 +107,8 @@ impl Keyboard {
                 },
                 () = self.signals.next() => Input::Interrupt,
                 () = self.jobs.resumed(restore) => {
-                    // SIGSTOP gives no chance to restore first, and the shell has changed the terminal since.
+                    // SIGSTOP gives no chance to restore the terminal before stopping, and the
+                    // shell has changed its settings since, so set it up again.
                     restore();
                     take_over(self.mode).map_or(Input::End, |()| Input::Event(Event::FocusGained))
                 }

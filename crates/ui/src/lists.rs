@@ -39,7 +39,7 @@ pub(crate) enum Subject {
     Approval(Ulid),
     /// The unmerged work of the worker with this task.
     Work(Ulid),
-    /// A tau that asks to become a contact.
+    /// A peer on the tau network that asks to become a contact.
     Tau(messaging_tau::Address),
     Agent(SessionName),
     /// An agent on another device.
@@ -59,7 +59,7 @@ pub(crate) struct Section {
     pub(crate) rows: Vec<Row>,
 }
 
-/// One row. Its cells are safe single lines.
+/// One row. Each cell is a single line that is safe to print to a terminal.
 #[derive(Debug)]
 pub(crate) struct Row {
     pub(crate) subject: Subject,
@@ -91,7 +91,7 @@ impl View {
 /// The columns of an agent. A narrow screen drops the last ones.
 const AGENT_COLUMNS: [&str; 9] =
     ["AGENT", "STATE", "FOR", "HARNESS", "ACTIVITY", "UNREAD", "SEES MAIL", "BRANCH", "FOLDER"];
-/// How many of them the first view shows.
+/// How many of those columns the first view shows.
 const BRIEF: usize = 6;
 const NO_AGENTS: &str = "None. Run `messaging setup`.";
 const NO_CONVERSATIONS: &str = "No conversations yet.";
@@ -320,7 +320,8 @@ impl Builder<'_> {
     }
 }
 
-/// Appends an agent and its descendants. The prefixes are those of its own row and of the rows below it.
+/// Appends an agent and its descendants to the tree. `own` is the prefix of the agent's row, and
+/// `below` is the prefix of the rows under it.
 fn descend<'a>(
     agents: &[&'a AgentView],
     agent: &'a AgentView,

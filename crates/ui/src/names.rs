@@ -72,7 +72,8 @@ impl Names {
             let called = match client.call::<call::PeopleGet>(&one).await {
                 Ok(detail) => Some(Called::of(&detail.person)),
                 Err(fault) => {
-                    // Without a relay each answer comes at once, and known persons still have their names.
+                    // Keep going if the relay is offline: each lookup then returns immediately, and
+                    // persons the daemon already knows still have names.
                     self.silent = match fault.code() {
                         Code::NotFound => false,
                         Code::DirectoryUnavailable => {

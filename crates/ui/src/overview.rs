@@ -45,9 +45,9 @@ pub struct Overview {
     pub(crate) attention: Attention,
     /// The tasks of the ended workers that have unmerged work.
     pub(crate) unmerged: BTreeSet<Ulid>,
-    /// The taus that ask to become contacts.
+    /// The peers on the tau network that ask to become contacts.
     pub(crate) tau_requests: Vec<Contact>,
-    /// The sessions of this device, with the person's mailboxes.
+    /// The sessions of this device, including the person's mailboxes.
     pub(crate) sessions: Vec<AgentView>,
     /// The sessions of every device.
     pub(crate) directory: Vec<DirectoryEntry>,
@@ -158,7 +158,8 @@ impl Overview {
         others
     }
 
-    /// Adds tau's contact requests. The hub announces each by mail, so the daemon reports a change when one arrives.
+    /// Adds the contact requests from the tau network. The hub announces each by mail, so the
+    /// daemon reports a change when one arrives.
     pub(crate) fn read_tau(&mut self, home: &Path) {
         match Node::open(home, Variables::default())
             .and_then(|node| node.as_ref().map(Node::contacts).transpose())
@@ -256,7 +257,7 @@ impl Overview {
         }
     }
 
-    /// Names any agent. Only the person's own have no `person/` in front.
+    /// Names any agent. Only the person's own agents on this device have no `person/` in front.
     pub(crate) fn agent_name(&self, person: &PersonId, agent: &SessionName) -> String {
         match (self.is_me(person), self.session(agent)) {
             (true, Some(_)) => self.own_name(agent),
@@ -334,7 +335,8 @@ async fn tasks(client: &Client) -> Result<Vec<TaskListItem>, ClientError> {
     Ok(tasks)
 }
 
-/// Lists the conversations of this device's sessions. One between two of them is listed once.
+/// Lists the conversations of this device's sessions. A conversation between two of these sessions
+/// is listed only once.
 async fn mail(
     client: &Client,
     me: Option<&PersonId>,

@@ -95,7 +95,7 @@ impl Pane {
             is_pinned.then(|| self.cursor.unwrap_or(bottom).clamp(self.top, bottom.max(self.top)));
     }
 
-    /// Returns the lines that a page key scrolls.
+    /// Returns the number of lines that a page key scrolls.
     pub(crate) fn page(&self) -> isize {
         isize::try_from(self.height.saturating_sub(1).max(1)).unwrap_or(1)
     }

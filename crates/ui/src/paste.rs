@@ -32,7 +32,8 @@ fn gather(
     while let Some(this) = event {
         if let Some(typed) = this.as_key_event().and_then(character) {
             text.push(typed);
-            // The repeats of a held key can pile up.
+            // Require different characters, because the repeats of a held key can pile up and look
+            // like a paste.
             is_varied |= text[0] != typed;
             is_paste = is_varied && text.len() >= SHORTEST;
         }

@@ -94,7 +94,7 @@ pub async fn run(options: Options) -> io::Result<End> {
             is_changed = false;
         }
         for act in app.take_acts() {
-            // A backend that is gone ends the loop below.
+            // Ignore the error: if the backend is gone, the `select!` below ends the loop.
             let _ = acts.send(act);
         }
         let wanted = app.wanted();
@@ -121,7 +121,7 @@ pub async fn run(options: Options) -> io::Result<End> {
         is_changed = true;
     };
     let saved = drafts::save(&options.home, &app.unsent());
-    // Its `drop` would print to a terminal that may be closed, and panic.
+    // Skip the terminal's `drop`, which would panic if it printed to a closed terminal.
     std::mem::forget(terminal);
     drop((keyboard, acts));
     let _ = tokio::time::timeout(LAST_ACTS, backend).await;

@@ -1,5 +1,5 @@
-//! Formats untrusted text for a terminal: folded into one line, or wrapped behind a margin that it
-//! cannot escape.
+//! Formats untrusted text for a terminal: folded into one line, or wrapped with a prefix on every
+//! row, so that it never reaches the left edge.
 //! Spec: §11
 
 use messaging_core::peer_text::terminal_safe;
@@ -15,7 +15,8 @@ pub fn width(text: &str) -> usize {
     text.width()
 }
 
-/// The most columns that a character adds. The emoji selector widens the character before it.
+/// Returns the maximum number of columns that a character adds. The emoji variation selector adds
+/// one, because it widens the character before it.
 fn columns(c: char) -> usize {
     if c == '\u{fe0f}' { 1 } else { c.width().unwrap_or(0) }
 }

@@ -30,7 +30,8 @@ pub struct Watcher {
 impl Watcher {
     /// Reports the differences from the last overview. `None` means that the daemon is unreachable.
     ///
-    /// The first overview is reported whole, except for ended tasks and conversations without unread messages.
+    /// Everything in the first overview is reported, except for ended tasks and conversations
+    /// without unread messages.
     pub fn next(&mut self, overview: Option<&Overview>) -> Vec<Change> {
         let mut changes = Vec::new();
         let connected = overview.is_some();

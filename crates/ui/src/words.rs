@@ -14,9 +14,10 @@ pub fn counted(count: u64, one: &str) -> String {
     format!("{count} {one}{}", if count == 1 { "" } else { "s" })
 }
 
-/// Completes the daemon's sentence about an answer to a request.
+/// Completes the daemon's description of what an answer to a request will do.
 pub fn preview(sentence: &str, answer: Answer) -> String {
-    // This promises only a label: the harness decides what an agent does with it.
+    // The wording promises only that the agent is told. The harness decides what the agent can
+    // really do.
     const GUARDED: &str = " Guarded means that the agent may reply, but is told to ask you before doing anything else for the sender.";
     format!("{sentence}{}", if answer == Answer::Once { GUARDED } else { "" })
 }

@@ -16,7 +16,8 @@ use messaging_runtime::program;
 
 use crate::words::counted;
 
-/// The most bytes of a log or a patch that are shown. Wrapping more would delay keys.
+/// The maximum number of bytes of a log or a patch that are shown. Wrapping more would delay the
+/// response to keys.
 const SHOWN_BYTES: usize = 100_000;
 
 /// Runs blocking work on another thread, so that drawing continues.
@@ -54,7 +55,7 @@ pub(crate) fn check_unmerged(
         let is_resumed = workers.iter().skip(at + 1).any(|later| later.cwd == worker.cwd);
         let may_have =
             !is_resumed && known.get(&worker.task) != Some(&false) && Path::new(cwd).exists();
-        // A lost keeper has committed nothing.
+        // If the worker's keeper process died, nothing was committed, so look at the diff too.
         let has_work = |it: Worktree| {
             it.has_unmerged_commits(&here())
                 || (is_lost && it.diff(&here()).is_ok_and(|patch| !patch.is_empty()))
@@ -123,7 +124,8 @@ pub(crate) fn tmux_socket() -> Option<String> {
 
 /// Makes tmux show a pane.
 pub(crate) fn jump(pane: &TmuxPane) -> io::Result<String> {
-    // An agent reported the id, and tmux reads other targets as patterns.
+    // Accept only a pane ID: the value came from an agent, and tmux treats other targets as
+    // patterns.
     let is_id = pane.id.as_str().strip_prefix('%').is_some_and(|it| it.parse::<u32>().is_ok());
     let id = Some(pane.id.as_str()).filter(|_| is_id).ok_or(io::ErrorKind::InvalidData)?;
     let select =

@@ -33,8 +33,8 @@ pub type Outcome = Result<Value, Refusal>;
 /// The arguments of one case, with `$shared` references resolved.
 ///
 /// The accessors fail with [`Refusal::Case`]. An argument of the wrong type is a bug in the vector,
-/// and must not be mistaken for the `invalid_request` that a case may expect. The operation parses
-/// the input under test itself, using core.
+/// and must not be mistaken for the `invalid_request` that a case may expect. The input under test
+/// is instead parsed by the operation, using the core crate.
 #[derive(Debug, Clone, Copy)]
 pub struct Args<'a>(&'a Map<String, Value>);
 

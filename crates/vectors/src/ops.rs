@@ -1,4 +1,4 @@
-//! The kinds of cases: one function each, found by name.
+//! The operations that test cases can run: one function per kind of case, looked up by name.
 
 use crate::args::{Args, Outcome};
 

@@ -1,8 +1,9 @@
 //! Generates the files in `spec-vectors/`: our own known-answer tests, reproducible byte for byte
 //! from fixed seeds.
 //!
-//! Each case states its expectation in code: a result from the standard under test, an error code,
-//! or any result, which the file then pins. A case with a different outcome is not written.
+//! Each case states its expectation in code: the result that a published standard gives, an error
+//! code, or any successful result, which the file then records as the expected one. A case with a
+//! different outcome is not written.
 
 mod binding;
 mod book;

@@ -22,13 +22,13 @@ pub enum ClientFrame {
     HostedHello(HostedHello),
     /// A request to a key directory.
     Directory(Box<DirRequest>),
-    /// Asks for a team's entries with the proof of an open invite.
+    /// Asks for a team's roster entries, with proof of holding an open invite.
     Join(Join),
     /// Submits a signed entry.
     RosterAppend(RosterAppend),
     /// Resubmits an entry, by any signer, that the relay lacks. Older relay versions ignore it.
     RosterReturn(RosterAppend),
-    /// Asks for the entries after a seq.
+    /// Asks for the roster entries after a given sequence number.
     RosterSync(RosterSync),
     /// Submits an envelope, checked only to be an object.
     Send(Value),
@@ -54,7 +54,7 @@ pub struct Join {
     pub invite_id: Ulid,
     /// A signature by the invite's key over this connection's challenge.
     pub proof: Sig,
-    /// The seq after which entries are wanted; absent for all.
+    /// Only entries after this sequence number are wanted; absent for all entries.
     pub after: Option<u64>,
 }
 
@@ -72,7 +72,7 @@ pub struct RosterAppend {
 pub struct RosterSync {
     /// Echoed by the reply.
     pub req: Req,
-    /// The seq after which entries are wanted; absent for all.
+    /// Only entries after this sequence number are wanted; absent for all entries.
     pub after: Option<u64>,
 }
 
@@ -164,7 +164,7 @@ impl ClientFrame {
     /// The id that a `nack` of this frame carries; without one the refusal is an `error`.
     ///
     /// A `recv.ack` has none: its ID names another device's envelope, and the client would mistake
-    /// the nack for one about its own.
+    /// the nack for a refusal of an envelope that it sent itself.
     #[must_use]
     pub fn nack_id(&self) -> Option<Req> {
         match self {

@@ -1,4 +1,5 @@
-//! Code shared by both directions: parsing a text into a named object, and the errors from that.
+//! Code shared by client and relay frames: parsing a text into a frame type and its JSON object,
+//! and the resulting errors.
 //! Spec: §7, §2
 
 use std::fmt;

@@ -26,7 +26,8 @@ pub use relay::{
     Deliver, DeliverHead, ErrorFrame, Nack, Peer, RelayFrame, RosterOk, RosterPage, Welcome,
 };
 
-/// The WebSocket sub-protocol: offered by clients, chosen when offered, not required.
+/// The WebSocket sub-protocol. Clients offer it and the relay selects it if offered, but it is not
+/// required.
 pub const SUB_PROTOCOL: &str = "messaging.relay.v1";
 
 /// The value of `proto` in a challenge.

@@ -30,7 +30,7 @@ pub enum RelayFrame {
     Roster(RosterPage),
     /// An appended entry was accepted.
     RosterOk(RosterOk),
-    /// A `send` is stored: its stage is `relayed`.
+    /// The relay has stored a `send`. The ack's `stage` member is `relayed`.
     Ack(Ulid),
     /// A frame that had an id was refused.
     Nack(Nack),
@@ -49,7 +49,8 @@ pub enum RelayFrame {
 /// A team's state on its relay.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Welcome {
-    /// The newest entry. The client syncs its chain to it before verifying deliveries.
+    /// The newest roster entry. The client syncs its roster chain up to it before verifying
+    /// deliveries.
     pub head: RosterHead,
     /// The other members that are connected.
     pub online: Vec<MachineId>,

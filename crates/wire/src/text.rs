@@ -118,7 +118,7 @@ pub fn pong(id: Option<&str>) -> String {
     }
 }
 
-/// `recv.ack`: at most 128 bytes, so that it qualifies as its delivery's free ack.
+/// `recv.ack`: at most 128 bytes, which is small enough to be exempt from the rate limit.
 #[must_use]
 pub fn recv_ack(id: &Ulid, from: Option<&MachineId>) -> String {
     Frame::new("recv.ack").id("id", id).some_id("from", from).end()

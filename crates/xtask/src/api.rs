@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::{Outcome, tree};
 
 const LIBRARIES: [&str; 4] = ["core", "wire", "ipc", "client"];
-/// The one released enum that grows: the table of methods.
+/// The method table, which is the only released enum that may gain variants.
 const METHOD_TABLE: &str = "messaging_ipc::methods::Method";
 
 /// A library's public items, one a line.
@@ -60,7 +60,8 @@ fn read(folder: &Path, library: &str) -> Result<Api, Vec<String>> {
     let mut api = Api::new();
     let mut is_trait_impl = false;
     for item in items.items().map(ToString::to_string) {
-        // A trait fixes the items of its implementations, so listing those would only triple the size.
+        // A trait determines the items of its implementations, so listing those items would only
+        // triple the size of the listing.
         let is_associated = ["pub fn ", "pub const ", "pub type ", "pub async fn "]
             .iter()
             .any(|it| item.starts_with(it));

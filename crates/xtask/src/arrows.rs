@@ -18,7 +18,7 @@ struct Rules {
     /// Additional dependencies allowed only for tests and benches.
     #[serde(default)]
     tests: BTreeMap<String, BTreeSet<String>>,
-    /// The complete list of third-party dependencies for each crate that is kept pure.
+    /// For each crate whose third-party dependencies are restricted, the complete list of them.
     outside: BTreeMap<String, BTreeSet<String>>,
     /// Third-party crates that only the named crates may use, tests included.
     reserved: BTreeMap<String, BTreeSet<String>>,

@@ -29,7 +29,7 @@ pub(crate) struct Access {
     pub(crate) relay_key: Option<Hash>,
     pub(crate) realm: Hash,
     pub(crate) key: SigningKey,
-    /// Whether the link is up. A change makes every paused upload retry.
+    /// Whether the relay connection is up. A change makes every paused upload retry.
     pub(crate) is_connected: bool,
 }
 

@@ -24,8 +24,8 @@ use super::spool::{self, unwritable};
 const IDLE: Duration = Duration::from_secs(300);
 /// How long a download waits without progress.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How long a download waits for a file that the relay does not know, because its message may have
-/// arrived first.
+/// How long a download waits for a file that the relay does not know. The message that refers to
+/// the file may have arrived before its upload began.
 const SHORT_PATIENCE: Duration = Duration::from_secs(1);
 /// The overlap between two scans, in bytes, so that a credential across a segment boundary is
 /// found.

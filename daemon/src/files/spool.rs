@@ -1,4 +1,5 @@
-//! The folder `files/` of the home. `ID.part` is being written, `ID.up` waits for its upload, and `ID.local` is for this device.
+//! The home's `files/` folder. `ID.part` is being written, `ID.up` is waiting to be uploaded, and
+//! `ID.local` stays on this device.
 //!
 //! Spec: §8.2 "Files"
 
@@ -17,7 +18,7 @@ use messaging_runtime::files;
 const PART: &str = "part";
 const UP: &str = "up";
 const LOCAL: &str = "local";
-/// The disk space that files leave for the database.
+/// The bytes of disk space that stored files must leave free for the database.
 const RESERVE: u64 = 64 << 20;
 /// How long a file is kept, which is the lifetime of its message.
 pub(super) const KEPT: Duration = Duration::from_millis(TTL_MS);
@@ -69,7 +70,8 @@ impl Spool {
             .write(true)
             .create_new(true)
             .open(self.path(id, PART))
-            // The length reserves the quota while the file is written.
+            // Setting the length now makes the file count against the quota while it is being
+            // written.
             .and_then(|file| file.set_len(size).map(|()| file))
             .map_err(|why| unwritable(&why))
     }

@@ -29,7 +29,8 @@ impl Files {
         tokio::spawn(async move {
             let ended = files.upload(id, &state).await;
             match ended {
-                // A file that is gone was discarded.
+                // If the file is gone from the spool, it was discarded on purpose, so the error is
+                // not reported.
                 Err(error) if files.spool.open(id).is_some() => {
                     if let Some(inbox) = files.inbox.upgrade() {
                         let _ =

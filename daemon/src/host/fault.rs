@@ -18,7 +18,7 @@ pub enum HostFault {
         /// A description of the valid values.
         wants: &'static str,
     },
-    /// A host variable is set, but the daemon was not started through the host's environment alone.
+    /// A host variable is set, but flags were given too, or `JELLY_ACTION_KEY` is missing.
     Mixed(&'static str),
     /// The socket folder's path is too long for a socket's address, in bytes.
     RunTooLong {

@@ -1,4 +1,5 @@
-//! The host's public action key, which the daemon uses to verify the host's grants.
+//! The host's public action key, which the daemon uses to verify grants: the host's signed
+//! approvals of actions.
 //!
 //! Spec: §8.11 "`--act-key`"
 

@@ -1,4 +1,5 @@
-//! Checks that a host's home is in the host's directory realm, and is run only under that host.
+//! Checks that a home managed by a supervising host is in that host's directory realm, and is run
+//! only under that host.
 //!
 //! Spec: §8.11 "The first start", "Every later start"
 

@@ -33,10 +33,11 @@ pub(super) struct Engine {
     pub(super) health: watch::Receiver<DaemonHealth>,
 }
 
-/// Serves one connection until it ends. The owner is notified of it only after the hello is
-/// written.
+/// Serves one connection until it ends. The owner thread, which runs the engine, is notified of it
+/// only after the hello is written.
 pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8], engine: &Engine) {
-    // Look up the lineage before the hello, because the client may exit right after it.
+    // Look up the client's process ancestry before the hello, because the client may exit right
+    // after it.
     let lineage = lineage(&stream);
     let (read, mut write) = stream.into_split();
     match timeout(HELLO_TIMEOUT, write.write_all(hello)).await {
@@ -115,8 +116,8 @@ fn lineage(stream: &Stream) -> Lineage {
     }
 }
 
-/// Reads requests and passes them to the owner while slots are free. Malformed requests and health
-/// checks are answered here.
+/// Reads requests and passes them to the owner thread, up to the limit on requests in flight.
+/// Malformed requests and health checks are answered here.
 async fn listen(
     read: &mut ReadHalf,
     outlet: &Outlet,
@@ -164,7 +165,7 @@ async fn discard(read: &mut ReadHalf) {
     while read.read(&mut waste).await.is_ok_and(|bytes| bytes > 0) {}
 }
 
-/// The total number of a connection's request slots.
+/// The maximum number of requests in flight on one connection.
 const ALL_SLOTS: u32 = 64;
 const _: () = assert!(ALL_SLOTS as usize == IN_FLIGHT);
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);

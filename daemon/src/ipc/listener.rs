@@ -1,4 +1,5 @@
-//! One local socket: bound while the lock is held, 256 connections at a time.
+//! One local socket. It is bound while the home's lock is held, and serves up to 256 connections at
+//! a time.
 //!
 //! Spec: §8.2 "Two sockets", §8.1
 

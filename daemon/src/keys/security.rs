@@ -124,7 +124,8 @@ fn add_line(item: &Pointer, secret: &str) -> Result<Zeroizing<String>, KeychainE
     if line.len() > LINE_BYTES { Err(KeychainError::TooLong) } else { Ok(line) }
 }
 
-/// The longest line of `security -i`, with its line feed. It would split a longer one and store part of the secret.
+/// The longest input line that `security -i` accepts, including its line feed. It would split a
+/// longer one and store only part of the secret.
 const LINE_BYTES: usize = 4_095;
 
 #[cfg(test)]

@@ -225,7 +225,8 @@ fn a_save_that_is_interrupted_at_any_step_loses_no_key() {
         rig.keychain.applies.set(applies);
         assert_eq!(store.save(&rotated()).is_ok(), steps == 4);
         rig.keychain.steps.set(None);
-        // Delete, add and read back come before the switch.
+        // The first three steps (delete, add, read back) come before the pointer switches to the
+        // new item.
         let expected = if steps < 3 { identity(1) } else { rotated() };
         assert_eq!(rig.load().unwrap(), expected.to_value(), "{steps}");
         assert_eq!(rig.keychain.count(), 1, "the start removed the leftover of step {steps}");

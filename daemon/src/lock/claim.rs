@@ -1,5 +1,5 @@
-//! Keeps a second daemon out of a home on a file system where locks are not shared, with a file
-//! that only one daemon can create.
+//! Keeps a second daemon out of a home on a file system whose locks do not work across computers.
+//! It uses a claim file, which only one daemon can create.
 //! Spec: §8.1
 //!
 //! Another computer's claim never expires, because that computer may be asleep and would continue
@@ -69,7 +69,8 @@ impl Drop for Claim {
 }
 
 impl Owner {
-    /// Whether this owner may still be running, although `me` holds the locks.
+    /// Whether the daemon that wrote this claim may still be running, although `me` holds the
+    /// locks.
     fn may_run(&self, me: &Self) -> bool {
         let is_same_boot = self.world.split(' ').next() == me.world.split(' ').next();
         match self.host == me.host {

@@ -23,7 +23,7 @@ pub(super) fn command(environment: &Environment, title: &str, text: &str) -> Opt
     }
     // A notification server reads markup in the body, but not in the title.
     let body = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    // gdbus parses each argument as a GVariant, whose strings include JSON's.
+    // gdbus parses each argument as a GVariant, whose string syntax accepts JSON strings.
     let quoted_title = json!(title).to_string();
     let quoted_body = json!(body).to_string();
     with("busctl", BUSCTL, &["messaging", "0", "", title, &body, "0", "0", "-1"]).or_else(|| {

@@ -1,4 +1,4 @@
-//! Runs the judge's command on one question.
+//! Runs the judge, a command that the person configured, on one question.
 //!
 //! Spec: §11 "Pre-filter and judge"
 

@@ -23,7 +23,8 @@ use tokio::time::timeout;
 use super::LIMIT;
 use crate::private_file;
 
-/// Asks the service registered in `file`, if it is process `pid`, to load the session's location.
+/// Asks the service registered in `file` to load the session's location, provided that the service
+/// is process `pid`.
 pub(super) async fn call(
     file: Option<&Path>,
     pid: u32,

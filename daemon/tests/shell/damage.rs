@@ -13,7 +13,7 @@ use super::rig::{Rig, fresh_home, refusal};
 
 const PAGE: usize = 4_096;
 
-/// Returns a home with a hundred notifications and fifty sessions, and its daemon stopped.
+/// Returns a home with a hundred notifications and fifty sessions, whose daemon is stopped.
 fn filled() -> (Rig, PathBuf) {
     let (folder, home) = fresh_home();
     let mut rig = Rig::start_in(folder);

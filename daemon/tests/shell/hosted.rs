@@ -203,7 +203,7 @@ impl Host {
         self.signer.sign_with(&header, &claims)
     }
 
-    /// Signs a grant that says that the person approved this call.
+    /// Signs a grant, the host's statement that the person approved this call.
     fn grant(&mut self, method: &str, class: &str, params: &Value) -> String {
         let digest = params_digest(Some(params)).unwrap();
         self.sign("jelly-act+jwt", json!({"act": method, "cls": class, "in": digest}), 60)
@@ -282,7 +282,7 @@ fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted
     let status = client.call("device.status", &json!({})).unwrap();
     assert_eq!((&status["label"], &status["kind"]), (&json!("joe-s-mac-2"), &json!("directory")));
 
-    // An agent engine registers a session for the agent that its ticket names.
+    // An agent's runtime registers a session for the agent that the host's ticket names.
     let mut engine = Client::connect(&host.home().join("run/agent.sock")).unwrap();
     let mut session = json!({"key": "a-session-key-of-this-test", "agent": "codex"});
     assert_eq!(engine.call("session.register", &session).unwrap_err(), "ticket_required");

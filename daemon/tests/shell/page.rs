@@ -1,5 +1,5 @@
-//! Checks the page for host developers: its example is a valid grant, and its lists match the
-//! method table.
+//! Checks the documentation page for host developers: its example is a valid grant, and its lists
+//! match the method table.
 
 use messaging_core::host_grant::{ActionKey, Call, GrantScope};
 use messaging_core::keys::SigningKey;

@@ -39,7 +39,8 @@ fn each_socket_serves_its_tiers() {
     let mut agent = rig.agent();
     assert!(admin.call("daemon.health", &json!({})).is_ok());
     assert!(agent.call("daemon.health", &json!({})).is_ok());
-    // The tier is checked before the parameters, whether or not the method exists.
+    // The socket's permission tier is checked before the parameters, whether or not the method
+    // exists.
     for method in ["team.list", "daemon.stop", "no.such.method"] {
         assert_eq!(agent.call(method, &json!({"nonsense": 1})), Err("forbidden".into()));
     }

@@ -22,8 +22,9 @@ pub(crate) fn input() -> (Reader, bool) {
     let kind =
         file.as_ref().ok().and_then(|file| file.metadata().ok()).map(|found| found.file_type());
     if kind.is_some_and(|kind| kind.is_fifo()) {
-        // Without `/proc` the inherited descriptor becomes non-blocking, as a socket does. A blocking read could not be
-        // cancelled, and the server could not replace itself.
+        // Without `/proc` the pipe cannot be reopened, so the inherited descriptor itself is made
+        // non-blocking, as is done for a socket. A blocking read could not be cancelled, and then
+        // the server could not replace itself.
         let file = reopened(0, false).or(file.ok());
         if let Some(reader) = file.and_then(|file| pipe::Receiver::from_file(file).ok()) {
             return (Box::new(reader), true);

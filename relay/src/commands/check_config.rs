@@ -67,7 +67,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     {
         files.load().map_err(StartError::Tls)?;
     }
-    // Reading S3 or a shared witness needs an async runtime.
+    // Reading from S3 or from a witness in shared storage needs an async runtime.
     let is_s3 = matches!(config.files.store, crate::FileStore::S3 { .. });
     let runtime = (is_s3 || config.postgres.is_some()).then(super::runtime).transpose();
     let runtime = runtime.map_err(|error| StartError::Thread(error.kind()))?;

@@ -1,7 +1,8 @@
-//! `migrate`: copies a stopped relay to another database, with its files and its witness.
+//! `migrate`: copies a stopped relay to another database, with its stored files and its witness
+//! (the record of published tree heads).
 //! Spec: §8.8, §15.10 "Restores"
 //!
-//! The rows go last and in one transaction, so a run that fails can be repeated.
+//! The database rows are copied last and in one transaction, so a run that fails can be repeated.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -172,10 +173,11 @@ impl Side {
         ))
     }
 
-    /// Opens the database and locks it against relays.
+    /// Opens the database and locks it, so that no relay can use it.
     fn take(&self, layout: &Layout, creates: bool) -> Result<(Store, Option<Lock>), Refusal> {
         let (store, lock) = match &self.database {
-            // The server may take a moment to notice that a relay has stopped.
+            // The PostgreSQL server may take a moment to notice that a relay has stopped, so wait
+            // briefly for the lease.
             Some(database) => (
                 Store::over(
                     Box::new(
@@ -205,8 +207,8 @@ impl Side {
     }
 }
 
-/// Writes every tree head to the new witness and returns their number. Fails unless the database
-/// has every head that either witness has.
+/// Writes every tree head to the new witness and returns their number. Fails if the old or the new
+/// witness has a head that the database lacks.
 fn copy_witness(rows: View<'_>, old: (&Path, bool), new: (&Path, bool)) -> Result<u64, Refusal> {
     let lines = |after, most| {
         witness_lines(&rows, after, most).map_err(failed("cannot read the tree heads"))

@@ -93,7 +93,8 @@ fn object(one: &ListedPerson) -> Value {
     })
 }
 
-/// Returns a row for each device, or one for a person without any.
+/// Returns a table row for each of a person's devices, or a single row for a person without
+/// devices.
 fn rows(one: &ListedPerson, lapsed_at: Option<Ms>) -> Vec<[String; 6]> {
     let row = |device: Option<&ListedDevice>| {
         let age =

@@ -21,7 +21,8 @@ impl Samples {
     /// Parses the subset of text format 0.0.4 that a relay writes. Returns `None` for anything
     /// else.
     ///
-    /// Label values come from fixed lists, so they need no escaping, even on a terminal.
+    /// Label values come from fixed lists, so they need no escaping, even when printed to a
+    /// terminal.
     pub(super) fn read(text: &str) -> Option<Self> {
         let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         let samples = lines.map(sample).collect::<Option<Vec<_>>>()?;

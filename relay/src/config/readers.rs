@@ -23,7 +23,8 @@ fn with_reader(mut arg: Arg) -> Arg {
     let is_blank = name.is_some_and(|name| {
         std::env::var_os(name).is_some() && variables::variable(name).is_none()
     });
-    // A blank `MESSAGING_RELAY_DB` is a mistake, and its default would start an empty database.
+    // Keep a blank variable for a setting that has a default: a blank `MESSAGING_RELAY_DB` is a
+    // mistake, and falling back to the default would start an empty database.
     if is_blank && arg.get_default_values().is_empty() {
         arg = arg.env(None);
     }
@@ -58,7 +59,7 @@ impl<T> Listed<T> {
 }
 
 pub(crate) fn at_least_1(text: &str) -> Result<u64, Wrong> {
-    // The store counts in signed integers.
+    // Parse as `i64`, because the database stores counts as signed integers.
     match input::value(text).parse::<i64>() {
         Ok(n @ 1..) => Ok(n.unsigned_abs()),
         _ => Err(POSITIVE),

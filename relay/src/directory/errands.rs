@@ -1,4 +1,5 @@
-//! Runs the engine's errands off the owner thread, and delivers each answer to the inbox.
+//! Runs the engine's errands (work that it cannot do itself) off the owner thread, and delivers
+//! each answer to the inbox.
 //! Spec: §15.2, §15.10, §7
 
 use std::panic::resume_unwind;
@@ -87,8 +88,8 @@ impl Outside {
         }
     }
 
-    /// Appends to the witness. Any answer lets the engine serve the tree head, so a shared witness
-    /// answers only once it has stored the head.
+    /// Appends to the witness. Any answer, even a failure, lets the engine serve the tree head, so
+    /// with a shared witness this answers only once the head is stored.
     fn remember(&self, lines: &[WitnessLine], way_back: &WayBack) {
         let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
         while way_back.is_open() {
@@ -98,7 +99,8 @@ impl Outside {
                 Err(_) if matches!(*witness, Witness::File(_)) => {
                     return way_back.answer(Answer::Witness(false));
                 }
-                // The next load finds that the database contradicts the witness.
+                // Stop the relay. When it next loads, it will find that the database contradicts
+                // the witness.
                 Err(_) => return way_back.stop(),
             }
             std::thread::sleep(Duration::from_secs(2));

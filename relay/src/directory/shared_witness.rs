@@ -1,4 +1,5 @@
-//! The witness of a directory: a file, or with PostgreSQL one object for each tree head in storage that all relays share.
+//! A directory's witness, which records every published tree head. It is a file or, with
+//! PostgreSQL, one object per tree head in storage that all relays share.
 //! Spec: §15.10 "Restores"
 //!
 //! Each object is named after the head's size and is never replaced. If two relays sign a head for
@@ -69,8 +70,8 @@ async fn create(objects: &Objects, line: &WitnessLine) -> Result<(), WitnessErro
     if is_ours { Ok(()) } else { Err(WitnessError::Taken { size: line.size.get() }) }
 }
 
-/// Finds the last head by binary search. Sizes have no gaps, and a listing would grow without
-/// limit.
+/// Finds the largest tree head by binary search, which works because sizes have no gaps. Listing
+/// the objects would get slower without limit.
 async fn largest(objects: &Objects) -> Result<Option<WitnessLine>, WitnessError> {
     let mut last = None;
     let mut found = 0_u64;

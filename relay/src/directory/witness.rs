@@ -74,8 +74,8 @@ impl From<io::Error> for WitnessError {
 
 /// The maximum line length, in bytes.
 const LINE_BYTES: u64 = 1_024;
-/// How many bytes to read from the end of a long file. The file is append-only, so the largest tree
-/// head is at the end. A busy year adds gigabytes.
+/// How many bytes to read from the end of a long file, which can grow by gigabytes in a busy year.
+/// The file is append-only, so the largest tree head is at the end.
 const TAIL_BYTES: u64 = 256 * 1_024;
 
 impl WitnessFile {
@@ -164,7 +164,7 @@ fn read(mut file: &File) -> Result<(u64, Option<WitnessLine>), WitnessError> {
     Ok((length, largest))
 }
 
-/// Reads at most `most` lines from offset `length`, and advances `length` past each complete line.
+/// Reads up to `most` lines from offset `length`, and advances `length` past each complete line.
 fn read_lines(
     mut file: &File,
     most: u64,

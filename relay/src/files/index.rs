@@ -20,7 +20,8 @@ const IDLE_MS: u64 = 600_000;
 const GRACE_MS: u64 = 3_600_000;
 /// The minimum size charged for a file, which limits the number of files.
 const LEAST_BYTES: u64 = 64 * 1_024;
-/// The limits on segments in memory: per device, and in total.
+/// The limits on the number of segments being transferred (and so held in memory): per device, and
+/// in total.
 const TRANSFERS: (usize, usize) = (12, 128);
 
 /// A device in its realm.
@@ -120,8 +121,8 @@ impl Index {
     }
 
     /// Reserves space for a new file, unless its id is taken. `free` is the free disk space, if
-    /// known. `siblings` are the devices of the owner's person, who share a quota. `None` means
-    /// that the whole team shares it.
+    /// known. `siblings` are the devices of the owner's person, which share a quota; if it is
+    /// `None`, the whole team shares the quota.
     pub(super) fn reserve(
         &mut self,
         name: Name,
@@ -178,7 +179,7 @@ impl Index {
         entry.written_at = entry.written_at.map(|_| now);
     }
 
-    /// Records a segment of the store's listing.
+    /// Records a segment that was found when listing the store.
     pub(super) fn restore(&mut self, name: Name, segment: u32, at: Ms) {
         let entry = self.insert(name);
         entry.segments.insert(segment);
@@ -222,7 +223,7 @@ impl Index {
         }
     }
 
-    /// Counts a segment in memory, unless there are too many.
+    /// Counts one more segment transfer. Returns `false` if too many are in progress.
     pub(super) fn begin_transfer(&mut self, by: Owner) -> bool {
         let has_room = self.transfers.iter().filter(|other| **other == by).count() < TRANSFERS.0
             && self.transfers.len() < TRANSFERS.1;
@@ -325,7 +326,8 @@ mod tests {
         [whole.id, unfinished.id].into_iter().for_each(|id| index.remove(id));
         assert_eq!((index.usage(), index.owners()), ((0, 0), vec![]));
 
-        // A segment that lands after the deletion is not served, and is swept.
+        // A segment that arrives after its file was deleted is not served, and the next sweep
+        // deletes it.
         index.stored(whole, 0, Ms(9));
         assert_eq!(
             (index.expired(Ms(9)), Name::parse(&whole.to_string())),

@@ -15,7 +15,7 @@ use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
 use super::index::Name;
 use super::{FileStore, s3};
 
-/// The disk space that files leave for the database.
+/// The bytes of disk space that stored files must leave free for the database.
 const RESERVE: u64 = 256 << 20;
 
 /// The objects below one prefix.
@@ -65,7 +65,7 @@ impl Objects {
         Ok(messaging_runtime::files::free_bytes(folder).map(|free| free.saturating_sub(RESERVE)))
     }
 
-    /// Tries the region, bucket and key of an S3 store with one listing.
+    /// Checks an S3 store's region, bucket and access key by making one list request.
     pub(crate) async fn probe(&self) -> Result<(), &'static str> {
         match self.store.list(Some(&self.prefix)).next().await {
             Some(Err(_)) if self.folder.is_none() => Err(
@@ -141,7 +141,8 @@ impl Objects {
         self.read_at(&self.prefix.clone().join(key)).await
     }
 
-    /// Writes the object `key` durably, unless it exists. Returns whether it has these bytes now.
+    /// Writes the object `key` durably, unless it exists. Returns whether the object now contains
+    /// exactly `bytes`.
     pub(crate) async fn create(&self, key: &str, bytes: Bytes) -> Result<bool, &'static str> {
         match self
             .store

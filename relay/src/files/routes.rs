@@ -113,7 +113,8 @@ impl Files {
         let by = (token.realm, token.device);
         match self.inbox.standing(vec![by]).await.ok_or(BUSY)?[..] {
             [Standing::Current] => Ok(by),
-            // The device tries again later, so its upload is not lost.
+            // Answer with a temporary error, so that the device tries again later and its upload is
+            // not lost.
             [Standing::Paused] => Err(BUSY),
             _ => Err(refused(StatusCode::FORBIDDEN, Code::NotMember.as_str())),
         }

@@ -63,7 +63,8 @@ impl FileSettings {
 
 impl FileStore {
     /// Returns a relay's file store. Each shard gets its own prefix in shared storage, because a
-    /// shard deletes files that it does not know to be complete.
+    /// shard deletes files that it does not know to be complete, and would otherwise delete other
+    /// shards' uploads.
     pub(crate) fn of(given: Option<Self>, place: Place<'_>) -> Self {
         match (given, place) {
             (given, Place::Beside(db)) => given.unwrap_or_else(|| FileSettings::beside(db).store),

@@ -1,4 +1,4 @@
-//! Reads PEM files as editors and shells save them.
+//! Reads PEM files, tolerating the encodings and formatting that editors and shells produce.
 //! Spec: §7
 
 use std::fs::File;
@@ -21,10 +21,11 @@ pub(super) fn read(path: &Path) -> Result<String, ErrorKind> {
     if file.limit() == 0 {
         return Err(ErrorKind::FileTooLarge);
     }
-    // PEM is ASCII. Dropping every other byte also decodes UTF-16, in either byte order.
+    // PEM is ASCII. Dropping NUL and non-ASCII bytes also decodes UTF-16, in either byte order.
     let text: String =
         bytes.into_iter().filter(|byte| (1..128).contains(byte)).map(char::from).collect();
-    // `cat` joins two markers when the first file has no final newline.
+    // Files joined with `cat` have their END and BEGIN markers on one line if the first has no
+    // final newline.
     let text = text.replace("-----BEGIN", "\n-----BEGIN");
     Ok(text.split(['\r', '\n']).flat_map(|line| [line.trim(), "\n"]).collect())
 }

@@ -8,7 +8,8 @@ use rustls::ServerConnection;
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
-/// The most plaintext that is encrypted ahead of the socket: one record.
+/// The maximum plaintext to encrypt before the socket has accepted the earlier ciphertext: one TLS
+/// record.
 const RECORD: usize = 16 * 1024;
 /// The most socket reads in one attempt to get plaintext, so that other tasks can run.
 const READS: usize = 8;

@@ -169,7 +169,7 @@ async fn a_relay_from_an_older_copy_repeats_mail_and_lacks_what_came_later() {
     assert!(
         matches!(link.next().await, RelayFrame::Deliver(again) if again.env["id"] == id.to_string())
     );
-    // Members have seen an entry that this relay has not.
+    // Members have seen a roster entry that the restored relay lacks.
     let mut admin = Client::login(&restored, &team.id, &team.admin.identity).await;
     let (_, env) = team.mail(&team.admin, &bob, "of a later head");
     admin.send(&ClientFrame::Send(env)).await;

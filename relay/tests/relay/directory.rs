@@ -260,7 +260,8 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
     };
     let heard = hear(&mut at_desk, &person, &first.sth, complete).await;
 
-    // The account is deleted by its person: a fresh token, and each device removed.
+    // The person erases their account, which takes a fresh token and a removal entry for each
+    // device.
     let mut entries = Vec::new();
     let keyring = directory.keyring(&directory.token("alice", desk.machine()));
     let realm = directory.realm.clone();

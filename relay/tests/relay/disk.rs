@@ -43,8 +43,8 @@ impl Reached for Running {
 }
 
 impl Running {
-    /// Starts the relay on a 64 MiB tmpfs, after running `first` in its folder. Returns `None` if
-    /// this user may not mount.
+    /// Starts the relay on a 64 MiB tmpfs, after running the command `first` in its folder. Returns
+    /// `None` if this user may not mount.
     fn on_a_small_disk(first: &str) -> Option<Self> {
         let folder = TempDir::new().unwrap();
         let may_mount = Command::new("unshare")

@@ -440,7 +440,7 @@ impl Team {
         self.append(admin, &Op::MemberAdd { member: machine.member(Role::Member) }).await
     }
 
-    /// Creates an invite and returns its ticket.
+    /// Creates an invite and returns the ticket that the invitee uses to join.
     pub(crate) async fn invite(
         &mut self,
         relay: &TestRelay,

@@ -129,7 +129,7 @@ async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
             "{what}"
         );
     }
-    // A frame that is just within the limits is accepted, however wide it is.
+    // A frame that is just within the limits is accepted, however many members it has.
     let (mut client, _) = Client::dial(&relay).await;
     for text in [format!(r#"{{"t":"ping","x":{}}}"#, deep(31)), format!(r#"{{"t":"ping"{wide}}}"#)]
     {
@@ -195,8 +195,8 @@ async fn a_hello_is_good_for_one_challenge_of_one_relay() {
     assert!(
         matches!(first.next().await, RelayFrame::Error(error) if error.code == Code::InvalidRequest)
     );
-    // A member that connected to another relay signed that relay's id, so forwarding a challenge
-    // does not work.
+    // A member that connected to another relay signed that relay's origin, so forwarding a
+    // challenge through it does not work.
     let (mut thief, mut challenge) = Client::dial(&relay).await;
     challenge.relay.clone_from(&other.id);
     thief.hello(&challenge, &team.id, &team.admin.identity).await;

@@ -226,7 +226,7 @@ async fn envelopes_and_bytes_for_one_recipient() {
     assert_eq!(sent(&mut admin, &team.mail(&team.admin, &bob, "waits").1).await, LIMITED);
     relay.shows("relay_queue_full_total", 1.0).await;
 
-    // Room for four envelopes and a little. One sender gets a quarter.
+    // The queue has room for four and a half envelopes. One sender may use a quarter of that.
     let (_, envelope) = team.mail(&team.admin, &bob, "waits");
     let size = envelope.to_string().len() as u64;
     let most = size * 4 + size / 2;

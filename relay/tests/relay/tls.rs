@@ -143,7 +143,7 @@ async fn handshakes_count_against_the_limit_before_login() {
         config.timings.request = Duration::from_secs(600);
     })
     .await;
-    // The relay keeps one of the two, and drops the other at once.
+    // Of two unfinished handshakes, the relay keeps one and drops the other at once.
     let unfinished = || dropped_after(relay.address, b"\x16\x03\x01");
     tokio::select! {
         () = unfinished() => {}

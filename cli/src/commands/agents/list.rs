@@ -47,7 +47,8 @@ pub(in crate::commands) async fn finished(
     let mut names: Vec<SessionName> = ended.map(|it| it.agent.clone()).collect();
     if !names.is_empty() {
         let open = crate::item::every_task(link, &OPEN).await?;
-        // A task between two agents of this device is listed once, as the requester's.
+        // A task between two agents of this device is listed only under its requester, so check the
+        // peer too.
         names.retain(|name| {
             open.iter().all(|task| task.session != *name && task.peer.agent.as_ref() != Some(name))
         });
@@ -63,7 +64,7 @@ pub(in crate::commands) fn left_out(count: usize) -> Option<String> {
 /// Returns an agent's cell in one column.
 type Column = fn(&Context, &AgentView) -> Option<PeerText>;
 
-/// The columns that appear once an agent has a value for them.
+/// The optional columns, each shown only if some agent has a value for it.
 const EXTRAS: [(&str, Column); 5] = [
     ("PARENT", |_, agent| agent.parent.as_ref().map(|parent| parent.as_str().into())),
     ("GROUPS", |_, agent| {

@@ -203,7 +203,7 @@ impl Follow {
         }
     }
 
-    /// Subscribes, and shows the latest lines.
+    /// Subscribes, and shows the latest messages.
     async fn begin(
         &mut self,
         link: &Link<'_>,

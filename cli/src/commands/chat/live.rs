@@ -17,8 +17,8 @@ use crate::screen::{Screen, Style};
 
 /// Moves the cursor to the start of the row and clears the row.
 pub(super) const CLEAR: &str = "\r\u{1b}[K";
-/// Escape codes that save and restore the cursor position. Only the terminal knows the width of a
-/// multi-character emoji.
+/// Escape codes that save and restore the cursor position. The position cannot be computed instead,
+/// because only the terminal knows the width of a multi-character emoji.
 const HERE: &str = "\u{1b}7";
 const THERE: &str = "\u{1b}8";
 
@@ -60,7 +60,7 @@ impl Live {
         self.transcript.caught_up();
     }
 
-    /// Shows a line.
+    /// Renders a chat message, and redraws the input line below it.
     pub(super) fn line(&mut self, line: &ChatLine, editor: &Editor) -> String {
         let above = self.transcript.above(&self.screen, line);
         let rows = self.transcript.rows(&self.screen, line);

@@ -137,7 +137,8 @@ impl Transcript {
         rows
     }
 
-    /// Renders a message as a tab-separated row, after the header if one is still due.
+    /// Renders a message as a tab-separated row, preceded by the header row if that is wanted and
+    /// has not been printed yet.
     pub(super) fn tabbed(&mut self, of: &ChatLine) -> String {
         let header = std::mem::take(&mut self.header);
         let state = if of.waiting.is_some() { "waiting" } else { of.state.map_or("", state_word) };

@@ -121,7 +121,8 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Faul
     })
 }
 
-/// Describes the setting or the rule `at` that `file` breaks. Only an editable setting's value is shown: a URL may hold a password.
+/// Describes why `file` is invalid. `at` names the invalid setting or the broken rule. A value is
+/// shown only for an editable setting, because the others include URLs, which may hold a password.
 fn invalid(file: &Value, at: &str) -> String {
     match Key::editable(at) {
         Ok(key) => {

@@ -51,7 +51,7 @@ impl<'a> ConfigFile<'a> {
     ///
     /// Errors: the edit would turn a file that the daemon accepts into one that it refuses. Nothing was written.
     pub(super) fn change(home: &'a Path, key: &Key, value: Option<&Value>) -> Result<bool, Fault> {
-        // Lock `run/`, because the daemon holds the lock on the home folder.
+        // Lock `run/` rather than the home folder, which the daemon keeps locked.
         let run = home.join("run");
         let lock = disk::create_private_folders(&run).and_then(|()| disk::folder_lock(&run));
         let _turn = lock
@@ -69,7 +69,8 @@ impl<'a> ConfigFile<'a> {
         if text.len() > CONFIG_BYTES {
             return Err(too_large());
         }
-        // A file with several bad values can be fixed one key at a time.
+        // Refuse the edit only if the file was valid before, so that a file with several bad values
+        // can be fixed one key at a time.
         if let (None, Some(rule)) = (objection(&file.text), objection(&text)) {
             let message =
                 format!("the value conflicts with another setting ({rule}); nothing was changed");

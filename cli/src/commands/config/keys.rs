@@ -18,7 +18,7 @@ fn editable() -> impl Iterator<Item = &'static Setting> {
 pub(super) struct Key(String);
 
 impl Key {
-    /// Errors: `invalid_request` for a key that this version does not know.
+    /// Parses a key. Errors: `invalid_request` for a key that this version does not know.
     pub(super) fn parse(text: &str) -> Result<Self, Fault> {
         let key = Self(text.to_owned());
         if key.agent().is_some() || Config::KEYS.iter().any(|known| key.covers(known)) {
@@ -39,7 +39,8 @@ impl Key {
 
     /// Parses a key that is about to be changed.
     ///
-    /// Errors: also for a key that records the home's team, directory or host.
+    /// Errors: `invalid_request` for an unknown key, or for one that records the home's team,
+    /// directory or host.
     pub(super) fn editable(text: &str) -> Result<Self, Fault> {
         let key = Self::parse(text)?;
         if key.agent().is_some() || editable().any(|setting| key.covers(setting.key)) {

@@ -44,7 +44,8 @@ impl Set {
     }
 }
 
-/// Reads a value as JSON, a word, a switch, a number of days or a list: the first that the setting accepts.
+/// Parses a typed value. Tries JSON, a word, an on/off switch, a number of days and a list, and
+/// returns the first that the setting accepts.
 fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
     let is_valid = |value: &Value| {
         let alone =

@@ -46,7 +46,8 @@ impl List {
         let names = Names::of(&link, &(&contacts.entries, &contacts.reach)).await;
         let mut shown: Vec<&DirectoryEntry> = contacts.entries.iter().collect();
         if !self.all && !context.globals.json && shown.iter().any(|entry| entry.kept.is_some()) {
-            // An agent may not call this method, so it is shown all of the person's agents.
+            // This call fails in an agent's shell, in which case none of the person's agents is
+            // hidden.
             let own = link.call::<call::AgentsList>(&Nothing {}).await.map(|it| it.agents);
             let hidden = finished(&link, &own.unwrap_or_default()).await?;
             shown.retain(|entry| match entry.own {

@@ -91,7 +91,8 @@ impl Request {
     }
 }
 
-/// Sends the text to the agent's own person, with a suggestion that they can follow or dismiss.
+/// Sends the text to the agent's own person as a suggestion to contact someone, which the person
+/// can follow or dismiss.
 async fn suggest(
     link: &Link<'_>,
     agent: &Record,

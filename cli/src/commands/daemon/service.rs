@@ -1,7 +1,8 @@
 //! The user service that runs a home's daemon: its file, and the commands of its service manager.
 //! Spec: §8.1 "Process"
 //!
-//! `deploy/` links to the same templates, so an operator copies what this program installs.
+//! `deploy/` links to the same templates, so an operator who copies from there gets the files that
+//! this program installs.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -33,7 +34,7 @@ pub(in crate::commands) enum Manager {
 #[derive(Clone, Debug)]
 pub(in crate::commands) struct Service {
     pub(in crate::commands) manager: Manager,
-    /// The unit's name or the agent's label.
+    /// The systemd unit's name or the launchd agent's label.
     name: String,
     pub(in crate::commands) file: PathBuf,
     /// The program that the service should start.
@@ -45,8 +46,8 @@ pub(in crate::commands) struct Service {
 impl Service {
     /// Returns the service for the context's home, using the named manager or else this system's.
     ///
-    /// The first home installed gets the plain name. Others get a suffix, so that no home replaces
-    /// another's service.
+    /// The first home to be installed gets the default service name. Other homes get a suffix, so
+    /// that no home replaces another's service.
     pub(in crate::commands) fn of(
         context: &Context,
         named: Option<Manager>,
@@ -113,7 +114,7 @@ impl Service {
         Ok(true)
     }
 
-    /// Whether a service file starts this program by its stable path.
+    /// Whether a service file starts this program through the path that survives upgrades.
     pub(in crate::commands) fn names_this_program(&self, text: &str) -> bool {
         let word = self.manager.word(&self.program).unwrap_or_default();
         text.contains(&word) || text.contains(&word.replace("$$", "$"))
@@ -140,14 +141,16 @@ impl Service {
         };
         self.remove()?;
         if let Some(link) = self.enabling_link() {
-            // `default.target.wants`, `user`, `systemd` and `.config`.
+            // Remove `default.target.wants`, `user`, `systemd` and `.config`, each only if it is
+            // empty.
             link.ancestors().skip(1).take(4).for_each(|folder| drop(fs::remove_dir(folder)));
             systemctl(&["daemon-reload"]);
         }
         Ok(())
     }
 
-    /// Whether the service ends when the user logs out. With lingering, systemd keeps it.
+    /// Whether the service stops when the user logs out. systemd keeps it running if lingering is
+    /// enabled for the user.
     pub(in crate::commands) fn ends_at_logout(&self, environment: &Environment) -> bool {
         let lingers = |login| Path::new("/var/lib/systemd/linger").join(login).exists();
         self.manager != Manager::Systemd || !environment.login.as_ref().is_some_and(lingers)
@@ -159,7 +162,8 @@ impl Service {
         Some(wants.join(self.file.file_name()?)).filter(|_| self.manager == Manager::Systemd)
     }
 
-    /// Whether the manager runs for this user. It does not in most containers, or for launchd without a desktop login.
+    /// Whether the service manager is running for this user. It is not in most containers, nor is
+    /// launchd without a desktop login.
     pub(in crate::commands) fn is_available(&self) -> bool {
         match self.manager {
             Manager::Systemd => systemctl(&["show-environment"]),

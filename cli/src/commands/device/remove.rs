@@ -91,7 +91,7 @@ fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, F
         Some(Named::Label(label)) => device.label == *label,
     };
     let mut found: Vec<DeviceView> = current.into_iter().filter(fits).collect();
-    // Only --self removes this device, so a shared label refers to another one.
+    // If several devices share the label, exclude this one, which can be removed only with --self.
     if found.len() > 1 {
         found.retain(|device| device.own.is_none());
     }

@@ -100,7 +100,7 @@ impl Subject<'_> {
         let again =
             format!("run `{}` again, with the options that you want to keep.", self.command());
         let mut checks = Vec::new();
-        // First, because only the first warning's advice is shown.
+        // This check comes first, because only the first warning's advice is shown.
         let hole = "the setup lets agents get around the harness's file rules or sandbox";
         checks.extend(installed.is_unsafe.then(|| self.warn("setup_unsafe", hole, &again)));
         let is_missing = |program: &str| match program.contains(std::path::is_separator) {
@@ -108,7 +108,7 @@ impl Subject<'_> {
             false => on_path(context, program).is_none(),
         };
         let program = self.harness.row().command;
-        // An editor need not be on PATH.
+        // Only a command-line harness must be on PATH; an editor need not be.
         if self.harness.runs_unattended() && is_missing(program) {
             let next = format!("install {title}, or run `{} --remove`.", self.command());
             checks.push(self.warn("harness_missing", &format!("`{program}` is not on PATH"), next));
@@ -207,9 +207,10 @@ impl Subject<'_> {
     }
 }
 
-/// Checks that each idle agent of a harness that is set up with `--wake` has a waiter.
+/// For a harness that is set up with `--wake`, checks that each idle agent has a background process
+/// waiting to wake it.
 async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Check> {
-    // An agent's shell may not list agents.
+    // This call is refused in an agent's shell, so skip the check there.
     let Ok(listed) = link.call::<call::AgentsList>(&Nothing {}).await else { return Vec::new() };
     let next = match harness.row().wake {
         Some(Wake::Background) => {

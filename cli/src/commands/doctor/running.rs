@@ -172,7 +172,7 @@ fn keys_are_missing(overview: &Overview) -> bool {
 fn alarm(overview: &Overview) -> Check {
     match overview.alarms().into_iter().next() {
         None => Check::ok("alarm", "none"),
-        // Both conditions have their own check.
+        // A damaged database and a duplicate instance each have their own check.
         Some(_) if overview.status.damaged.is_some() || overview.status.twin_since.is_some() => {
             Check::ok("alarm", "see below")
         }
@@ -184,8 +184,8 @@ fn alarm_remedy(overview: &Overview) -> &'static str {
     remedy_for(overview.status.alarm, overview.is_in_directory())
 }
 
-/// Returns the fix for an alarm. `None` means that the alarm is not about the home, but about two
-/// conflicting histories.
+/// Returns the fix for an alarm. An `alarm` of `None` stands for the alarm about two conflicting
+/// histories, which is not about the home's keys.
 const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static str {
     match alarm {
         Some(DaemonAlarm::KeysMissing) if in_directory => {

@@ -1,4 +1,5 @@
-//! Checks a tau address: the token, the clock, the card as others see it, and the hub's link.
+//! Checks this device's address on the tau network: the token, the clock, the published card as
+//! others see it, and the local hub's connection.
 
 use std::path::Path;
 use std::time::SystemTime;
@@ -12,7 +13,7 @@ use super::Check;
 
 const INIT: &str = "run `messaging tau init` again.";
 
-/// Runs the tau checks. Returns none for a home without tau.
+/// Runs the tau checks. There are none for a home without tau.
 pub(super) async fn all(home: &Path) -> Vec<Check> {
     let mut checks = Vec::new();
     if let Err(error) = run(home, &mut checks).await {
@@ -51,7 +52,8 @@ async fn run(home: &Path, checks: &mut Vec<Check>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Checks the clock. Spines refuse an envelope whose time is more than five minutes off.
+/// Checks the clock against the spine (the tau server), which refuses an envelope whose time is
+/// more than five minutes off.
 fn clock(health: &Health) -> Option<Check> {
     let seconds = SystemTime::now()
         .duration_since(health.date?)

@@ -40,7 +40,7 @@ pub(super) async fn set(
         return Ok(Report::declined());
     }
     let set = link.call::<call::GrantSet>(&grant).await?;
-    // Without --yes, the prompt has already shown the sentence.
+    // Print the preview sentence only with --yes. Otherwise the prompt has already shown it.
     let text = if context.globals.yes { line(&preview.sentence) } else { "done".to_owned() };
     Ok(Report::of(&set, text + "\n"))
 }
@@ -59,7 +59,7 @@ fn rewritten(subject: Subject, current: Option<&GrantView>, now: Ms) -> SetGrant
     }
 }
 
-/// Sets the level for requests. Trust requires `open`, so any other level ends it.
+/// Sets the level for requests. Trust requires `open`, so any other level ends trust.
 pub(super) fn ask(grant: &mut SetGrant, ask: Option<Ask>) {
     grant.ask = ask;
     if ask != Some(Ask::Open) {

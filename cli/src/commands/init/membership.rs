@@ -75,8 +75,8 @@ impl State {
     async fn of_daemon(link: &Link<'_>) -> Result<Self, Fault> {
         let mut status = status(link).await?;
         if status.relay.url.is_some() && status.relay.state != RelayState::Connected {
-            // Wait for the relay, whose response shows whether the device is still a member, or
-            // lets it recover.
+            // Wait for the relay. Its response shows whether the device is still a member, and lets
+            // a device that lost its database recover.
             team::relay::await_connection(link).await;
             status = self::status(link).await?;
         }
@@ -120,7 +120,7 @@ pub(super) struct Membership {
     state: State,
     /// Whether an earlier run joined a team but was interrupted before switching to it.
     is_switching: bool,
-    /// Whether `--key` differs from the stored pin.
+    /// Whether `--key` differs from the stored pin of the relay's key.
     has_new_key: bool,
 }
 
@@ -162,7 +162,8 @@ impl Membership {
                 "this home is in a key directory, so it cannot be in a team",
                 "use another home (--home) for the team.",
             )),
-            // Starting over would separate the keys from their team.
+            // Refuse rather than start over, which would separate this device's keys from their
+            // team.
             State::Stranded if invite.is_none() => Err(refusal(
                 "this home belongs to a team, but the device was removed, or its database is missing",
                 "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",

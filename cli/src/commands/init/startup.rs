@@ -25,7 +25,7 @@ pub(super) struct Startup {
 impl Startup {
     /// Inspects the daemon and its service, and plans the step.
     ///
-    /// Errors: a daemon that a host runs, or one of another version.
+    /// Errors: if a supervising host runs the daemon, or the daemon's version is incompatible.
     pub(super) async fn plan(context: &Context, wants_service: bool) -> Result<Self, Fault> {
         let is_running = control::is_running(context).await?;
         let found =

@@ -6,9 +6,10 @@
 //! join in HOME/joining ─▶ copy the old team to HOME/archive/N ─▶ rename joining to joined ─▶ move its files up
 //! ```
 //!
-//! A second daemon joins in the staging folder, so a bad ticket or an unreachable relay leaves the
-//! old team running. The rename is the commit point: before it, a new run starts over with the
-//! staged keys; after it, any run of `init` finishes the move.
+//! A second daemon joins the new team in the staging folder, so a bad ticket or an unreachable
+//! relay leaves the old team running. The rename is the commit point. If the switch is interrupted
+//! before it, the next run starts over with the staged keys; if after it, any run of `init`
+//! finishes the move.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -31,7 +32,8 @@ const STAGING: &str = "joining";
 const COMMITTED: &str = "joined";
 const DATABASE: &str = "messaging.db";
 const LOG: &str = "messaging.db-wal";
-/// A team's files. The settings are moved last, because their presence marks an unfinished move.
+/// A team's files. The settings file is moved last, because its presence in `joined` marks the move
+/// as unfinished.
 const FILES: [&str; 4] = [DATABASE, LOG, "identity.json", "config.json"];
 
 /// Joins the team and switches to it. Returns the archive's folder. The daemon is left stopped.
@@ -123,7 +125,7 @@ fn lock(home: &Path) -> Result<File, Fault> {
     Ok(file)
 }
 
-/// Copies the team to a new folder, which is a complete home.
+/// Copies the team's files to a new archive folder, which can itself be used as a home.
 fn archive(home: &Path) -> io::Result<PathBuf> {
     let archives = home.join("archive");
     let partial = archives.join("partial");

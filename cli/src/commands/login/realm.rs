@@ -18,8 +18,8 @@ use crate::render::Facts;
 /// Joins this home to a directory, unless it is already in it. Returns false if the person
 /// declined. `command` is the calling command, for error messages.
 ///
-/// Errors: usage if no directory is given and the home has none; `invalid_state` if the home is in
-/// a team or another directory.
+/// Errors: a usage error if no directory is given and the home has none; `invalid_state` if the
+/// home is in a team or another directory.
 pub(in crate::commands) async fn enter(
     context: &Context,
     link: &Link<'_>,

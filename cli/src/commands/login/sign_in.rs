@@ -54,13 +54,15 @@ pub(super) fn next(code: Code, message: &str) -> &'static str {
         _ if message == RESTORED => "run `messaging replace`, which gives this device new keys.",
         Code::RateLimited => "wait a minute, then run the command again.",
         Code::Expired => "run the command again: a code is valid for ten minutes.",
-        // This device cannot list the other devices yet.
+        // This device cannot list the other devices yet, so one must be removed from a signed-in
+        // device.
         Code::DeviceLimit => "run `messaging device remove` on a signed-in device, then try again.",
         code => remedy::of(code),
     }
 }
 
-/// Returns the parameters of a poll that waits `left` for a change, at most [`PATIENCE`].
+/// Returns the parameters of a poll that waits for a change for the remaining time `left`, but at
+/// most [`PATIENCE`].
 pub(super) fn look(left: Duration) -> Wait {
     let ms = u64::try_from(left.min(PATIENCE).as_millis()).unwrap_or(0);
     Wait { wait_ms: Count::clamped(ms) }
@@ -89,7 +91,7 @@ pub(super) const fn purpose(of: LoginPurpose) -> &'static str {
 }
 
 /// Waits until this device's keys are published in the directory, then describes its identity.
-/// Publishing takes one epoch, and nothing can be sent before.
+/// Publishing takes one directory epoch, and nothing can be sent until then.
 pub(in crate::commands) async fn who_i_am(
     context: &Context,
     link: &Link<'_>,

@@ -37,8 +37,8 @@ impl Watch {
         let clock = Clock::local();
         let mut names = Names::default();
         let mut link = context.connect().await?;
-        // Items may be waiting without a notification: it was acknowledged, or the item predates
-        // notifications for its kind.
+        // Items may be waiting that have no notification, either because it was acknowledged or
+        // because the item arrived before such notifications existed.
         if let Some(note) = person_counts(&link).await.ok().as_ref().and_then(waiting_note) {
             context.note(&note);
         }

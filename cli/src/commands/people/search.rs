@@ -82,8 +82,8 @@ fn row(names: &Names, person: &Person) -> [Cell; 6] {
     ]
 }
 
-/// Returns the organisation's display name, without the prefix of the directory's
-/// `domain:example.org`.
+/// Returns the organisation's display name: the directory's `domain:example.org` without the
+/// `domain:` prefix.
 pub(super) fn organisation(person: &Person) -> Option<PeerText> {
     let org = person.org.as_ref()?.as_untrusted();
     Some(PeerText::new(org.strip_prefix("domain:").unwrap_or(org)))

@@ -172,7 +172,7 @@ impl Which {
         {
             let waiting = link.call::<call::RequestList>(&Nothing {}).await?.requests;
             let first = waiting.iter().find(|it| it.id() == params.id);
-            // `always` and --all also release the sender's other requests.
+            // `always` and --all also approve the sender's other requests, so show those too.
             let is_released = |it: &&RequestView| {
                 it.id() == params.id
                     || ((self.all || answer == Answer::Always)
@@ -211,7 +211,7 @@ impl Which {
 
 /// Returns the other waiting messages and tasks from the same sender, oldest first.
 async fn others(link: &Link<'_>, id: &Ulid) -> Vec<Ulid> {
-    // This only feeds a hint, so a failure must not block the answer.
+    // The result is used only for a hint, so a failure must not block the answer.
     let Ok(waiting) = link.call::<call::RequestList>(&Nothing {}).await else { return Vec::new() };
     let asks = || {
         waiting.requests.iter().filter_map(|request| match request {

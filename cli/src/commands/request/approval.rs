@@ -53,7 +53,7 @@ pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
     format!("{}\n{}\n", facts.render(screen), lines.join("\n"))
 }
 
-/// Shows and allows a permission prompt, or denies it.
+/// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.
 pub(super) async fn answer(
     context: &Context,
     link: &Link<'_>,

@@ -62,7 +62,8 @@ impl List {
     }
 }
 
-/// Returns the pre-filter's flags and the judge's reason.
+/// Returns the request's prompt injection warnings, and the reason why the judge (an optional
+/// message check) held it.
 fn warnings(request: &RequestView) -> (Option<PeerText>, Option<&PeerText>) {
     let (flags, reason) = match request {
         RequestView::Message(held) | RequestView::Task(held) => (&held.flags, held.reason.as_ref()),

@@ -94,8 +94,8 @@ fn derived<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, M
     printable("--key", &format!("broadcast-{}", jcs::canonical(&json!([seed, purpose]))?.hash()))
 }
 
-/// Sends to one member, and returns the result or the refusal. Errors: those that every member
-/// would get.
+/// Sends to one member, and returns the result or that member's refusal. Errors: any failure that
+/// would be the same for every member.
 async fn send_one(
     link: &Link<'_>,
     send: &msg::Send,
@@ -114,7 +114,7 @@ async fn send_one(
     }
 }
 
-/// Errors: `no_recipients` if every member refused.
+/// Builds the report of a broadcast. Errors: `no_recipients` if every member refused.
 fn summary(
     to: &Broadcast,
     members: &[SessionAddress],

@@ -55,7 +55,8 @@ pub(in crate::commands) fn report(
     asks_first: bool,
 ) -> Report {
     let mut text = format!("{} {to}", word(result.stage));
-    // Mail that waits for the directory has a code too. It is queued, and must not be sent again.
+    // Mail that is waiting for the key directory also has a code, but it is not refused. It is
+    // queued, and must not be sent again.
     let refusal = result.code.filter(|_| result.stage != Stage::Accepted);
     if let Some(code) = refusal {
         text += &format!(": {code}");
@@ -63,7 +64,8 @@ pub(in crate::commands) fn report(
         text += &format!(" ({NO_RELAY})");
     } else if exit == Exit::Done && is_still_to_be_seen(result.stage) {
         let asks = asks_first.then_some("may need the recipient's approval");
-        // An approval wakes an idle agent.
+        // Omit the "when next prompted" hint if approval may be needed, because an approval wakes
+        // an idle agent.
         let expect = result.expect.filter(|expect| !asks_first || *expect != Expect::NextPrompt);
         let hints: Vec<&str> = expect.map(hint).into_iter().chain(asks).collect();
         if !hints.is_empty() {

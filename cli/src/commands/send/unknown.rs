@@ -14,8 +14,8 @@ use crate::fault::Fault;
 /// The maximum number of running agents listed in an unknown-agent error.
 const AGENTS: usize = 5;
 
-/// Names the unknown agent in the failure, and lists the person's known agents. Other devices learn of a new agent within
-/// seconds.
+/// Adds the unknown agent's name to the error, and lists its person's running agents. A new agent
+/// may be missing briefly, because other devices take a few seconds to learn of it.
 pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fault {
     let Target::Agent(to) = to else { return fault };
     if fault.reason() == Some(Reason::WorkerEnded) {
@@ -43,8 +43,8 @@ pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fau
     )
 }
 
-/// Names the unknown person in the failure of a chat message. Suggests a channel or an own agent of that name, or a teammate
-/// with a similar name.
+/// Adds the unknown person's name to the error for a chat message. Suggests a channel or one of the
+/// person's own agents with that name, or a teammate with a similar name.
 pub(super) async fn or_other(context: &Context, fault: Fault, typed: &str) -> Fault {
     let Ok(name) = ChannelName::parse(typed) else { return fault };
     let Ok(link) = context.connect().await else { return fault };

@@ -86,7 +86,7 @@ impl Wait {
     }
 }
 
-/// Updates `found` until the task ends or needs input that it has not received yet.
+/// Updates `found` until the task ends, or asks for input that the requester has not sent yet.
 async fn settle(
     context: &Context,
     mailbox: &Mailbox,

@@ -131,7 +131,7 @@ impl AutoReply {
     }
 }
 
-/// Parses a sub-tau's name from user input.
+/// Parses the name of a sub-tau (the `SUB` in `ADDRESS/SUB`) from user input.
 pub(super) fn sub(text: &str) -> Result<Sub, Fault> {
     Sub::parse(&input::value(text).trim_start_matches('/').to_ascii_lowercase()).map_err(|rule| {
         Fault::usage(

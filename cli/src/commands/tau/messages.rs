@@ -55,7 +55,8 @@ impl Send {
         let entry = acts::send(&node, &address, sub, &text, self.reply.as_ref())?;
         let Entry { id, thread, hops, stage, .. } =
             context.step("sending", outbox::first_try(&node, entry)).await?;
-        // An answer can arrive before this command reads the log again.
+        // Report any stage past `accepted` as `relayed`, because an answer can arrive before this
+        // command reads the log again.
         let stage = if stage == Some(Stage::Accepted) { Stage::Accepted } else { Stage::Relayed };
         let text = format!("{} {id} to {address}\n", stage.as_str());
         let report =

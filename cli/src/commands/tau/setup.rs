@@ -47,8 +47,8 @@ pub(crate) struct Set {
 }
 
 impl Init {
-    /// Runs `tau init`. Saves a spine only after it has accepted the card, so a typo cannot break a
-    /// working setup.
+    /// Runs `tau init`. Saves the settings for a spine (the public mailbox server) only after it
+    /// has accepted this tau's card, so a typo cannot break a working setup.
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let mut named = Settings::default();
         named.set("name", &self.name)?;
@@ -60,7 +60,8 @@ impl Init {
         if spine.is_none() && self.token_file.is_some() {
             return Err(Fault::usage("--token-file needs a spine", "add --spine URL."));
         }
-        // Check the card before storing new keys, which would prevent a later --import.
+        // Check the card before storing new keys, because stored keys would prevent a later
+        // --import.
         if let Some(spine) = spine.as_ref().filter(|_| !self.replace) {
             context
                 .step("reading the card", node.check_card(spine, self.import.as_deref()))

@@ -172,7 +172,7 @@ async fn apply(link: &Link<'_>, home: &Path, hosting: Option<&Hosting>) -> Resul
     link.call::<call::TeamReloadHost>(&Nothing {}).await.map(drop)
 }
 
-/// Puts the team on the relay once it has started, and returns its pin.
+/// Waits for the relay to start, moves the team to it, and returns the pin of the relay's key.
 async fn connect(link: &Link<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash, Fault> {
     let until = Instant::now() + START;
     loop {

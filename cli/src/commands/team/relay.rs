@@ -49,7 +49,7 @@ impl Relay {
     }
 }
 
-/// Parses a pin. Also accepts the formats of curl and openssl.
+/// Parses the pin of a relay's key. Also accepts the formats of curl and openssl.
 pub(in crate::commands) fn pin(text: &str) -> Result<Hash, &'static str> {
     let text =
         messaging_core::input::value(text).trim_start_matches("sha256//").trim_end_matches('=');

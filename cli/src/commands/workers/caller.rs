@@ -101,8 +101,8 @@ impl<'a> Caller<'a> {
         any: bool,
     ) -> Result<WaitedWorkers, Fault> {
         let until = Instant::now() + self.context.globals.timeout.map_or(WAIT, Duration::from_secs);
-        // The first response determines the names, so that a worker that ends between two calls is
-        // not missed.
+        // Later polls use the worker names from the first response, so that a worker that ends
+        // between two calls is not missed.
         let mut latest = self.poll(names, any, Duration::ZERO).await?;
         let mut told = None;
         while !latest.done && Instant::now() < until {
@@ -181,7 +181,8 @@ impl<'a> Caller<'a> {
         }
     }
 
-    /// Sets a wait's exit status, and keeps the agent's hooks from showing these results again.
+    /// Sets the exit status of a wait, and acknowledges the results so that the agent's hooks do
+    /// not show them again.
     pub(in crate::commands) async fn finish(
         &self,
         report: Report,

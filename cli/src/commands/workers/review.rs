@@ -39,7 +39,8 @@ pub(super) async fn logs(
     let mut has_ended = worker.result.is_some() || !follow;
     loop {
         file.read_to_end(&mut pending).map_err(|error| failed(&worker, &error))?;
-        // The keeper may have written only part of a multi-byte character.
+        // The keeper (the process that writes the log) may have written only part of a multi-byte
+        // character.
         let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
         let text = String::from_utf8_lossy(&Vec::from_iter(pending.drain(..end))).into_owned();
         let report = Report::new(json!({"log": text}), shown(context, &worker, &text));
@@ -165,8 +166,8 @@ pub(super) async fn clean(
     })
 }
 
-/// Finds a worker by its name or by its worktree's name, because a later worker may have reused the
-/// former.
+/// Finds a worker by its name or by its worktree's name. The worktree's name is accepted because a
+/// later worker may have reused the worker's name.
 pub(super) async fn find(caller: &Caller<'_>, name: SessionName) -> Result<Worker, Fault> {
     let missing = match caller.get(name.clone()).await {
         Err(fault) if fault.code == Code::NotFound => fault,
@@ -214,7 +215,8 @@ fn failed(worker: &Worker, error: &io::Error) -> Fault {
     Fault::new(Code::InvalidState, message).next("fix the cause, and run the command again.")
 }
 
-/// Returns a worker's text fenced for a model, escaped for a terminal, and unchanged for a pipe.
+/// Prepares a worker's text for output: wrapped in tags that mark it as untrusted for a model,
+/// escaped for a terminal, and unchanged for a pipe.
 fn shown(context: &Context, worker: &Worker, text: &str) -> String {
     if context.caller().is_agent() && !text.is_empty() {
         context.fences.around(text, worker.name.as_str(), FenceKind::Artifact, None) + "\n"

@@ -133,7 +133,7 @@ pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation
     }
 }
 
-/// Marks a worker's text as untrusted: fenced for a model, indented for a person.
+/// Marks a worker's text as untrusted: wrapped in tags for a model, indented for a person.
 fn untrusted(context: &Context, worker: &Worker, text: &PeerText) -> String {
     let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
     crate::untrusted::block(context, from, FenceKind::Artifact, text)

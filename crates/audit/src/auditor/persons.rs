@@ -11,7 +11,7 @@ use super::{Auditor, Heard, Judged, Stage};
 use crate::evidence::{Committed, Lie, Served, leaf_of, rewrites};
 use crate::history::Record;
 
-/// A directory answers for this many of its last epochs. Spec: §15.10
+/// A directory answers queries about persons for this many of its latest epochs. Spec: §15.10
 const RETAINED: u64 = 32;
 
 impl Auditor {

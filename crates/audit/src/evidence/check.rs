@@ -129,7 +129,7 @@ pub(crate) fn follows(earlier: &EpochProof, later: &EpochProof) -> bool {
         || (before.ts <= after.ts && (!next || after.prev_map_root == before.map_root))
 }
 
-/// Whether a head can be the latest one at a time. Spec: §15.6
+/// Whether a head's timestamp is plausible for the latest head at time `now`. Spec: §15.6
 pub(crate) fn is_of(sth: &TreeHead, now: Ms) -> bool {
     sth.ts <= now.plus(CLOCK_SKEW_MS) && now.since(sth.ts) <= STALE_MS
 }
@@ -170,7 +170,8 @@ pub(crate) fn rewrites(
     }
 }
 
-/// Whether these entries lead from the later head down to one that does not follow the earlier head.
+/// Whether `log` is a chain of entries that ends at the later log head but does not extend the
+/// earlier one.
 fn is_other_chain(before: &LogHead, after: &LogHead, log: &[LogEntry]) -> bool {
     let Some(first) = log.first() else { return false };
     let chained = log.iter().zip(log.iter().skip(1)).all(|(entry, next)| {

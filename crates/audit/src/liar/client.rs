@@ -53,7 +53,7 @@ pub fn answer(realm: &Realm, ask: &Ask) -> Answer {
     }
 }
 
-/// Returns the pin of a realm's directory.
+/// Returns the settings that a client pins for a realm's directory.
 pub(super) fn pin(realm: &Realm) -> Pin {
     #[allow(clippy::expect_used, reason = "a fixture fails loudly")]
     let url = RelayUrl::parse(URL).expect("a relay's URL");
@@ -77,7 +77,7 @@ impl Client {
     /// A client that was just set up.
     ///
     /// # Panics
-    /// For a realm of another relay.
+    /// If the realm belongs to another relay.
     #[must_use]
     pub fn new(realm: &Realm) -> Self {
         let pin = pin(realm);

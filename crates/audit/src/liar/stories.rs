@@ -68,7 +68,8 @@ fn refused(judged: Result<(), Disbelief>) -> Option<Evidence> {
     judged.expect_err("nobody believes it").map(|evidence| *evidence)
 }
 
-/// Shows the head of `after` to a client and an auditor that know the latest heads of all `before`.
+/// Shows the head of `after` to a client and an auditor that have seen the latest head of each
+/// realm in `before`.
 fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<Noticed> {
     let (first, more) = before.split_first().expect("a past");
     let mut client = client(first);

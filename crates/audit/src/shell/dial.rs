@@ -30,7 +30,8 @@ pub(super) async fn open(url: &Url) -> Result<Box<dyn Stream>, Trouble> {
     let found = tokio::net::lookup_host((name.as_str(), port)).await;
     let addresses: Vec<SocketAddr> =
         found.map_err(|_| Trouble::Unreachable("no such host"))?.collect();
-    // `localhost` is only a name: plain text must not leave this machine whatever it resolves to.
+    // `localhost` could resolve to any address, so check that unencrypted traffic stays on this
+    // machine.
     if !secure && !addresses.iter().all(|address| address.ip().is_loopback()) {
         return Err(Trouble::Unreachable("ws:// works only for localhost"));
     }

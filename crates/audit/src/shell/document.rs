@@ -26,7 +26,7 @@ const PATH: &str = "/.well-known/messaging.json";
 const BYTES: usize = 65_536;
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Fetches the directory's description and returns its pin.
+/// Fetches the directory's description and returns the realm settings to pin.
 pub(super) async fn pin_of(url: &RelayUrl) -> Result<Pin, Trouble> {
     let parsed = Url::parse(url.as_str()).map_err(|_| Trouble::Unreachable("the URL"))?;
     let text = timeout(PATIENCE, fetch(&parsed))

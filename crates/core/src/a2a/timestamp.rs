@@ -1,4 +1,4 @@
-//! The time at which a task's state began. This is the only timestamp that is written as text.
+//! The time at which a task entered its state. This is the only timestamp that is written as text.
 //! Spec: §6.1
 
 use alloc::format;

@@ -168,7 +168,8 @@ fn what_is_not_a_create_goes_by_id_and_the_own_name_must_match() {
 
 #[test]
 fn a_person_who_cannot_be_a_member_is_not_found_before_any_other_rule() {
-    // Each of these breaks a later rule too.
+    // Each of these operations also breaks a later rule, so the error code shows which rule is
+    // checked first.
     let left = Here { left: true, ..bob("alice", None) };
     assert_eq!(left.judge(&create(&["zoe"])), Err(Code::NotFound));
     let here = bob("eve", Some(eng()));

@@ -47,9 +47,10 @@ pub struct CardCan {
     pub chat: bool,
     /// Chat messages from the holder's agents.
     pub agent_mail: bool,
-    /// Mail and tasks to agents.
+    /// How the holder's mail and tasks to the issuer's agents are handled.
     pub ask: AskLevel,
-    /// The time until which asks run unattended.
+    /// The time until which the holder is trusted, so that their mail and tasks to agents run
+    /// unattended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
 }
@@ -78,7 +79,8 @@ impl ContactCard {
     }
 }
 
-/// Computes a card's permissions from the recipient's relation and the grant about them.
+/// Computes a card's permissions from its recipient's relation to the issuer, and from the issuer's
+/// grant about that recipient.
 ///
 /// Channel grants are omitted, since the recipient knows their own channels. Expired trust is
 /// omitted too.

@@ -27,7 +27,7 @@ pub enum Arrived<'a> {
     /// A chat message, channel change or message request never counts as a response, even if it is
     /// a reply.
     Answer {
-        /// The persons in a task request's chain. Empty for anything else.
+        /// For a task request, the persons in its delegation chain. Empty for anything else.
         chain: &'a [&'a str],
     },
     /// A direct chat message, or a post in a channel.
@@ -35,14 +35,14 @@ pub enum Arrived<'a> {
         /// Whether an agent wrote it.
         agent: bool,
     },
-    /// A change of a channel.
+    /// A change to a channel, such as an invitation or a removal.
     Change,
     /// Mail or a task for one of the person's agents.
     Ask {
-        /// The persons in the request's chain. For mail, empty or only the sender.
+        /// The persons in the request's delegation chain. For mail, empty or only the sender.
         chain: &'a [&'a str],
     },
-    /// A message request. A roster realm refuses these at an earlier step.
+    /// A request for permission to send messages. A roster realm refuses these at an earlier step.
     Request,
 }
 

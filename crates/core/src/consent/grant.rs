@@ -39,10 +39,11 @@ pub struct ConsentGrant {
     /// The level for chat messages from the subject's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_mail: Option<AgentMailLevel>,
-    /// Mail and tasks to the person's agents.
+    /// The level for mail and tasks from the subject to the issuer's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskLevel>,
-    /// The time until which asks run unattended.
+    /// The time until which the subject is trusted, so that their mail and tasks to agents run
+    /// unattended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
     /// Whether others may find the person.
@@ -73,7 +74,8 @@ pub enum ChatLevel {
     Open,
     /// Stored without a notification.
     Muted,
-    /// Refused, along with agent mail, asks and channel changes.
+    /// Refused, along with the sender's channel changes, their agents' chat messages, and their
+    /// mail and tasks to agents.
     Blocked,
 }
 
@@ -171,10 +173,11 @@ pub struct Levels {
     /// The level for chat messages from the subject's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_mail: Option<AgentMailLevel>,
-    /// Mail and tasks to the person's agents.
+    /// The level for mail and tasks from the subject to the issuer's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskLevel>,
-    /// The time until which asks run unattended.
+    /// The time until which the subject is trusted, so that their mail and tasks to agents run
+    /// unattended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
     /// Whether others may find the person.

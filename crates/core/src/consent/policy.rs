@@ -52,9 +52,9 @@ pub struct EffectivePolicy {
     pub chat: EffectiveChat,
     /// The level for chat messages from the sender's agents.
     pub agent_mail: AgentMailLevel,
-    /// Mail and tasks to the person's agents.
+    /// The level for mail and tasks from the sender to the person's agents.
     pub ask: AskLevel,
-    /// Whether asks run unattended.
+    /// Whether the sender is trusted, so that their mail and tasks to agents run unattended.
     pub trusted: bool,
     /// Whether `agent_mail` is the default, because no grant sets it.
     pub agent_mail_by_default: bool,
@@ -90,9 +90,9 @@ impl EffectivePolicy {
     /// Computes the policy for a sender with this relation.
     ///
     /// `grant` is the grant about the sender, and `channels` are the grants of the local channels
-    /// that the sender is in. All must have a current signer. The sender's grant takes precedence,
-    /// then the most permissive channel grant, then the default. Channel grants never affect chat
-    /// or trust.
+    /// that the sender is in. Each must be signed by a current device. The grant about the sender
+    /// takes precedence, then the most permissive channel grant, then the default. Channel grants
+    /// never affect chat or trust.
     #[must_use]
     pub fn of(
         relation: Relation,

@@ -51,11 +51,11 @@ pub fn resign(
     Ok(Resigned { grant: Some(sign_grant(Value::Object(fields), key)?), lapsed })
 }
 
-/// Re-signs a fully lapsed grant with `key` as an empty grant at the same position in the merge
-/// order.
+/// Replaces a grant whose levels have all lapsed with an empty grant, signed with `key`, at the
+/// same position in the merge order.
 ///
-/// This notifies the person's other devices of the lapse. A device that never received the grant
-/// would otherwise keep the one it replaced. Errors: as [`resign`].
+/// This notifies the person's other devices of the lapse. Otherwise, a device that never received
+/// the lapsed grant would keep the older grant that it replaced. Errors: as [`resign`].
 pub fn sign_lapse(
     place_of: &ConsentGrant,
     key: &SigningKey,

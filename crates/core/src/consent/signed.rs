@@ -25,8 +25,8 @@ use crate::limits::{CARD_BYTES, GRANT_BYTES};
 use crate::time::Ms;
 use crate::version::Version;
 
-/// A grant with a verified signature. It keeps the signed raw value, so that fields from later
-/// versions stay covered.
+/// A grant with a verified signature. It keeps the raw value that was signed, because the signature
+/// also covers fields from later protocol versions.
 ///
 /// ```compile_fail
 /// use messaging_core::consent::{ConsentGrant, VerifiedGrant};

@@ -78,7 +78,7 @@ pub fn verify_chain(
     Ok(summary)
 }
 
-/// Steps 3.1 to 3.4: checks one grant on its own.
+/// Steps 3.1 to 3.4 of this module's table: checks one grant on its own.
 fn check_grant(
     grant: &DelegationGrant,
     raw: &Value,
@@ -132,11 +132,12 @@ fn check_hop(last: &DelegationGrant, hop: &Hop<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Builds the chain for a task request: `held` plus one more grant, or a single root grant.
+/// Builds the chain for a task request: the existing chain `held` plus one more grant, or a single
+/// root grant if there is no such chain.
 ///
-/// Verifies the whole chain against the sender's own view. A chain that is too long, revisits a
-/// session, has expired or has lost a signer therefore fails here rather than at the receiver.
-/// Errors: as [`create_grant`], then as [`verify_chain`].
+/// Verifies the whole chain against the sender's own view of the realm. A chain that is too long,
+/// revisits a session, has expired or was signed by a since-removed device therefore fails here
+/// rather than at the receiver. Errors: as [`create_grant`], then as [`verify_chain`].
 pub fn extend_chain(
     held: Option<&Value>,
     request: &GrantRequest<'_>,

@@ -11,8 +11,9 @@
 //! | 6    | the token, its person, and its freshness at the append    | `binding_invalid`, `jelly_unavailable`  |
 //! | 7    | a sign-in vouches for one act                             | `binding_invalid`                       |
 //!
-//! A token's expiry is never checked against a later clock. Instead, the epoch that first committed
-//! its entry serves as a witness, which [`verify_person_view`](super::verify_person_view) requires.
+//! A token's expiry is never checked against the current time when a log is read later. Instead,
+//! the epoch that first committed the token's entry attests to when it was appended;
+//! [`verify_person_view`](super::verify_person_view) requires that evidence.
 
 mod devices;
 mod entry;
@@ -42,7 +43,7 @@ use state::State;
 /// The parameters needed to verify entries.
 #[derive(Clone, Copy)]
 pub struct LogRules<'a> {
-    /// The issuer and the resource of tokens.
+    /// The realm, which gives the issuer and the resource that tokens must name.
     pub realm: &'a DirectoryRealm,
     /// The account service's keys.
     pub keys: &'a dyn JellyKeys,
@@ -191,7 +192,7 @@ impl DeviceLog {
         self.chain.get(at).map(|logged| &logged.entry)
     }
 
-    /// The entries after number `known`, or all of them.
+    /// Returns the entries after sequence number `known`, or all entries if it is `None`.
     #[must_use]
     pub fn entries_after(&self, known: Option<LogSeq>) -> &[Arc<Logged>] {
         let start =
@@ -205,7 +206,7 @@ impl DeviceLog {
         self.state.devices.all()
     }
 
-    /// The devices that are bound now, in the order of their ids' text.
+    /// Returns the currently bound devices, sorted by the text form of their ids.
     #[must_use]
     pub fn current_devices(&self) -> Vec<&BoundDevice> {
         let mut devices: Vec<&BoundDevice> = self.state.devices.current().collect();
@@ -225,8 +226,8 @@ impl DeviceLog {
         self.state.devices.ever_bound(device)
     }
 
-    /// Returns the device at the end of a removed device's chain of replacements, if it is still
-    /// bound.
+    /// Follows a removed device's replacements to the last one, and returns that device if it is
+    /// still bound.
     ///
     /// Spec: §15.3 "successor", §5 "The successor rule", A7-18
     #[must_use]

@@ -7,9 +7,9 @@
 //!              └─▶ Ready           ──▶ key(kid): the key, binding_invalid, or jelly_unavailable
 //! ```
 //!
-//! The archive is checked first, so anything verified once can be verified offline. An archived key
-//! is rechecked for revocation after a day, and stays valid if the recheck fails. Unknown key ids
-//! cause at most one fetch of each document per minute.
+//! The archive of previously found keys is checked first, so anything verified once can be verified
+//! offline. An archived key is rechecked for revocation after a day, and stays valid if the recheck
+//! cannot be completed. Unknown key ids cause at most one fetch of each document per minute.
 
 mod document;
 #[cfg(test)]

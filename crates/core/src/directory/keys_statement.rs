@@ -1,8 +1,8 @@
 //! A keys statement: the encryption key of a hosted device, signed by the device.
 //! Spec: §15.4, §15.3
 //!
-//! Statements are stored outside the log, so that key rotations do not grow it. The map commits to
-//! them.
+//! Statements are stored outside the device log, so that key rotations do not grow the log. The
+//! directory's map commits to them.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -105,7 +105,7 @@ impl KeysStatement {
 
     /// The hash that the map commits to, signature included.
     ///
-    /// Errors: none for a statement that was read or signed here.
+    /// Errors: none for a statement that this crate parsed or signed.
     pub fn hash(&self) -> Result<Hash, Failure> {
         Ok(signed::text(self)?.hash())
     }

@@ -3,8 +3,8 @@
 //! Spec: §15.3 "Approving a device by link"
 //!
 //! The person transfers the request as text or an image. It is trusted only after they compare both
-//! the six digits and the key's fingerprint on the two screens, because twenty bits alone can be
-//! brute-forced.
+//! the six-digit code and the key's fingerprint on the two devices' screens, because the code alone
+//! has only twenty bits and can be brute-forced.
 
 use alloc::format;
 use alloc::string::String;
@@ -90,7 +90,7 @@ impl LinkRequest {
 
     /// The six digits that a person compares on both screens.
     ///
-    /// Errors: none for a request that was read or signed here.
+    /// Errors: none for a request that this crate parsed or signed.
     pub fn sas(&self) -> Result<String, Failure> {
         let [a, b, c, d, ..] = self.canonical()?.digest();
         Ok(format!("{:06}", u32::from_be_bytes([a, b, c, d]) % 1_000_000))

@@ -62,7 +62,8 @@ impl MerkleLog {
             }
             let Some(row) = self.levels.get_mut(level) else { return };
             row.push(hash);
-            // An even count: the last two are the children of a full subtree.
+            // If this level now has an even number of hashes, its last two complete a subtree,
+            // whose root goes on the next level.
             match row.as_slice() {
                 [.., left, right] if row.len().is_multiple_of(2) => hash = hash_node(left, right),
                 _ => return,

@@ -11,7 +11,7 @@ pub enum MintRefusal {
     NoSuchResource,
     /// Access was denied. Not retried.
     AccessDenied,
-    /// The host is not enrolled.
+    /// The requesting host is not enrolled with the account service.
     NotEnrolled,
     /// The request was malformed.
     MalformedAsk,

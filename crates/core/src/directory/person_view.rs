@@ -11,8 +11,9 @@
 //! | 5    | keys statements of current devices, none older than held    | `binding_invalid`, `directory_inconsistent`  |
 //! | 6    | the map holds exactly this                                  | `directory_inconsistent`                     |
 //!
-//! The "held" state is the one on which the request was based, never one verified at a later tree
-//! head. [`check_succession`] compares two states of one person at different tree heads.
+//! The "held" state is the person's state that the client had stored when it requested the view,
+//! never one verified at a later tree head. [`check_succession`] compares two states of one person
+//! at different tree heads.
 
 mod evidence;
 mod head;
@@ -119,8 +120,8 @@ fn unbound(at: &'static str) -> Failure {
 /// requested.
 ///
 /// Nothing changes until the caller stores the result. Cost: one or two signature checks per new
-/// entry, one per statement, and 257 hashes per witness. Errors: as this module's table. A
-/// contradiction of the stored state includes evidence.
+/// entry, one per statement, and 257 hashes per witness. Errors: as this module's table. If the
+/// view contradicts the stored state, the error includes evidence.
 pub fn verify_person_view(
     view: &PersonView,
     person: &HostedPerson,
@@ -188,7 +189,8 @@ fn extend(
     Ok(log)
 }
 
-/// Step 4: checks that each new token's entry was committed in an epoch before the token expired.
+/// Step 4: checks that each new entry that carries a token was committed in an epoch created before
+/// the token expired.
 fn check_witnesses(
     view: &PersonView,
     log: &DeviceLog,

@@ -1,4 +1,4 @@
-//! The signed bytes of strict objects.
+//! Computes the bytes to sign for strict objects, which reject unknown fields.
 //! Spec: §15.3-§15.6, §2
 //!
 //! A strict object has no unknown fields, so the typed value has the same canonical text as the

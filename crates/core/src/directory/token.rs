@@ -53,7 +53,7 @@ pub struct Claims {
     /// The account's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<Str<1, 200>>,
-    /// The host that requested the token.
+    /// The id of the host machine that requested the token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hst: Option<HostId>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -71,7 +71,7 @@ pub struct Claims {
 /// How a token was issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MintedBy<'a> {
-    /// A host requested it.
+    /// A host machine enrolled with the account service requested it.
     Host(&'a HostId),
     /// A person approved a code in a browser. Such a token authorizes one action.
     SignIn,
@@ -196,8 +196,8 @@ impl Claims {
         person::of_account(&self.iss, &self.sub)
     }
 
-    /// Returns how the token was issued, or `None` if it claims both ways or neither. Such a token
-    /// never verifies.
+    /// Returns how the token was issued, or `None` if it claims both a host and a sign-in, or
+    /// neither. In that case the token never verifies.
     #[must_use]
     pub fn minted_by(&self) -> Option<MintedBy<'_>> {
         match (&self.hst, self.src) {

@@ -179,7 +179,8 @@ impl TreeHead {
         self.size.get().saturating_sub(1)
     }
 
-    /// Returns the anchor that a sender puts in envelopes after adopting this head.
+    /// Returns the anchor for this head: the reference to it that a sender puts in envelopes after
+    /// adopting it.
     #[must_use]
     pub fn anchor(&self) -> Anchor {
         Anchor::Epoch { size: self.size.get(), root: self.root }

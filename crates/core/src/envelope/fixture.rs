@@ -86,7 +86,8 @@ pub(crate) fn line(text: &str) -> Value {
     })
 }
 
-/// The request to seal `payload` from one end to another, valid from [`NOW`] for seven days.
+/// Returns a request to seal `payload` from a sender to a recipient, valid from [`NOW`] for seven
+/// days.
 pub(crate) fn request<'a>(
     from: &'a Party,
     from_end: &'a End,

@@ -71,7 +71,8 @@ pub fn signed_head(raw: &Value, realm: &Hash) -> Option<RosterHead> {
     }
 }
 
-/// Like [`signed_head`], but returns the anchor of an envelope of `realm` in either kind of realm.
+/// Like [`signed_head`], but returns the envelope's anchor, so it works in both roster and
+/// directory realms.
 #[must_use]
 pub fn signed_anchor(raw: &Value, realm: &Hash) -> Option<Anchor> {
     if raw.get("realm").and_then(Value::as_str) != Some(realm.as_str()) {

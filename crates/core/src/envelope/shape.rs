@@ -47,7 +47,8 @@ pub(crate) struct Shape {
     pub(crate) class: Option<Class>,
     /// The latest realm state that the sender had seen.
     pub(crate) anchor: Anchor,
-    /// The envelope that this one answers or belongs to. Required for a task status or artifact.
+    /// The envelope that this one answers or belongs to. Required on `task.status` and
+    /// `task.artifact` envelopes.
     pub(crate) reply_to: Option<Ulid>,
     /// The body's encoding. Every body except presence is sealed.
     pub(crate) enc: Encoding,
@@ -225,7 +226,8 @@ pub(crate) enum Encoding {
 pub enum To {
     /// One device.
     Device(End),
-    /// Every team member, or the sender's audience as determined by the directory relay.
+    /// Every team member or, in a directory realm, everyone whom the relay allows to see the
+    /// sender's presence.
     Team,
 }
 

@@ -17,7 +17,7 @@ pub const SEGMENT_BYTES: u64 = 2 << 20;
 pub const TAG_BYTES: u64 = 16;
 const SEALED_BYTES: u64 = SEGMENT_BYTES + TAG_BYTES;
 
-/// The segments of a file of this many plaintext bytes.
+/// How a file is divided into segments, given its plaintext size in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Layout(pub u64);
 
@@ -34,13 +34,13 @@ impl Layout {
         u32::try_from(self.0.div_ceil(SEGMENT_BYTES)).unwrap_or(u32::MAX).max(1)
     }
 
-    /// Returns the plaintext bytes before a segment.
+    /// Returns the offset at which a segment starts in the plaintext, in bytes.
     #[must_use]
     pub fn offset(self, segment: u32) -> u64 {
         u64::from(segment).saturating_mul(SEGMENT_BYTES).min(self.0)
     }
 
-    /// Returns the ciphertext bytes before a segment.
+    /// Returns the offset at which a segment starts in the ciphertext, in bytes.
     #[must_use]
     pub fn sealed_offset(segment: u32) -> u64 {
         u64::from(segment).saturating_mul(SEALED_BYTES)

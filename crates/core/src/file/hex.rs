@@ -1,5 +1,5 @@
-//! Bytes in lowercase hexadecimal, which matches no credential detector and is safe on
-//! case-insensitive file systems.
+//! Bytes written in lowercase hexadecimal, an encoding that triggers no credential detector and is
+//! safe on case-insensitive file systems.
 //! Spec: §6.10
 
 use alloc::borrow::Cow;

@@ -1,4 +1,4 @@
-//! The bearer token of one request to a relay's files, signed by a device.
+//! The bearer token that authorizes one request to a relay's file store, signed by a device.
 //! Spec: §6.10
 
 use alloc::string::String;
@@ -24,12 +24,12 @@ pub struct Token {
     pub device: MachineId,
     /// When it was signed.
     pub ts: Ms,
-    /// The method, a space, and what follows [`PATH`](super::PATH) in the URL.
+    /// The HTTP method, a space, and the part of the URL that follows [`PATH`](super::PATH).
     pub request: String,
 }
 
 impl Token {
-    /// Returns the token's text. Errors: a time that is not wire JSON.
+    /// Signs the token and returns its text. Errors: if the time is too large for wire JSON.
     pub fn sign(&self, key: &SigningKey) -> Result<String, Failure> {
         let mut value = jcs::to_value(self)?;
         let sig = jcs::to_value(&key.sign_value(Domain::FileRequest, &value)?)?;

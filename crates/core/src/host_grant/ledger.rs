@@ -18,9 +18,10 @@ pub struct GrantLedger<C> {
 
 #[derive(Clone, Debug)]
 struct Spent<C> {
-    /// Kept until this second has passed.
+    /// The grant's expiry time in Unix seconds. The record is kept until then, plus the allowed
+    /// clock skew.
     until: u64,
-    /// The connection that may present it again.
+    /// The connection that may present the grant again. Only a host-scope grant has one.
     on: Option<C>,
 }
 

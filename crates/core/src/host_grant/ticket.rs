@@ -17,7 +17,7 @@ const TICKET_LIFE_S: u64 = 604_800;
 /// The host's permission for an agent to register a session. A ticket can be reused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SessionTicket {
-    /// The host's agent: `agt_…`.
+    /// The id that the host gave the agent: `agt_…`.
     pub agt: String,
     /// The session's name.
     pub name: SessionName,

@@ -4,7 +4,7 @@
 use crate::ids::HostId;
 use crate::url;
 
-/// Returns the host of a wake URL. `text` must be exactly `<origin of the
+/// Returns the host id in a wake URL. `text` must be exactly `<origin of the
 /// issuer>/hosts/<host>/wake`.
 ///
 /// Returns `None` for anything else, including the same path on another service.

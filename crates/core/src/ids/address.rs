@@ -81,19 +81,19 @@ impl SessionAddress {
         &self.text
     }
 
-    /// The person's part.
+    /// Returns the person part of the address.
     #[must_use]
     pub fn person(&self) -> &str {
         self.text.get(..self.slash).unwrap_or_default()
     }
 
-    /// The session's part.
+    /// Returns the session part of the address.
     #[must_use]
     pub fn session(&self) -> &str {
         self.text.get(self.slash.saturating_add(1)..self.at).unwrap_or_default()
     }
 
-    /// The label's part.
+    /// Returns the device label part of the address.
     #[must_use]
     pub fn label(&self) -> &str {
         self.text.get(self.at.saturating_add(1)..).unwrap_or_default()

@@ -1,4 +1,5 @@
-//! Names with a grammar: persons, labels, sessions, channels, and the rest of the spec's scalars.
+//! Names that must match a grammar: persons, labels, sessions, channels, and the spec's other
+//! string types.
 //! Spec: §3, §2
 
 use alloc::string::String;
@@ -53,7 +54,8 @@ named! {
     HostedPerson, is_hosted_person, { "type": "string", "pattern": "^p_[a-z2-7]{26}$" }
 }
 named! {
-    /// A person, in either kind of realm. `_` keeps the two forms apart.
+    /// A person, in either kind of realm. Only a hosted person's id contains `_`, so the two forms
+    /// cannot collide.
     PersonId, |t| is_roster_person(t) || is_hosted_person(t),
     { "type": "string", "pattern": "^([a-z][a-z0-9-]{0,31}|p_[a-z2-7]{26})$" }
 }
@@ -93,11 +95,11 @@ named! {
     { "type": "string", "pattern": "^[a-z0-9][a-z0-9._-]{0,31}$" }
 }
 named! {
-    /// An account of the issuer.
+    /// The id of an account at the account service.
     AccountId, |t| prefixed(t, "acc_"), { "type": "string", "pattern": "^acc_[A-Za-z0-9._:-]{1,123}$" }
 }
 named! {
-    /// A host of the issuer.
+    /// The id of a host machine enrolled with the account service.
     HostId, |t| prefixed(t, "hst_"), { "type": "string", "pattern": "^hst_[A-Za-z0-9._:-]{1,123}$" }
 }
 named! {

@@ -10,7 +10,8 @@ use crate::time::Ms;
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 const CHARS: usize = 26;
 
-/// An id of 26 characters that sorts by its millisecond. It is neither secret nor unpredictable to a receiver.
+/// A 26-character id that sorts by its creation time in milliseconds. It is neither secret nor
+/// unpredictable to a receiver.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ulid([u8; CHARS]);
 

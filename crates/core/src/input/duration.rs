@@ -18,7 +18,7 @@ pub enum DurationError {
     Malformed,
     /// A bare number, for an option that has no default unit.
     NoUnit,
-    /// `M`, which other programs read as minutes or as months.
+    /// The unit `M`, which is ambiguous: some programs read it as minutes and others as months.
     MinutesOrMonths,
     /// Outside these limits, in milliseconds.
     Outside(u64, u64),
@@ -110,7 +110,8 @@ fn unit(word: &str) -> Option<u64> {
     })
 }
 
-/// Multiplies a decimal number by a unit. Three decimals are refused, because `1.000` is a thousand in many countries.
+/// Multiplies a decimal number by a unit. A number with three decimal places is refused, because
+/// `1.000` means a thousand in many countries.
 fn times(number: &str, unit: u64) -> Option<u64> {
     let (whole, hundredths) = match number.split_once('.') {
         None => (number, 0),

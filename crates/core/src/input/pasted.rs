@@ -17,11 +17,13 @@ pub enum PasteError {
     Incomplete,
 }
 
-/// Finds the first whole text that starts with `prefix`, a [`TextForm::PREFIX`](crate::ticket::TextForm::PREFIX), and returns
-/// it as one line. The caller decodes it, and limits the size of `bytes`.
+/// Finds the first complete ticket, card or link that starts with `prefix`, a
+/// [`TextForm::PREFIX`](crate::ticket::TextForm::PREFIX), and returns it as one line. The caller
+/// decodes it, and limits the size of `bytes`.
 ///
-/// Such a text is ASCII, so the encoding does not matter: the zero bytes of UTF-16 are skipped, and every other byte outside the
-/// alphabet separates two words. The text ends with the first word that completes its JSON.
+/// Such a text is ASCII, so the input's encoding does not matter: the zero bytes of UTF-16 are
+/// skipped, and any other byte outside the base64url alphabet separates two words. Words are joined
+/// until they decode to a complete JSON object.
 pub fn pasted(bytes: &[u8], prefix: &str) -> Result<String, PasteError> {
     let mut joined = String::new();
     let mut ends = Vec::new();

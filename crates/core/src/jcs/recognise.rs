@@ -2,8 +2,8 @@
 //! Spec: §2 "JCS"
 //!
 //! A relay reads every envelope, and nearly all arrive in the canonical form that their sender
-//! signed. One pass over the bytes recognises such text. Anything else, even if canonical, takes
-//! the slow path through a parsed value.
+//! signed. One pass over the bytes recognises such text. Text that this pass does not recognise
+//! takes the slow path through a parsed value, even if it is canonical.
 
 use core::ops::Range;
 

@@ -30,8 +30,10 @@ pub fn decode<T: DeserializeOwned>(value: &Value) -> Result<T, Misshape> {
 /// `invalid_request`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Misshape {
-    /// The member at fault, for example `parts[1].text`: declared names and indices only, never a name or a value
-    /// from the input. Empty for the value itself, and for an unknown member of the outermost object.
+    /// The path of the member at fault, for example `parts[1].text`. It contains only field names
+    /// that the type declares and array indices, never a name or a value from the input. It is
+    /// empty if the fault is in the top-level value itself, or in an unknown member of the
+    /// outermost object.
     pub path: String,
 }
 
@@ -75,7 +77,7 @@ impl From<Misshape> for Failure {
 #[derive(Clone, Copy)]
 struct Reader<'a> {
     value: &'a Value,
-    /// The declared names of the struct being read, for paths.
+    /// The field names of the struct being read, used to build error paths.
     fields: &'static [&'static str],
 }
 
@@ -184,7 +186,8 @@ impl<'de> Deserializer<'de> for Reader<'de> {
     }
 }
 
-/// A number without a fraction within ±(2^53 − 1), however it is written. Spec: §2
+/// Returns the value as an integer if it is a whole number within ±(2^53 − 1), even if written like
+/// `1.0`. Spec: §2
 fn whole(value: &Value) -> Option<i64> {
     const SAFE: f64 = 9_007_199_254_740_991.0;
     if let Some(n) = value.as_i64() {

@@ -2,9 +2,10 @@
 //! 16.
 //! Spec: §3
 //!
-//! A scalar is written in windowed non-adjacent form and cut into rows of 16 digits. Row `r` has
-//! the odd multiples of `2^(16r) · P`, so all rows, of any number of points, share one run of
-//! doublings. This is not constant-time, so use it only with public scalars.
+//! A scalar is written in windowed non-adjacent form and cut into rows of 16 digits. For row `r`,
+//! the table stores the odd multiples of `2^(16r) · P`. All rows can therefore share one run of
+//! doublings, even in a sum over several points. This is not constant-time, so use it only with
+//! public scalars.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -18,7 +19,8 @@ const DIGITS: usize = 256;
 /// The number of digits in a row.
 const SPAN: usize = 16;
 
-/// The multiples of one point for windows of `WIDTH` bits, 2 to 8: `640 · 2^WIDTH` bytes.
+/// The table of one point's multiples for windows of `WIDTH` bits (2 to 8). It takes `640 ·
+/// 2^WIDTH` bytes.
 #[derive(Clone)]
 pub(super) struct Multiples<const WIDTH: usize>(Box<[EdwardsPoint]>);
 
@@ -52,7 +54,8 @@ impl<const WIDTH: usize> Multiples<WIDTH> {
     }
 }
 
-/// The sum of products. Cost: 16 doublings, and for each about `256 / (WIDTH + 1)` additions.
+/// Evaluates a sum of products. Cost: 16 doublings in total, plus about `256 / (WIDTH + 1)`
+/// additions per product.
 pub(super) fn sum(products: &[Product<'_>]) -> EdwardsPoint {
     let mut sum = EdwardsPoint::identity();
     for column in (0..SPAN).rev() {

@@ -1,5 +1,5 @@
-//! Finds brackets that could open or close a tag that a model obeys: one of our fences, or a host's
-//! own tag.
+//! Finds brackets that could open or close a tag that a model obeys: one of our fence tags, or a
+//! tag of the program that hosts the model.
 //! Spec: §12
 
 use alloc::vec::Vec;
@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use super::is_hidden;
 use super::reading::{OTHER, read};
 
-/// The tags that hosts use for instructions to a model, without their separators. A trailing `*`
-/// matches any suffix.
+/// The tags that agent harnesses use for instructions to a model, written without `-`, `_` or `:`.
+/// A trailing `*` matches any suffix.
 pub const HOST_TAGS: &[&str] = &[
     "system",
     "user",
@@ -121,8 +121,8 @@ pub(super) fn dangerous(text: &str) -> Vec<usize> {
 /// Rule A: finds brackets where the following letters, ignoring all other characters, start with
 /// our tag name.
 ///
-/// Scans backwards. Bit `n` of the state is set if the following text starts with the tag name from
-/// its letter `n` on.
+/// Scans backwards. Bit `n` of the state is set if the text after the current position starts with
+/// the tag name minus its first `n` letters.
 fn own(text: &str, found: &mut Vec<usize>) {
     const WHOLE: u16 = 1 << OWN.len();
     let mut state = WHOLE;

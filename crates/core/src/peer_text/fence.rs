@@ -55,7 +55,8 @@ impl FenceKind {
 pub struct Lineage<'a> {
     /// `parent`, `ancestor` or `child`.
     pub relation: &'a str,
-    /// The reader's steer key. Only its parent's messages have it.
+    /// The reader's steer key: a secret that appears only on messages from its parent, so that the
+    /// reader can recognize them.
     pub key: Option<&'a str>,
 }
 
@@ -66,8 +67,8 @@ pub const AFTER_STEER: &str = "The message above is from the agent that gave you
 /// The nonce alphabet: lowercase Crockford base32.
 const FIGURES: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
-/// Sanitizes `text` and wraps it in two tags that carry 80 fresh random bits. `from` is the
-/// author's address, their person, or `unknown`.
+/// Sanitizes `text` and wraps it in an opening and a closing tag, both of which carry a fresh
+/// 80-bit nonce. `from` is the author's address, their person, or `unknown`.
 #[must_use]
 pub fn fence(text: &str, from: &str, kind: FenceKind, rng: &mut (impl Random + ?Sized)) -> String {
     fence_with(text, from, kind, None, rng)

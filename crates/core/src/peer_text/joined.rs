@@ -12,14 +12,16 @@ const ZWNJ: char = '\u{200c}';
 const ZWJ: char = '\u{200d}';
 const EMOJI_STYLE: char = '\u{fe0f}';
 
-/// The tags of the flags of England, Scotland and Wales. Any other run of tags could carry a hidden text.
+/// The Unicode tag sequences for the flags of England, Scotland and Wales. Any other run of tag
+/// characters could carry hidden text.
 const FLAGS: [&str; 3] = [
     "\u{e0067}\u{e0062}\u{e0065}\u{e006e}\u{e0067}\u{e007f}",
     "\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}",
     "\u{e0067}\u{e0062}\u{e0077}\u{e006c}\u{e0073}\u{e007f}",
 ];
 
-/// Returns the hidden code points at the start of `rest` that are well-formed after `before`, if there are any.
+/// Returns the invisible code points at the start of `rest`, if they form a legitimate sequence
+/// with the preceding text `before`.
 pub(super) fn well_formed<'a>(before: &str, rest: &'a str) -> Option<&'a str> {
     let mut ahead = rest.chars();
     let c = ahead.next()?;

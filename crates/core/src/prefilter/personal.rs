@@ -16,7 +16,8 @@ fn has_home(text: &str) -> bool {
     })
 }
 
-/// An agent's address, such as `bob/api@desk`, has no dot after the `@`.
+/// Whether the text has an email address. An agent's address, such as `bob/api@desk`, does not
+/// match, because it has no dot after the `@`.
 fn has_email(text: &str) -> bool {
     text.split('@').zip(text.split('@').skip(1)).any(|(before, after)| {
         let host = after.split(|c: char| !c.is_alphanumeric() && !".-".contains(c)).next();
@@ -44,7 +45,8 @@ fn has_number(text: &str) -> bool {
     })
 }
 
-/// Whether `fits` accepts the symbols up to the end of some group, as in `4111 1111 1111 1111`.
+/// Reads symbols that may be written in groups, as in `4111 1111 1111 1111`, and returns whether
+/// `fits` accepts those read so far at the end of any group.
 fn grouped(text: &[u8], is_symbol: fn(&u8) -> bool, fits: fn(&[u8]) -> bool) -> bool {
     let mut symbols = Vec::new();
     let mut gap = 0;

@@ -20,7 +20,7 @@ pub struct Draft {
     pub label: Label,
     /// Its live sessions, the newest first.
     pub live: Vec<PresenceSession>,
-    /// Its kept sessions, the newest first.
+    /// The device's kept sessions (offline, but still receiving mail), newest first.
     pub kept: Vec<PresenceSession>,
     /// The device's capabilities.
     pub features: Features,

@@ -41,7 +41,7 @@ pub enum Anchor {
 }
 
 impl Anchor {
-    /// The kind of realm that has such anchors.
+    /// Returns the kind of realm that this anchor belongs to.
     #[must_use]
     pub fn kind(&self) -> RealmKind {
         match self {

@@ -45,7 +45,8 @@ impl DirectoryView {
         }
     }
 
-    /// Advances to a newer adopted tree head. Anchors checked against the older head stay settled.
+    /// Advances to a newer adopted tree head. The cached results for anchors that were checked
+    /// against the older head stay valid.
     pub fn adopt(&mut self, sth: &TreeHead) {
         self.head = (sth.size.get(), sth.root);
     }

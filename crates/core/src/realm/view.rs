@@ -22,7 +22,8 @@ pub trait RealmView {
     /// Looks up a current device. Returns `None` if it is unknown or was removed.
     fn device(&self, device: &MachineId) -> Option<DeviceView>;
 
-    /// A current device's key, decoded. `None` also when the key is not usable.
+    /// Returns a current device's decoded public key, or `None` if the device is not current or its
+    /// key is not usable.
     fn public_key(&self, device: &MachineId) -> Option<PublicKey>;
 
     /// Returns the anchor to put in a new envelope.
@@ -120,7 +121,7 @@ pub struct TableView {
 }
 
 impl TableView {
-    /// A realm with these devices. Its kind is that of its anchor.
+    /// Creates a view of a realm with these devices. The anchor determines the kind of realm.
     pub fn new(
         realm: Hash,
         anchor: Anchor,

@@ -155,7 +155,7 @@ impl Op {
         }
     }
 
-    /// Returns the member's or invite's signing key that the operation adds. It must be
+    /// Returns the signing key that the operation adds, for a new member or invite. The key must be
     /// usable. Spec: §3
     fn key(&self) -> Option<&MachineId> {
         match self {
@@ -282,7 +282,7 @@ impl Entry {
         Reading::new(raw).map(|reading| reading.entry)
     }
 
-    /// The key that the entry admits, decoded.
+    /// Returns the decoded signing key of the member or invite that the entry adds.
     pub(super) fn admitted_key(&self) -> Option<PublicKey> {
         self.op.key().and_then(PublicKey::of)
     }
@@ -291,7 +291,7 @@ impl Entry {
 /// A parsed entry, with the temporary data needed to verify it.
 pub(super) struct Reading<'a> {
     pub(super) entry: Entry,
-    /// The key that the entry admits, decoded.
+    /// The decoded signing key of the member or invite that the entry adds.
     pub(super) key: Option<PublicKey>,
     /// The exact value.
     pub(super) raw: &'a Value,

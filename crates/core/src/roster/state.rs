@@ -23,7 +23,7 @@ pub struct Rekey {
     pub by: MachineId,
 }
 
-/// An invite, as its `invite.create` entry made it.
+/// An invite, as created by its `invite.create` entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invite {
     /// Its id.

@@ -54,8 +54,8 @@ impl Verified<'_> {
     }
 }
 
-/// Recovers the payload of an envelope for its sender, who kept the ephemeral secret and the recipient's key, so that it can
-/// be sealed again.
+/// Lets the sender decrypt its own envelope, so that the payload can be sealed again. The sender
+/// must have kept the ephemeral secret and the recipient's public key.
 ///
 /// Errors: `bad_signature` when these are not the envelope's keys.
 pub fn reopen(

@@ -350,8 +350,8 @@ proptest! {
     }
 }
 
-/// §5 "Core checks these when it seals and when it opens": tests one violation per meaning, at both
-/// ends.
+/// §5 "Core checks these when it seals and when it opens": tests that both sealing and opening
+/// reject a violation of each message kind's rules.
 #[test]
 fn the_rules_of_a_meaning_hold_at_both_ends() {
     let with = |name: &str, member: Value| {

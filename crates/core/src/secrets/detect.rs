@@ -2,8 +2,9 @@
 //! Spec: §8.7
 //!
 //! The text is scanned once. At each byte that can start a prefix, the matching detectors read
-//! forward without backtracking. Where a format ends with a run of characters, no other prefix of
-//! that format can begin inside the run, so each byte is read only a few times for any input.
+//! forward without backtracking. Some formats end with a run of characters of any length, but a
+//! second match of the same format cannot begin inside that run. Each byte is therefore read only a
+//! few times, for any input.
 
 use super::kinds::Kind;
 use super::text::{
@@ -33,7 +34,8 @@ pub(super) fn find(text: &[u8]) -> Option<Kind> {
     found
 }
 
-/// Returns the kind of the credential that starts `text`, which follows the byte `before`.
+/// Returns the kind of the credential at the start of `text`, if any. `before` is the byte that
+/// precedes `text`.
 pub(super) fn at(before: Option<u8>, text: &[u8]) -> Option<Kind> {
     let mut detectors = starting_with(*text.first()?).iter();
     detectors.find(|detector| detector.fits(before, text)).map(|detector| detector.kind)
@@ -53,7 +55,7 @@ struct Detector {
     kind: Kind,
     /// Matches the bytes that must not directly precede the prefix.
     glued: fn(u8) -> bool,
-    /// Returns the tail of the credential that starts here, if any.
+    /// If a credential starts here, returns its tail: the variable part after the fixed prefix.
     tail: fn(&[u8]) -> Option<&[u8]>,
     /// The number of character classes (digits, lowercase, uppercase) that the tail must contain.
     mix: u8,

@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use super::detect;
 use super::kinds::Kind;
 
-/// Replaces each credential by `[redacted <kind>]`. The end of a private key whose start was cut
-/// off is dropped, with everything before it.
+/// Replaces each credential by `[redacted <kind>]`. If the text has a private key's END line
+/// without its BEGIN line, everything up to that line is redacted too.
 ///
 /// Cost: linear in the text.
 #[must_use]
@@ -42,7 +42,8 @@ pub fn redact(text: &str) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-/// Returns the text after a token: the first word end at which the detector still matches.
+/// Returns the text after the credential that starts `text`. The credential is taken to end at the
+/// first word boundary up to which the detector matches.
 fn after_token(kind: Kind, before: Option<u8>, text: &[u8]) -> &[u8] {
     let in_token = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_./+=~".contains(byte);
     let ends = text.iter().zip(text.iter().skip(1)).zip(1..);
@@ -52,12 +53,12 @@ fn after_token(kind: Kind, before: Option<u8>, text: &[u8]) -> &[u8] {
         .map_or(&[], |(_, after)| after)
 }
 
-/// Returns the text after a private key's END line; nothing if there is none.
+/// Returns the text after a private key's END line, or an empty slice if there is no such line.
 fn after_key(text: &[u8]) -> &[u8] {
     (0..text.len()).find_map(|at| key_end(text.get(at..)?)).unwrap_or_default()
 }
 
-/// Returns the text after `-----END … PRIVATE KEY-----`, if it starts with that.
+/// If `text` starts with `-----END … PRIVATE KEY-----`, returns what follows.
 fn key_end(text: &[u8]) -> Option<&[u8]> {
     let rest = text.strip_prefix(b"-----END ")?;
     let (label, after) = rest.split_at_checked(rest.iter().position(|byte| *byte == b'-')?)?;

@@ -215,7 +215,8 @@ pub(crate) fn resolve<'e>(
             let devices = engine.realm.devices_of(&address.person);
             let mut devices = devices.filter(|device| device.label == *label);
             match (devices.next(), devices.next()) {
-                // In a directory, two devices of one person may share a label.
+                // In a realm that uses a key directory, two devices of one person may share a
+                // label.
                 (Some(_), Some(_)) => Err(Halt::refused(Code::AmbiguousAddress, ONE_LABEL)),
                 // This device knows all its own sessions, so an unlisted one does not exist.
                 (Some(device), _) if engine.is_me(&device.machine) => Err(unknown),

@@ -1,4 +1,4 @@
-//! Lists a session's mail in both directions, and each of its tasks once.
+//! Lists the mail that a session sent and received, with one entry for each of its tasks.
 //! Spec: §8.2 "conv.read", "Your agents"
 //!
 //! Reading the history changes no stage and sends no receipt.

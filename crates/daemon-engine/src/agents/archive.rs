@@ -236,7 +236,8 @@ const STEP: usize = 200;
 const LOOKS: usize = 2_000;
 /// The maximum bytes of text that one search scans. The last message may exceed the limit.
 const LOOK_BYTES: usize = 8 << 20;
-/// The size limit of a page: one IPC line minus its framing.
+/// The size limit of a page, in bytes: the limit of one IPC line, minus room for the rest of the
+/// response.
 const PAGE_BYTES: usize = LINE_BYTES - 1_048_576;
 /// Characters that an excerpt shows before the match.
 const BEFORE_CHARS: usize = 40;

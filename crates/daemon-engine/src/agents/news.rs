@@ -1,5 +1,5 @@
-//! Records and lists an agent's news, which it has not yet been shown: mail, ended tasks, failed
-//! sends and chat messages.
+//! Records and lists an agent's news: the mail, ended tasks, failed sends and chat messages that it
+//! has not yet been shown.
 //! Spec: §11 "After-tool delivery"
 //!
 //! [`offers`] delays receipts until the model has received an entry. [`waiters`] wakes an idle
@@ -74,7 +74,8 @@ pub(crate) fn undelivered(cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), Sto
     news::add(cx.tx, session, Kind::Undelivered, row.id)
 }
 
-/// Records a new chat message for the sessions that were given its channel, except its author.
+/// Records a new chat message as news for the sessions that have its channel, except the session
+/// that wrote it.
 pub(crate) fn line_filed(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -149,7 +150,8 @@ fn items(
     Ok(rows.iter().map(entry).collect())
 }
 
-/// Returns the guarded person in whose peer turn the entry's task runs.
+/// Returns the requester, if the entry is about a task that the session executes for a guarded
+/// person. Such a task runs in a separate turn for that person, a peer turn.
 fn peer_of(entry: &NewsEntry) -> Option<&PersonId> {
     match entry {
         NewsEntry::Task { task, consent: ConsentClass::Guarded, .. }
@@ -185,7 +187,8 @@ fn entry(
             let consent = class_of(engine, view, &task.peer_person, now)?;
             let worker = crate::store::workers::by_task(view, &task.id)?;
             let worker = worker.map(|row| workers::view(engine, view, row)).transpose()?;
-            // A hook shows less than this, and a page has up to 100 entries.
+            // Shorten the worker's output: a hook shows less than this many bytes anyway, and a
+            // page has up to 100 entries.
             let worker = worker.map(|worker| Box::new(workers::shortened(worker, 24_576)));
             Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent, worker }))
         }
@@ -193,7 +196,8 @@ fn entry(
             let Some(task) = tasks::get(view, &row.id, TaskRole::Executor)? else {
                 return Ok(None);
             };
-            // The request's class counts, because a trusted person may have passed it on.
+            // Use the trust class stored with the request, not the sender's own, because a trusted
+            // person may have forwarded the request.
             let request = inbox::by_id(view, &task.request_id)?;
             let consent = request.and_then(|request| ConsentClass::parse(&request.consent?));
             let consent = consent.unwrap_or(ConsentClass::Guarded);

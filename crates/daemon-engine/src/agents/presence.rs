@@ -32,7 +32,7 @@ pub(crate) struct Presence {
     changed: bool,
     last_sent: Option<Mono>,
     linked: bool,
-    /// Whether the host reports that the person has a visible window. False at startup.
+    /// Whether the supervising host reports that the person has a visible window. False at startup.
     attached: bool,
 }
 
@@ -85,8 +85,8 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     }
     engine.presence.changed = false;
     engine.presence.last_sent = Some(cx.mono());
-    // The wall clock is a lower limit for the number, so that peers do not ignore presence as stale
-    // after a database rollback.
+    // The sequence number is at least the wall clock time, so that peers do not ignore presence as
+    // stale after a database rollback.
     let seq = kv::number(cx.tx, kv::PRESENCE_SEQ)?.saturating_add(1).max(cx.wall().0);
     kv::set(cx.tx, kv::PRESENCE_SEQ, &seq.to_string())?;
     let mut rows = sessions::open(cx.tx)?;
@@ -123,7 +123,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
         anchor,
         payload: &payload,
     };
-    // A fitted presence always has a valid size; an invalid one is not sent.
+    // `fit` has trimmed the payload to a valid size. If sealing fails anyway, nothing is sent.
     if let Ok(envelope) = seal::presence(&request, &ready.keys.identity.signing) {
         engine.link.send(cx, text::presence(envelope.text.as_str()));
     }
@@ -166,8 +166,8 @@ pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> 
     }
 }
 
-/// Stores another device's presence. The latest wins; one whose label differs from the realm's is
-/// ignored.
+/// Stores another device's presence, unless it is not newer than the stored one or its device label
+/// differs from the realm's.
 ///
 /// The inner error is `too_large`.
 pub(crate) fn received(
@@ -183,8 +183,8 @@ pub(crate) fn received(
     };
     let device = &envelope.from.device;
     if engine.home.machine.as_ref() == Some(device) {
-        // This device's own presence arrives only from a copy of this home, or from before this
-        // home was restored.
+        // A presence from this very device either comes from a running copy of this home, or was
+        // sent before this home was restored.
         let last = kv::number(cx.tx, kv::PRESENCE_SEQ)?;
         if body.seq.0 > last && engine.was_up(envelope.ts) {
             engine.link.heard_twin(cx);

@@ -22,8 +22,8 @@ use crate::turn::ctx::Ctx;
 /// Advances a sent message to a stage, unless it has already reached that stage or its delivery has
 /// ended.
 ///
-/// A chat message's envelope is tracked with the chat message. Untracked envelopes (receipts,
-/// presence) are ignored.
+/// If the envelope carries a chat message, the stage is recorded on that chat message. Untracked
+/// envelopes (receipts, presence) are ignored.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,9 +1,9 @@
 //! Keeps the requester's and the executor's records of a task in sync.
 //! Spec: §6.1 to §6.3, §6.2
 //!
-//! Only the executor changes a task's state. Its device stores the change and the update envelopes
-//! in one turn. Envelopes may arrive twice or out of order, so each change has a rising timestamp,
-//! and older ones are ignored.
+//! Only the executor changes a task's state. Its device stores the change and the envelopes that
+//! announce it in one transaction. Envelopes may arrive twice or out of order, so each change has a
+//! later timestamp than the previous one, and outdated changes are ignored.
 
 mod artifacts;
 pub(crate) mod endings;

@@ -1,10 +1,10 @@
 //! Wakes an agent's client when mail arrives and no connection holds its session.
 //! Spec: §8.6, §12 "Wake bridge"
 //!
-//! This module decides which mail triggers a wake-up, which host to call, how many calls run at
-//! once, and when to retry. The call is an effect ([`Out::Wake`]), and its result is an input
-//! ([`In::Woken`](crate::In::Woken)). The state is in memory, so after a restart mail waits for the
-//! client's next read.
+//! This module decides which mail triggers a wake-up, which host (a configured command or an
+//! OpenCode service) to call, how many calls run at once, and when to retry. The call is an effect
+//! ([`Out::Wake`]), and its result is an input ([`In::Woken`](crate::In::Woken)). The state is in
+//! memory, so after a restart mail waits for the client's next read.
 //!
 //! A command in `config.json` takes precedence over the host that the session named.
 
@@ -36,7 +36,7 @@ pub use opencode::{REGISTRATION_BYTES, Registration, wake_body, wake_path};
 /// Pending wake-ups for clients that are not connected.
 #[derive(Debug, Default)]
 pub(crate) struct Wakes {
-    /// Items filed in turns that are not yet committed.
+    /// Inbox items that were stored in turns that are not yet committed.
     fresh: Vec<(SessionId, Ulid)>,
     lines: BTreeMap<SessionId, Line>,
     last_call: u64,
@@ -90,8 +90,8 @@ impl Line {
         self.call.as_ref().is_some_and(|made| made.id == call && made.is_under_way())
     }
 
-    /// Drops pending wake-ups, because a client connected or none can be called. A running call
-    /// ends by itself.
+    /// Drops pending wake-ups, because a client has connected or there is no host to call. A
+    /// running call finishes, but is not retried.
     fn drop_pending(&mut self) {
         self.ids.clear();
         match &mut self.call {
@@ -141,8 +141,8 @@ impl Line {
     }
 }
 
-/// Schedules a wake-up, after the commit, for an item that asks for one and has no connected
-/// client. Muted senders wake nobody.
+/// Schedules a wake-up for after the commit, if the item asks for one and its session has no
+/// connected client. Muted senders wake nobody.
 pub(crate) fn arrived(
     engine: &mut DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -238,7 +238,8 @@ pub(crate) fn settle(
     engine.wakes.lines.retain(|_, line| !line.is_over(now.mono));
 }
 
-/// Whether a wake hint has an effect on the session, as presence reports it.
+/// Whether a sender's request to wake the session would have an effect. Presence publishes this
+/// value.
 pub(crate) fn can_wake(config: &Config, row: &SessionRow) -> bool {
     let is_push = row.tier == Tier::Push;
     match row.kept_at {
@@ -256,7 +257,8 @@ fn has_command(config: &Config, row: &SessionRow) -> bool {
 /// Returns the command configured for the session, else the host that the session named.
 fn host_of(config: &Config, row: &SessionRow) -> Option<WakeHost> {
     if let Some(command) = config.wake_commands.get(&row.name) {
-        // Only a client in the session's folder gets its mail.
+        // Default to the session's folder, because only a client that starts there gets the
+        // session's mail.
         let folder = command.folder.clone().or_else(|| row.folder.clone());
         let command = WakeCommand { argv: command.argv.clone(), folder };
         return Some(WakeHost::Command { session: row.name.clone(), command });

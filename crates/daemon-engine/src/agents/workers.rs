@@ -1,8 +1,9 @@
 //! Tracks workers, and hands back each one's result exactly once.
 //! Spec: §11 "Workers"
 //!
-//! A worker is a process, a session and a task. Its keeper, a separate process, runs the command
-//! and reports. The daemon runs nothing; it only kills a command whose keeper is gone.
+//! A worker consists of a process, a session and a task. A separate process, the keeper, runs the
+//! worker's command and reports to the daemon. The daemon runs nothing itself; it only kills a
+//! command whose keeper is gone.
 
 pub(crate) mod waits;
 
@@ -50,7 +51,7 @@ pub(crate) struct Ending {
     pub(crate) output: String,
     /// Whether the start of the output is missing.
     pub(crate) cut: bool,
-    /// `None` for a lost keeper.
+    /// How the command ended. `None` if the keeper was lost.
     pub(crate) end: Option<End>,
     /// `None` if the keeper is lost or reports no observations.
     pub(crate) observed: Option<Observed>,
@@ -62,7 +63,7 @@ pub(crate) struct Workers {
     pub(crate) waits: Waits,
     /// `None` while no worker runs.
     next_check: Option<Mono>,
-    /// Keepers with an unknown process that were not connected at `absent_since`.
+    /// The workers whose keeper has no known process and was not connected at `absent_since`.
     absent: BTreeSet<SessionId>,
     absent_since: Mono,
 }
@@ -107,7 +108,8 @@ fn check_keepers(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), 
             absent.insert(row.session);
         }
     }
-    // Without a process table, a keeper counts as gone once it stays disconnected.
+    // If a keeper's process is unknown, it cannot be looked up, so the keeper counts as gone once
+    // it stays disconnected.
     let state = &mut engine.workers;
     state.absent.retain(|session| absent.contains(session));
     if now.since(state.absent_since) >= RECONNECT_MS {
@@ -156,7 +158,8 @@ pub(crate) fn hand_back(
 ) -> Result<(), StoreError> {
     let session = session_rows::get(cx.tx, row.session)?;
     let Some(session) = session.filter(|_| row.result.is_none()) else { return Ok(()) };
-    // A steer counts as handed over only if a hook confirmed that the model got it.
+    // A message that steers the worker counts as handed over only if a hook confirmed that the
+    // model got it.
     offers::retract(cx, session.id, Selection::default())?;
     let stderr = end.as_ref().filter(|end| end.exit != Some(0)).map(|end| end.stderr.as_str());
     if let Some(observed) = &observed {
@@ -184,7 +187,7 @@ pub(crate) fn hand_back(
     workers::update(cx.tx, &row)?;
     workers::set_observed(cx.tx, row.session, &observed)?;
     end_task(engine, cx, &row.task, &result, &observed)?;
-    // An agent with many workers is woken for each result.
+    // Reset the parent's wake budget, so that an agent with many workers is woken for each result.
     if let Some(parent) = session.tree.parent {
         engine.waiters.renew(parent, cx.mono());
     }

@@ -37,8 +37,8 @@ pub(crate) struct ToolCall {
 }
 
 impl ToolCall {
-    /// Creates a call with control characters escaped. Interpreting them, as is done for output,
-    /// would let a carriage return hide the start of a command.
+    /// Creates a call with control characters escaped. Interpreting them, as is done for a
+    /// command's output, would let a carriage return hide the start of the command line.
     pub(crate) fn new(tool: &str, detail: &str, digest: Option<Digest>) -> Self {
         Self { tool: tool.into(), detail: one_line(&secrets::redact(detail), 300).into(), digest }
     }

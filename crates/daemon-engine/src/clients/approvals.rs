@@ -46,7 +46,8 @@ pub(crate) struct Prompt {
     pub(crate) call: ToolCall,
     pub(crate) dialog: Dialog,
     pub(crate) is_workers: bool,
-    /// The waiting hook and its deadline. `None` if the prompt is only reported.
+    /// The waiting hook and its deadline. `None` if the prompt is only listed, and cannot be
+    /// answered through the daemon.
     pub(crate) waiter: Option<(Reply, Mono)>,
     pub(crate) notify_at: Option<Mono>,
 }
@@ -65,7 +66,8 @@ impl Prompt {
         format!("{} {}", self.call.tool.as_untrusted(), self.call.detail.as_untrusted())
     }
 
-    /// Answers the waiting hook. The prompt is then only reported.
+    /// Answers the waiting hook. After that, the prompt can be listed but not answered through the
+    /// daemon.
     fn release(&mut self, cx: &mut Ctx<'_, '_>, decision: &Decision) {
         if let Some((reply, _)) = self.waiter.take() {
             reply.result(cx, decision);
@@ -103,7 +105,8 @@ impl Approvals {
         Some(prompt.call.activity(ActivityState::Approval, prompt.view.since))
     }
 
-    /// Adds a prompt. One that has no waiter and no dialog has been refused already, and is only counted.
+    /// Adds a prompt. If no hook waits for it and the agent shows no dialog for it, it has already
+    /// been refused, and is only recorded in its worker's history.
     pub(crate) fn add(&mut self, prompt: Prompt) {
         if prompt.waiter.is_some() || prompt.dialog != Dialog::Never {
             self.open.push(prompt);
@@ -197,7 +200,7 @@ impl Approvals {
         gone.iter().map(|prompt| prompt.session).collect()
     }
 
-    /// Drops a call that was answered `internal`.
+    /// Drops the prompt of a call that was already answered with an `internal` error.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.take(|prompt| prompt.is_waited_for_by(|reply| reply.is_for(call)));
     }

@@ -1,11 +1,12 @@
-//! Loop protection: limits the agent messages in one chain without human input.
+//! Loop protection: limits how many messages agents may send in one message chain without human
+//! input.
 //! Spec: §8.3 "Loop guard"
 //!
-//! The loop guard counts per pair, and a ring of agents has many pairs. This module instead traces
-//! each message to a root through `replyTo`, task, delegation and context. All of an agent's
-//! messages, except replies to the sender, share one root until a person acts, so a ring through
-//! other devices is limited too. None of this is sent on the wire. See
-//! `docs/decisions/0012-a-causal-budget.md`.
+//! The loop guard counts messages per pair of agents, but a ring of agents has many pairs. This
+//! module instead traces each message back to the start of its chain, the root, through `replyTo`,
+//! task, delegation and context. All of an agent's messages, except replies to the sender, share
+//! one root until a person acts, so a ring through other devices is limited too. None of this is
+//! sent on the wire. See `docs/decisions/0012-a-causal-budget.md`.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
@@ -40,8 +41,8 @@ pub(crate) struct CausalLinks<'a> {
 pub(crate) struct CausalPosition {
     /// The chain's root. `None` if the message is itself the root.
     root: Option<Ulid>,
-    /// The sending session and its run, if this message sets the root for that session's
-    /// own-initiative messages.
+    /// The sending session and its state since a person last acted. Present only if this message
+    /// sets the root for the messages that the session sends on its own initiative.
     opens: Option<(SessionId, Run)>,
     /// Whether the sender is an agent rather than a person at a terminal.
     counts: bool,
@@ -169,7 +170,7 @@ pub(crate) fn inherit(
     causal_budget::set_run(cx.tx, worker, &Run { root, ..run })
 }
 
-/// Makes a session below a worker use the worker's budget.
+/// Makes a session that runs under a worker share that worker's causal budget.
 pub(crate) fn share(
     cx: &mut Ctx<'_, '_>,
     session: SessionId,
@@ -188,7 +189,8 @@ pub(crate) fn person_spoke(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Returns the newest trace that an outgoing message refers to.
+/// Returns the chain record of the earlier message that an outgoing message refers to: by task,
+/// else by reply, else by context.
 fn named(view: &View<'_>, ties: &CausalLinks<'_>) -> Result<Option<Trace>, StoreError> {
     if let Some(task) = ties.task
         && let Some(trace) = causal_budget::get(view, &task.request_id)?
@@ -214,8 +216,8 @@ fn forwards(view: &View<'_>, root: &Ulid, to: &Recipient) -> Result<bool, StoreE
     Ok(causal_budget::author(view, root)?.is_some_and(|author| !same(author)))
 }
 
-/// Finds the chain of an item by its references. Only contexts, and mail sent from here to its
-/// sender, count.
+/// Finds an inbox item's chain through the messages, tasks and context that it refers to. A reply
+/// counts only if it answers mail that was sent from here to the item's sender.
 fn behind(
     view: &View<'_>,
     item: &InboxRow,
@@ -249,7 +251,8 @@ fn behind(
     }
 }
 
-/// Returns the context id if a daemon generated it. A name like `main` covers many conversations.
+/// Returns the context id only if a daemon generated it. A chosen name like `main` is ignored,
+/// because it covers many conversations.
 fn daemon_named(context: &str) -> Option<&str> {
     Ulid::parse(context).ok().map(|_| context)
 }

@@ -49,7 +49,8 @@ impl Changes {
 
     /// Notifies every watcher if the turn wrote rows or `now` differs from the state they last saw.
     pub(crate) fn settle(&mut self, wrote: bool, now: Volatile, out: &mut Effects<Out>) {
-        // The first watcher reads after this turn, so it sees `now`.
+        // `seen` is `None` for the first watcher. That watcher reads the state after this turn, so
+        // it sees `now` without being notified.
         if wrote || self.seen.as_ref().is_some_and(|seen| *seen != now) {
             for conn in std::mem::take(&mut self.watchers) {
                 out.push(Out::IpcSend { conn, line: Event::Changed {}.line(), answers: false });

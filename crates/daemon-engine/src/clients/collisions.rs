@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{Change, Collision, Edit};
 
 use crate::store::sessions::SessionId;
 
-/// How long an agent may repeat a change after its warning.
+/// How long after a warning an agent may retry the same change without being warned again, in ms.
 const PASS_MS: u64 = 600_000;
 /// The maximum number of collisions queued for one agent, or listed in one refusal.
 pub(crate) const MOST_TOLD: usize = 16;
@@ -46,7 +46,7 @@ impl Warnings {
     /// Records that a session was warned about a change.
     pub(crate) fn given(&mut self, session: SessionId, change: &Change, edit: &Edit, now: Mono) {
         let warned = self.0.entry(session).or_default();
-        // Clearing costs at most one repeated warning per change.
+        // Clear the sets when they are full. At worst, each warning is then repeated once.
         if warned.passes.len() + warned.elsewhere.len() >= 2 * MOST_EDITS {
             warned.passes.clear();
             warned.elsewhere.clear();

@@ -1,8 +1,8 @@
 //! Tracks connected clients and the session keys that they hold, and sends their answers.
 //! Spec: §8.2
 //!
-//! The state is in memory: a key works on the connection that registered it. After a failed write a
-//! connection may hold a session that is not stored; that key is then invalid.
+//! The state is in memory, and a key works only on a connection that registered it. After a failed
+//! write a connection may hold a session that is not stored; that key is then invalid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,9 +27,9 @@ use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Tier};
 #[derive(Debug, Default)]
 pub(crate) struct Ipc {
     connections: BTreeMap<ConnId, Connection>,
-    /// The harness processes: parents of clients that hold an agent's session. An entry outlives
-    /// the client, as the agent's shell does. A dead process is no ancestor, so stale entries are
-    /// harmless.
+    /// The harness processes: the parents of clients that hold an agent's session. An entry
+    /// outlives its client, because the agent's shell does too. Stale entries are harmless, because
+    /// a dead process is never the ancestor of a client.
     hosts: BTreeSet<ProcessId>,
 }
 
@@ -57,7 +57,7 @@ type Lines = bool;
 #[derive(Clone, Copy, Debug)]
 struct Following {
     lines: Lines,
-    /// When the host's grant for this subscription expires.
+    /// When the supervising host's permission for this subscription expires.
     until: Option<Now>,
 }
 
@@ -71,8 +71,8 @@ struct Held {
     has_lapsed: bool,
 }
 
-/// The destination of a response. A waiting call keeps it. A response to a closed connection is
-/// dropped.
+/// The destination of a response. A call that is answered later keeps this value until then. A
+/// response to a closed connection is dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) conn: ConnId,
@@ -124,7 +124,8 @@ impl Ipc {
         self.connections.get(&conn).map(|connection| connection.lineage.clone()).unwrap_or_default()
     }
 
-    /// Records a process whose descendants are not the person.
+    /// Records a process that runs an agent, so that its descendants are not mistaken for the
+    /// person.
     pub(crate) fn add_host(&mut self, host: ProcessId) {
         self.hosts.insert(host);
         if self.hosts.len() > HOSTS
@@ -188,7 +189,8 @@ impl Ipc {
         })
     }
 
-    /// Whether the client is a command in an agent's shell. The agent's own server and hooks use the other socket.
+    /// Whether the client is a command in an agent's shell. Such commands use the admin socket,
+    /// while the agent's own server and hooks use the agent socket.
     pub(crate) fn is_agents_command(&self, conn: ConnId) -> bool {
         self.tier(conn) == Some(Tier::Admin) && self.is_in_agents_shell(conn)
     }
@@ -321,8 +323,8 @@ pub(crate) fn opened(
     cx.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
 }
 
-/// Removes a closed connection. A session that no other connection holds is kept for a day; see
-/// [`sessions::keep`].
+/// Removes a closed connection. A session that no other connection holds stays addressable for a
+/// day; see [`sessions::keep`].
 pub(crate) fn closed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -84,8 +84,9 @@ pub(crate) fn excluding(
     Ok((scope < needed).then_some(scope))
 }
 
-/// Checks that a session may start an exchange. Both local ends must allow it, unless an ancestor
-/// writes to its descendant. Replies are always allowed, and are not checked here.
+/// Checks that a session may start an exchange. The scope of each end on this device must allow it,
+/// unless an ancestor writes to its descendant. Replies are always allowed, and are not checked
+/// here.
 ///
 /// Errors: `forbidden`, naming the scope.
 pub(crate) fn check_send(

@@ -1,4 +1,5 @@
-//! Registers agent sessions, names them, and keeps or ends those without a connection.
+//! Registers and names agent sessions. A session whose client has disconnected is either ended or
+//! *kept*, which means that it stays addressable for a day.
 //! Spec: §8.2 "Sessions"
 //!
 //! A session's row stores the hash of its key, never the key. [`ipc`](crate::clients::ipc) tracks
@@ -52,7 +53,7 @@ pub(crate) struct Wish {
     pub(crate) channels: Option<Vec<ChannelName>>,
     /// Whether the session has hooks. If `None`, an open session keeps its setting.
     pub(crate) hooks: Option<bool>,
-    /// A new session's position in the worker tree, if its client runs below a worker.
+    /// A new session's position in the worker tree, if its client runs under a worker.
     pub(crate) tree: Tree,
 }
 
@@ -137,7 +138,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
             sessions::update(cx.tx, &row)?;
             cx.stir(id);
         }
-        // The lifetime is not part of presence.
+        // A change to the lifetime alone does not count, because presence does not include it.
         let changed = SessionRow { tenure: open.tenure.clone(), ..row.clone() } != *open;
         return Ok(Registered { row, taken_over: false, changed });
     }
@@ -182,8 +183,8 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
     Ok(Registered { row, taken_over: predecessor.is_some(), changed: true })
 }
 
-/// Gives a successor its predecessor's groups and title. The status and peek belong to one
-/// conversation, and end with it.
+/// Copies a session's groups and title to the session that takes it over. The status and the peek
+/// setting belong to one conversation, and end with it.
 fn inherit(cx: &mut Ctx<'_, '_>, from: SessionId, to: SessionId) -> Result<(), StoreError> {
     for group in groups::of(cx.tx, from)? {
         groups::add(cx.tx, &group, to)?;
@@ -298,8 +299,9 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
     }
 }
 
-/// Keeps a session for a day after its last connection closes. A terminal's, a worker's or a guest's
-/// session needs no connection and stays live. Returns whether the session became kept.
+/// Keeps a session addressable for a day after its last connection closes. A terminal's, a worker's
+/// or a guest's session needs no connection and stays live. Returns whether this call marked the
+/// session as kept.
 pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
     if row.is_cli()
         || row.tree.is_worker
@@ -324,14 +326,15 @@ pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, Store
     Ok(true)
 }
 
-/// Returns to the news any entries that a session's conversation may have missed, or saw only as a
-/// pointer.
+/// Puts entries back into the session's news if the agent's conversation may have missed them, or
+/// was only told that they exist.
 fn forget_conversation(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     offers::retract(cx, row.id, Selection::default())?;
     inbox::forget_pointers(cx.tx, row.id)
 }
 
-/// Unregisters a session: an agent's is kept, a terminal's or a guest's ends.
+/// Unregisters a session. An agent's session stays addressable; a terminal's or a guest's session
+/// ends.
 pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     if !row.is_cli() && !row.is_guest {
         return keep(cx, row).map(drop);
@@ -356,7 +359,8 @@ pub(crate) fn end(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreErr
     sessions::forget_bare(cx.tx, row.id)
 }
 
-/// Ends a session. Its name becomes free, its host is forgotten, and its unread mail has no owner.
+/// Ends a session. Its name becomes free, the host that could wake it is forgotten, and its unread
+/// mail has no owner.
 fn close(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     let ended = SessionRow { closed_at: Some(cx.wall()), host: None, ..row.clone() };
     sessions::update(cx.tx, &ended)
@@ -376,7 +380,8 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
     crate::store::edits::sweep(cx.tx)?;
     for row in sessions::open(cx.tx)? {
         match row.kept_at {
-            // The clock was ahead when the session became kept, so restart its day now.
+            // The session's disconnect time is in the future, so the clock was ahead then. Restart
+            // its one-day period now.
             Some(kept_at) if kept_at > now => {
                 sessions::update(cx.tx, &SessionRow { kept_at: Some(now), since: now, ..row })?;
             }

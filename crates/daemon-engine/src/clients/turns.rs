@@ -1,4 +1,5 @@
-//! Keeps the latest prompts and answers of the sessions that have peek on, in memory only.
+//! Keeps the latest prompts and answers of the sessions that let others read them (the peek
+//! setting), in memory only.
 //! Spec: §11 "Groups, notes and peek"
 
 use std::collections::{BTreeMap, VecDeque};

@@ -16,7 +16,7 @@ use super::{CONFIG_BYTES, broken_at};
 pub enum FileError {
     /// A syntax error at this line and column, both from 1.
     NotJson(usize, usize),
-    /// This key, as a dotted path, occurs twice. It comes from the person's own file.
+    /// This key, as a dotted path, occurs twice. The key's text comes from the person's own file.
     Duplicate(String),
     /// A violation of another rule, with its message.
     Rule(Failure),

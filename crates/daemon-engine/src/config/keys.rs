@@ -1,4 +1,5 @@
-//! Matches paths in `config.json` with the known keys, to name a fault or an unknown key.
+//! Matches paths in `config.json` against the known keys, so that errors can name the invalid or
+//! unknown key.
 //! Spec: §8.5
 
 use serde_json::{Map, Value};

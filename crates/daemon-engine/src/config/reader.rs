@@ -147,7 +147,8 @@ impl<'a> Reader<'a> {
         share
     }
 
-    /// Returns the keychain that the settings choose, on a system that `has_keychain` or not.
+    /// Returns the keychain that the settings choose. `has_keychain` tells whether this system
+    /// supports keychains.
     fn keychain(&self, has_keychain: bool) -> Result<Option<KeychainChoice>, Failure> {
         let file = self.get(key::IDENTITY_KEYCHAIN);
         let prompts = self.switch(key::IDENTITY_PROMPT);
@@ -178,7 +179,7 @@ impl<'a> Reader<'a> {
         number.or_else(|| self.refuse(setting.key)).unwrap_or_default()
     }
 
-    /// Reads a limit for which 0 means none.
+    /// Reads a limit. A value of 0 means no limit, and is returned as `None`.
     fn limit(&self, setting: Setting) -> Option<u64> {
         Some(self.number(setting)).filter(|limit| *limit > 0)
     }

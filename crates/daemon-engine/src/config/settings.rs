@@ -30,7 +30,7 @@ pub enum Values {
     Number {
         /// The words after "a number", such as " of days".
         unit: &'static str,
-        /// The least value besides a special 0.
+        /// The smallest valid value, apart from 0 if that has a special meaning.
         min: u64,
         /// The greatest value.
         max: u64,
@@ -44,7 +44,7 @@ pub enum Values {
 }
 
 impl Values {
-    /// Describes the values, to follow "expected".
+    /// Describes the valid values, as a phrase that follows "expected" in an error message.
     #[must_use]
     pub fn describe(self) -> String {
         match self {

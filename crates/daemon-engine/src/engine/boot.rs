@@ -9,7 +9,7 @@ use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
 use crate::realm::host::Host;
 
-/// The values with which the shell starts the engine.
+/// The values that the daemon's I/O layer passes to the engine at startup.
 pub struct Boot {
     /// The configuration.
     pub config: Config,

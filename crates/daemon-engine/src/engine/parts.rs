@@ -1,4 +1,5 @@
-//! The table of the engine's parts that keep work between inputs. A new part is one row, and must fill every column.
+//! The table of the engine's components that have pending work between inputs. A new component adds
+//! one row, and must fill in every field.
 //! Spec: §8.1
 
 use messaging_core::time::Mono;
@@ -20,9 +21,10 @@ pub(super) struct Part {
     pub(super) run_due: fn(&mut DaemonEngine, &mut Ctx<'_, '_>) -> Result<(), StoreError>,
     /// Returns when work is next due.
     pub(super) deadline: fn(&DaemonEngine) -> Option<Mono>,
-    /// Drops the work of a call whose own input failed, with its `Reply`.
+    /// Drops a call's pending work and its `Reply`, after the input that carried the call has
+    /// failed.
     pub(super) forget: fn(&mut DaemonEngine, &CallKey),
-    /// Drops state that a failed write may have kept out of the store.
+    /// Drops in-memory state that may be missing from the store because a write failed.
     pub(super) store_failed: fn(&mut DaemonEngine),
 }
 

@@ -83,7 +83,8 @@ pub(super) fn ask(
     Ok(if waits { Answer::Later } else { Answer::Now(Decision::None) })
 }
 
-/// Whether no prompt of a worker has gone unanswered since its last steer.
+/// Whether a worker's permission prompts may wait for an answer. After one times out they may not,
+/// until the worker is next steered.
 fn worker_may_wait(
     approvals: &approvals::Approvals,
     view: &View<'_>,

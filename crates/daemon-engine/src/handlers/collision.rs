@@ -51,8 +51,9 @@ pub(super) fn overlaps(
     Ok(found)
 }
 
-/// Deletes the edits that have ended, records the caller's warnings so that it may retry, and
-/// queues or returns each collision.
+/// Deletes the recorded edits that the caller reports as ended, and records that the caller was
+/// warned so that it may retry. Returns the collisions that refuse the change, and queues the
+/// others.
 pub(super) fn confirm(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -67,8 +67,8 @@ pub(super) fn list(
     Ok(Answer::Now(Contacts { entries, conversations, reach }))
 }
 
-/// Returns the leading entries that fit one IPC line, so that data published by others cannot make
-/// the response too long.
+/// Returns as many leading entries as fit in one IPC line, so that data published by others cannot
+/// make the response too long.
 fn fitting(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry> {
     let mut room = ENTRY_BYTES;
     entries
@@ -81,8 +81,8 @@ fn fitting(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry>
         .collect()
 }
 
-/// Adds the folder and branch of this device's sessions for the person, regardless of what is
-/// shared with others.
+/// Adds the folder and branch to the entries for this device's sessions. The person sees these even
+/// if they are not shared with others.
 fn add_folders(view: &View<'_>, entries: &mut [DirectoryEntry]) -> Result<(), StoreError> {
     for entry in entries.iter_mut().filter(|entry| entry.own.is_some()) {
         if let Some(row) = sessions::by_name(view, &entry.agent)?.filter(|row| row.folder.is_some())
@@ -130,9 +130,9 @@ fn entry(realm: &Realm, known: &Known<'_>, wakes: bool) -> DirectoryEntry {
     }
 }
 
-/// Returns what a person's card allows this person to send, or without a card the default for their
-/// relation. Their grants are not known here, so everyone outside their organisation counts as a
-/// stranger.
+/// Returns what `person` accepts from this device's person: what their contact card says or,
+/// without a card, the default for the relation between the two. The grants that `person` has made
+/// are not known here, so everyone outside their organisation counts as a stranger.
 pub(super) fn reach(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,

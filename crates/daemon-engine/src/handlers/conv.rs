@@ -144,8 +144,8 @@ pub(super) fn list(
     Ok(Answer::Now(Conversations { conversations }))
 }
 
-/// Reduces a conversation to the fields that the host itself may see. Spec: §8.11 "Host-scope
-/// grants"
+/// Reduces a conversation to the fields that the supervising host itself may see. Spec: §8.11
+/// "Host-scope grants"
 fn counts(view: ConversationView) -> ConversationView {
     ConversationView {
         conversation: view.conversation,

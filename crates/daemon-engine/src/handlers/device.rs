@@ -34,7 +34,8 @@ pub(super) fn status(
     Ok(Answer::Now(status::device(engine, cx.wall())))
 }
 
-/// Binds this device with a token from the account service, or has the service vouch for it again.
+/// Binds this device to an account with a token from the account service, or has the service vouch
+/// for the device again.
 pub(super) fn bind(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -91,7 +92,7 @@ pub(super) fn view(engine: &DaemonEngine, stay: &DeviceSpan) -> DeviceView {
     }
 }
 
-/// Refuses a manual device operation if a host runs this device.
+/// Refuses a manual device operation if a supervising host runs this device.
 fn refuse_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
         return Err(Halt::refused(Code::InvalidState, "only this device's host can bind it"));
@@ -99,7 +100,7 @@ fn refuse_host(engine: &DaemonEngine) -> CallResult<()> {
     Ok(())
 }
 
-/// Converts the kind of a device that runs without a host.
+/// Converts the device kind that a caller gives for a device without a supervising host.
 const fn kind(of: OwnKind) -> DeviceKind {
     match of {
         OwnKind::Laptop => DeviceKind::Laptop,

@@ -30,8 +30,8 @@ use crate::store::sessions::{self as rows, SessionRow};
 use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
 use crate::turn::input::{ConnId, Tier};
 
-/// Answers one request, now or later. The host's grant (step 5) is checked after the tier and
-/// before the parameters.
+/// Answers one request, now or later. The supervising host's grant (step 5) is checked after the
+/// socket's tier and before the parameters.
 ///
 /// Errors: a failed database read or write, which undoes all the call's changes.
 pub(crate) fn dispatch(
@@ -88,7 +88,7 @@ fn admit(
         return Err(Refusal::new(Code::Forbidden, AGENT_METHODS_ONLY));
     }
     let method = method.ok_or(Refusal::UnknownMethod)?;
-    // Under a host, the host's grant decides whether the person authorized the call.
+    // Under a supervising host, that host's grant decides whether the person authorized the call.
     let is_granted = engine.supervisor.is_some();
     if !method.is_open_to_agents_shell() && !is_granted && engine.ipc.is_agents_command(conn) {
         return Err(Reason::AgentsShell.refusal(Code::Forbidden));

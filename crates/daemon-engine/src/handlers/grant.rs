@@ -85,8 +85,8 @@ fn said(
     Ok((subject, levels))
 }
 
-/// Checks that the levels are valid for the subject. Repeats the grant's own rules, to give the
-/// caller a readable error.
+/// Checks that the levels are valid for the subject. This repeats the validation that a grant does
+/// itself, to give the caller a readable error.
 fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> CallResult<()> {
     match subject {
         Subject::Channel(_) if levels.chat.is_some() => Err(field(

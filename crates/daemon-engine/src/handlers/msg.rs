@@ -158,8 +158,9 @@ pub(super) fn send(
     Ok(Answer::Now(result))
 }
 
-/// Prepares a recipient on this device. Creates `me/cli` before its first use, and resets the wake
-/// budget for a message that the person typed, because only agents can form a loop.
+/// Prepares a recipient on this device. Creates `me/cli` before its first use. If the person typed
+/// the message, resets the recipient's limit on wakes, because that limit guards against loops and
+/// only agents can form one.
 fn prepare_own(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -232,8 +233,8 @@ fn check_scope(
         Some(Some(local)) if !local.is_cli() => {
             lineage::check_send(cx.tx, from, Counterpart::Local(&local))
         }
-        // The person's own terminal, or a session that has ended, for which delivery rejects the
-        // message.
+        // The recipient is the person's own terminal, or a session that has ended. In the second
+        // case, delivery rejects the message later.
         Some(_) => Ok(()),
         None if from.tree.scope.is_none() => Ok(()),
         None => lineage::check_send(cx.tx, from, addresses::remote(engine, cx.tx, to)?),
@@ -334,8 +335,8 @@ fn resolve_recipient(
             None => addresses::resolve(engine, cx.tx, address)?,
         };
         let known = found.known.as_ref();
-        // The recipient's device would refuse the task too, but only after the sender was told that
-        // it was sent.
+        // Refuse now. The recipient's device would refuse the task too, but by then the sender
+        // would have been told that it was sent.
         if matches!(about, About::NewTask { .. }) && known.is_some_and(Known::is_terminal) {
             return Err(Halt::because(Code::Refused, Reason::NoTasks));
         }

@@ -68,7 +68,7 @@ pub(super) fn ack(
     Ok(Answer::Now(NewsMark { mark: rows::mark(cx.tx)? }))
 }
 
-/// Confirms or retracts offers.
+/// Confirms that offered news entries reached the model, or puts them back into the news.
 pub(super) fn settle(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -20,7 +20,8 @@ pub(super) fn subscribe(
     call: &Call,
     params: Subscribe,
 ) -> Handled<NoticeSubscribed> {
-    // An unknown id has been deleted, so every stored notification may be new.
+    // An unknown id belongs to a deleted notification, so every stored one may be new to the
+    // caller.
     let after = match &params.after {
         Some(id) => rows::seq_of(cx.tx, id.as_str())?.unwrap_or(0),
         None => 0,

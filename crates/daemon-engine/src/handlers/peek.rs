@@ -53,7 +53,7 @@ fn changed(
     }
 }
 
-/// Records one of the caller's turns, if its peek is on.
+/// Records one of the caller's turns, if the caller lets others read them (the peek setting).
 pub(super) fn turn(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

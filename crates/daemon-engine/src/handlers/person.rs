@@ -55,7 +55,7 @@ pub(super) fn send(
     Ok(Answer::Now(result))
 }
 
-/// Records whether the person has a visible window. Has no effect without a host.
+/// Records whether the person has a visible window. Has no effect without a supervising host.
 pub(super) fn attached(
     engine: &mut DaemonEngine,
     _: &mut Ctx<'_, '_>,

@@ -21,8 +21,8 @@ use crate::store::{reminders, workers};
 use crate::turn::ctx::Ctx;
 use crate::turn::ctx::split_refusal;
 
-/// Lists the items that are due a reminder, and reports those whose reminders are used up to their
-/// senders.
+/// Lists the items that are due a reminder. If an item's reminders are used up, tells its sender
+/// that the agent did not answer.
 pub(super) fn end_turn(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -41,8 +41,8 @@ pub(super) fn end_turn(
         let is_required =
             item.require_reply == Some(true) && item.consent != Some(ConsentClass::Guarded);
         let is_due = count < if is_required { REQUIRED_REMINDERS } else { 1 };
-        // Check the consent class rather than the person, because a guest also has this device's
-        // person.
+        // Check the consent class rather than the sender's person, because a guest's mail also
+        // counts as coming from this device's person.
         let text = params.text.as_deref().filter(|_| item.consent == Some(ConsentClass::Own));
         let said = joined(&before, &output::clean(text.unwrap_or_default()));
         ended.remind.extend(is_due.then_some(item));
@@ -98,7 +98,8 @@ fn parts(notice: &str, said: &str) -> Value {
     }
 }
 
-/// Joins the texts before and after a reminder. A harness may repeat the first in the second.
+/// Joins the model's texts from before and after a reminder. A harness may repeat the first text in
+/// the second, so repetition is removed.
 fn joined(before: &str, after: &str) -> String {
     let after = after.trim();
     let after = after.strip_prefix(before).unwrap_or(after).trim();

@@ -62,7 +62,8 @@ pub(super) fn allow(
     }
     let mut entries = Vec::new();
     for other in &others {
-        // Also for a removal, which would otherwise reveal the agent and could not be undone.
+        // Check this for a removal too. Otherwise the removal would reveal that the other agent
+        // exists, and the caller could not undo it.
         if split_refusal(lineage::check_send(cx.tx, caller, Counterpart::Local(other)))?.is_err() {
             return Err(unknown(&other.name).into());
         }
@@ -102,7 +103,8 @@ fn add(tx: &mut Tx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallResult<
     Ok(new.into_iter().try_for_each(|(id, other)| allowed::add(tx, id, other))?)
 }
 
-/// Removes entries, and those that their sessions may have passed on to descendants.
+/// Removes allow-list entries, including the copies that their sessions may have passed on to
+/// descendants.
 fn remove(tx: &mut Tx<'_>, entries: &[(&SessionRow, &SessionRow)]) -> Result<(), StoreError> {
     for row in sessions::open(tx)? {
         let ancestors = lineage::ancestors(tx, row.id)?;
@@ -129,7 +131,8 @@ pub(super) fn set(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Sets a session's scope, and narrows its descendants to it. Unless the scope grows, their allow lists are emptied.
+/// Sets a session's scope, and narrows any descendant's wider scope to match. Unless the scope is
+/// being widened, the allow lists of all these sessions are emptied.
 pub(super) fn change(tx: &mut Tx<'_>, id: SessionId, scope: WorkerScope) -> CallResult<()> {
     let tree = sessions::get(tx, id)?.ok_or(StoreError::Other)?.tree;
     if let Some(parent) = tree.parent.map(|parent| sessions::get(tx, parent)).transpose()?.flatten()

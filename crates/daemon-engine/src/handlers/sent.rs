@@ -37,8 +37,8 @@ pub(super) fn list(
     Ok(Answer::Now(SentPage { items, more }))
 }
 
-/// `outbox.status`: returns whether the relay has acknowledged a mail or chat message, and whether
-/// the relay deferred it.
+/// `outbox.status`: returns whether a mail or chat message still awaits the relay's
+/// acknowledgement, and whether the relay deferred it.
 pub(super) fn outbox_status(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

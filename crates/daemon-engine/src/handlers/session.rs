@@ -63,7 +63,7 @@ pub(super) fn register(
     let state = params.state.filter(|_| hooks == Some(true));
     let mut wish = wish(params)?;
     wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
-    // A client below a worker cannot choose another parent.
+    // A client that runs under a worker cannot choose another parent.
     if let Some(parent) = parent.filter(|_| wish.tree.parent.is_none()) {
         let parent =
             rows::by_key(cx.tx, &parent)?.ok_or_else(|| field("parent", "the key of a session"))?;
@@ -78,7 +78,8 @@ pub(super) fn register(
     let registered = sessions::register(cx, wish)?;
     let row = registered.row;
     engine.ipc.hold(call.conn(), key.clone(), &row);
-    // The id becomes an argument of the harness, so it must not look like an option.
+    // The conversation id is later passed to the harness as a command-line argument, so it must not
+    // look like an option.
     if let Some(id) = conversation.filter(|id| !id.as_str().starts_with('-'))
         && let Some(mut worker) =
             workers::get(cx.tx, row.id)?.filter(|it| it.conversation.is_none())
@@ -161,8 +162,8 @@ fn below_worker(view: &View<'_>, ancestors: &[ProcessId]) -> Result<Tree, StoreE
     }))
 }
 
-/// Updates a session's published state. This counts as human input and starts a new causal budget,
-/// unless the session is a worker or runs below one.
+/// Updates a session's published state. This counts as human input and resets the session's loop
+/// protection (its causal budget), unless the session is a worker or runs under one.
 pub(super) fn update(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -195,8 +196,8 @@ pub(super) fn update(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Unregisters a session, and removes its key from every connection. An agent's session is kept,
-/// and a terminal's ends.
+/// Unregisters a session, and removes its key from every connection. An agent's session stays
+/// addressable, and a terminal's ends.
 pub(super) fn unregister(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -212,7 +213,7 @@ pub(super) fn unregister(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Checks the constraints on a host that its type does not enforce.
+/// Checks the constraints on a session's `host` parameter that its type does not enforce.
 fn check_host(host: &Host) -> CallResult<()> {
     if host.pid <= 1 {
         return Err(field("host.pid", "a process id above 1"));

@@ -10,7 +10,7 @@ use crate::engine::DaemonEngine;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
 
-/// Asks the shell to start, restart or stop the hub, and responds without waiting.
+/// Asks the daemon's I/O layer to start, restart or stop the tau hub, and responds without waiting.
 pub(super) fn reload(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

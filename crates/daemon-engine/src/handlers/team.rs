@@ -85,8 +85,8 @@ pub(super) fn set_pinned_relay(
     Ok(Answer::Later)
 }
 
-/// Asks the shell to start, restart or stop the relay that this device hosts, and responds without
-/// waiting.
+/// Asks the daemon's I/O layer to start, restart or stop the relay that this device hosts, and
+/// responds without waiting.
 pub(super) fn reload_host(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -196,7 +196,8 @@ pub(super) fn list(
             })
             .collect(),
     };
-    // Answered here, because the method's released result type cannot hold a personal team.
+    // Send the response directly, because the method's published result type cannot represent a
+    // personal team.
     call.reply.result(cx, &team);
     Ok(Answer::Later)
 }
@@ -268,7 +269,8 @@ pub(super) fn member(realm: &Realm, machine: &MachineId) -> CallResult<RosterMem
     found.ok_or_else(|| Halt::refused(Code::NotFound, "no such device is in the team"))
 }
 
-/// Checks that this device can change the roster: it is an admin, and a relay orders the entries.
+/// Checks that this device can change the roster: it must be an admin, and the team must have a
+/// relay to order the entries.
 pub(super) fn admin(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_personal() {
         Err(Halt::because(Code::InvalidState, Reason::NoRelay))

@@ -18,7 +18,8 @@ use crate::realm::home::MemberStatus;
 use crate::store::tasks;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// Stores a wake ticket at the relay, with the requests whose answers may wake the host.
+/// Stores a wake ticket at the relay, together with the task requests whose answers may wake the
+/// supervising host.
 pub(super) fn arm(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -43,7 +43,8 @@ pub(super) enum Reach {
 }
 
 impl Reach {
-    /// Returns the caller's reach. Only a terminal on the admin socket is the person.
+    /// Returns the sessions that the caller may see and control. Only a terminal on the admin
+    /// socket counts as the person.
     ///
     /// Errors: `forbidden` under a supervising host.
     pub(super) fn of(engine: &DaemonEngine, call: &Call) -> CallResult<Self> {
@@ -106,7 +107,7 @@ fn of_keeper(view: &View<'_>, key: &SessionKey) -> CallResult<WorkerRow> {
     rows::by_keeper(view, &sessions::key_hash(key)?)?.ok_or_else(|| not_found("unknown keeper"))
 }
 
-/// Records the calling process as the command, and makes the task WORKING.
+/// Records the calling process as the worker's command, and moves the worker's task to WORKING.
 pub(super) fn start(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -149,7 +150,7 @@ pub(super) fn watch(
     Ok(Answer::Later)
 }
 
-/// Stores the output so far, or hands back the result.
+/// Stores a worker's output so far or, if the worker has ended, hands back its result.
 pub(super) fn report(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -167,7 +168,7 @@ pub(super) fn report(
     Ok(Answer::Now(Done::OK))
 }
 
-/// Hands back the result, with the observed facts.
+/// Hands back a worker's result, together with the facts that its keeper observed.
 pub(super) fn finish(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -261,7 +262,7 @@ pub(super) fn stop(
     Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))
 }
 
-/// Changes a worker's scope, and narrows its descendants to it.
+/// Changes a worker's scope, and narrows any descendant's wider scope to match.
 pub(super) fn set_scope(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -277,7 +278,8 @@ pub(super) fn set_scope(
     Ok(Answer::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
 }
 
-/// Answers when a stop hook has something to show from the session's workers, or need not wait.
+/// Responds once the session's workers have news for its stop hook to show, or once there is no
+/// reason to wait.
 pub(super) fn await_news(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -45,12 +45,13 @@ pub(super) fn file(
 ) -> Result<Filed, StoreError> {
     let filed = file_kind(engine, cx, verified, opened)?;
     let is_receipt = matches!(&opened.payload, Payload::Receipt(_));
-    // Automatic replies of a device do not count as an answer; a written message does.
+    // A receipt is automatic, so it does not count as an answer from the sender's person. Any other
+    // payload does.
     if is_receipt || engine.realm.directory().is_none() {
         return Ok(filed);
     }
     let person = &verified.envelope().from.person;
-    // The relay counts it as an answer even when it is refused here.
+    // The relay counts this envelope as an answer even if it is refused here.
     crate::transport::outbox::answered(&mut engine.outbox, cx, person)?;
     if filed.is_ok() {
         contacts::wrote(cx.tx, person, cx.now.wall)?;
@@ -180,7 +181,8 @@ impl Arrived<'_> {
 pub(super) enum Verdict {
     /// Deliver it to the inbox.
     In(Admitted),
-    /// Hold it for the person's approval, or for the judge if it passed consent with a `class`.
+    /// Hold it. With a `class`, it has passed consent and waits for the judge. Without one, it
+    /// waits for the person's approval.
     Hold { sender: Device, session: SessionRow, class: Option<ConsentClass> },
     /// Refuse it.
     Refuse(Code),
@@ -243,7 +245,7 @@ pub(super) fn admit(
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
         return Ok(Verdict::Refuse(engine.realm.stranger()));
     };
-    // Checked before any answer can reveal which sessions exist.
+    // Check consent first, so that no rejection can reveal which sessions exist.
     let chain = chain_persons(letter.payload);
     let what = if tie == Tie::FollowUp || replies(cx, letter)? {
         consent::Arrived::Answer { chain: &chain }
@@ -347,7 +349,8 @@ pub(super) fn enter(
         (None, _) => (0, 0),
         // A guest never reads its mail, so its inbox would fill up.
         _ if session.is_guest => (0, 0),
-        // All of a person's agents together would use up one device's quota within minutes.
+        // Count local mail per sending session. Counted per device, all of a person's agents
+        // together would use up the quota within minutes.
         (_, true) => inbox::unread_from(cx.tx, session.id, &sender.machine, letter.from)?,
         (_, false) => inbox::held_from(cx.tx, &sender.machine)?,
     };
@@ -399,7 +402,8 @@ pub(super) fn keep(
     let is_person = is_terminal(engine, cx, &sender, letter.from)?;
     let message = &payload.message;
     let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
-    // From this device's own rows only: nothing that a sender writes can claim a relation.
+    // Derive the sender's relation to the recipient only from this device's own rows, so that
+    // nothing a sender writes can claim one.
     let local = engine
         .is_me(&sender.machine)
         .then(|| sessions::by_name(cx.tx, letter.from))
@@ -451,8 +455,8 @@ pub(super) fn keep(
         task_ended: None,
     };
     if is_from_guest {
-        // A stored hint would start a peer turn, which can access everything of the sender's
-        // person. For a guest, that is this device's own person.
+        // Do not store the wake hint. It would start a peer turn, which can access everything that
+        // belongs to the sender's person, and for a guest that is this device's own person.
         inbox::insert(cx.tx, &InboxRow { wake_hint: false, ..row.clone() }, &text)?;
     } else {
         inbox::insert(cx.tx, &row, &text)?;

@@ -57,7 +57,8 @@ pub(super) fn take(
             if line.notice && line.person == *from && line.room == RoomKey::Channel(conv.id) {
                 return delivered(engine, cx, envelope);
             }
-            // Another chat message with this id must not block the change.
+            // A different chat message already has this id. Use a new id, so that it cannot block
+            // the channel change.
             cx.ulid()
         }
         _ => id,
@@ -117,8 +118,8 @@ fn line_of(
     }
 }
 
-/// Own chat messages are outgoing on every device; an agent's message to its own person is
-/// incoming.
+/// Returns a chat message's direction. The person's own messages are outgoing on all their devices,
+/// but an agent's message to its own person is incoming.
 fn direction(own: &PersonId, from: &PersonId, room: &RoomKey, agent: bool) -> Direction {
     let to_oneself = matches!(room, RoomKey::Dm(person) if person == own);
     if from != own || (to_oneself && agent) { Direction::In } else { Direction::Out }

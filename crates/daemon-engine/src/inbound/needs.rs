@@ -36,8 +36,8 @@ impl Needs {
 
 /// Returns the lookup that an envelope needs, given the verifier's result.
 ///
-/// A bad signature causes no lookup, so that a relay cannot choose whom this device asks about. An
-/// unknown device's signature cannot be checked before the lookup.
+/// A bad signature causes no lookup, so that a relay cannot choose whom this device asks about. The
+/// exception is an unknown device, whose signature cannot be checked before the lookup.
 pub(super) fn of(
     checked: &Checked,
     view: &dyn RealmView,

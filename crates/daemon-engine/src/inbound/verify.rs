@@ -135,7 +135,8 @@ pub(super) fn judge(
             None => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
             // The relay will redeliver the envelope, and the directory may answer then.
             Some(Err(_)) => return Ok(Outcome::Unacked),
-            // The directory answered but does not reach this tree head, so its history is unknown.
+            // The directory answered, but its log does not reach the envelope's tree head, so that
+            // head's history is unknown.
             Some(Ok(()))
                 if matches!(need, Need::Anchor(..))
                     && matches!(relation, Relation::Ahead | Relation::Unsettled) =>
@@ -277,8 +278,9 @@ fn catch_up(
     Some((checked.envelope().from.device, head))
 }
 
-/// Detects a duplicate instance: an envelope with this device's signature that this home never
-/// sent. Local mail never leaves the device.
+/// Detects a second running copy of this device, from a relayed envelope that has this device's
+/// signature but that this home never sent. Local mail cannot be the cause, because it never leaves
+/// the device.
 fn note_twin(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

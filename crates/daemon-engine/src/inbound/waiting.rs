@@ -89,8 +89,8 @@ impl WaitingRoom {
         list
     }
 
-    /// Queues a delivery behind its sender's others that wait for the same budget. Returns it if
-    /// there are none.
+    /// Queues a delivery behind earlier ones from the same sender that wait for the same budget.
+    /// Returns the delivery if there are none.
     pub(super) fn queue_behind_budget(&mut self, waiting: Waiting) -> Option<Waiting> {
         match waiting.budget() {
             Some(key) if self.budgets.contains_key(&key) => {
@@ -148,7 +148,7 @@ impl WaitingRoom {
             return None;
         }
         // Use the parsed size, not the text length: one megabyte of JSON from a relay can take a
-        // hundred in memory.
+        // hundred megabytes in memory.
         waiting.weight = json::weight(&waiting.env);
         let bytes = self.bytes.saturating_add(waiting.weight);
         if bytes > MOST_BYTES {

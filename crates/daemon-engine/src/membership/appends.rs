@@ -1,5 +1,5 @@
-//! Appends this device's roster entries: signs one on the head, sends it, and retries if the head
-//! has moved.
+//! Appends this device's roster entries: signs each entry on top of the current roster head, sends
+//! it, and retries if the head has moved.
 //! Spec: §4 "Sequencing and forks", §7 "`roster.append` after auth", §8.2
 //!
 //! One entry is in flight at a time. Its outcome goes to [`flows`].
@@ -164,7 +164,8 @@ pub(crate) fn accepted(
         _ => None,
     };
     let Some((hash, entry)) = sent else {
-        // No caller waits, and the relay broadcasts an entry only to the other members.
+        // This confirms an entry that is no longer in flight. Fetch that entry, because the relay
+        // broadcasts it only to the other members.
         link::sync_to(engine, cx, ok.head.seq);
         return Ok(());
     };
@@ -193,7 +194,8 @@ pub(crate) fn refused(
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Some(append) = engine.appends.queue.front_mut() else { return Ok(()) };
-    // A write that the relay reports as failed may have succeeded. The roster decides.
+    // A write that the relay reports as failed may still have succeeded. Syncing the roster shows
+    // whether it did.
     let may_stand = nack.code == Code::Internal;
     if (nack.code == Code::RosterConflict || may_stand) && append.conflicts < RETRIES {
         append.conflicts += 1;
@@ -224,8 +226,9 @@ pub(crate) fn applied(
     }
 }
 
-/// Retries an unsettled entry once the roster has caught up with the welcome. If it had arrived on
-/// the last connection, it would be in the roster by now.
+/// Retries an entry whose outcome is unknown, once the roster has caught up with the head in the
+/// relay's welcome. If the entry had arrived on the last connection, it would be in the roster by
+/// now.
 pub(crate) fn linked(appends: &mut Appends) {
     retry(appends);
 }

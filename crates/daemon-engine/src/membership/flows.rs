@@ -1,4 +1,4 @@
-//! Runs calls of several steps, each as an explicit state.
+//! Runs the calls that take several steps, each as an explicit state machine.
 //! Spec: §4, §8.2, §8.1, §3
 //!
 //! [`guest`] creates, joins or claims a team, and settles interrupted attempts. [`pairing`] manages
@@ -67,7 +67,7 @@ impl Default for Flows {
 }
 
 impl Flows {
-    /// Drops the work of a call whose own input failed.
+    /// Drops a call's pending work, after the input that carried the call has failed.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.errands.forget(call);
         self.keeping.take_if(|keeping| keeping.is_for(call));
@@ -145,8 +145,9 @@ pub(crate) fn saved(
     guest::saved(engine, cx, token, ok)
 }
 
-/// Resets the flows after a failed write, because their state may not be in the database. A guest
-/// restarts from the stored state, and errands whose entries are no longer queued are dropped.
+/// Resets the flows after a failed write, because their state may not be in the database. A create
+/// or join restarts from its stored state, and follow-up work for roster entries that are no longer
+/// queued is dropped.
 pub(crate) fn store_failed(engine: &mut DaemonEngine) {
     engine.flows.guest = None;
     engine.flows.creation = None;

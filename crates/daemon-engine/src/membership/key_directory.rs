@@ -77,7 +77,7 @@ impl KeyDirectory {
         self.unlinked = true;
     }
 
-    /// Forgets a call whose own input failed.
+    /// Forgets a call after the input that carried it has failed.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.acts.forget(call);
         self.joining.forget(call);
@@ -223,8 +223,8 @@ fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, event: Event) -> Result
     }
 }
 
-/// Handles this device's binding. It re-signs its predecessor's grants, because the predecessor is
-/// removed next.
+/// Handles the binding of this device to an account. If it replaces an older device, it re-signs
+/// that device's grants now, because that device is removed next.
 fn bound(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     match standing {
@@ -253,11 +253,12 @@ fn changed(
         on_device_removed(engine, cx, device)?;
     }
     if !old.is_empty() {
-        // A removed device may be this device's predecessor, for whose removal mail was waiting.
+        // The removed device may be this device's predecessor, and queued mail may have been
+        // waiting for that removal.
         outbox::looked_up(&mut engine.outbox, cx)?;
     }
     chats::name(engine, cx, &person.into())?;
-    // An erased person may have had no devices left.
+    // Do this even if no device was removed, because an erased person may already have had none.
     chats::drop_gone(&engine.realm, cx, &person.into())?;
     for machine in &new {
         on_device_added(engine, cx, machine)?;
@@ -284,7 +285,8 @@ fn read(
 
 /// Describes a device that asks to be linked.
 ///
-/// Errors: those of approving it, except for the digits.
+/// Errors: the same as for approving the device, except that the verification digits are not
+/// checked.
 pub(crate) fn newcomer(realm: &Realm, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
     let client = realm.directory().map(|directory| &directory.client);
     let client = client.ok_or(Refusal::code(Code::InvalidState))?;

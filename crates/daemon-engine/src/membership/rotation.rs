@@ -107,7 +107,7 @@ impl Rotation {
         Some(self.look_at)
     }
 
-    /// Forgets a call whose own input failed.
+    /// Forgets a call after the input that carried it has failed.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.waiting.retain(|(reply, _)| !reply.is_for(call));
     }
@@ -130,8 +130,8 @@ pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 
 /// Rotates the key now, and answers once the new key is current.
 ///
-/// Errors: `invalid_state` with an alarm or when no more old keys can be kept, `no_identity`,
-/// `not_member`, `relay_unavailable` while offline.
+/// Errors: `invalid_state` while an alarm is active or when no more old keys can be kept;
+/// `no_identity`; `not_member`; `relay_unavailable` while offline.
 pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallResult<()> {
     refuse_alarmed(engine)?;
     let keys = engine.ready()?.keys;

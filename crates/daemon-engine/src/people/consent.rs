@@ -60,10 +60,11 @@ impl Consent {
     }
 }
 
-/// Decides whether to deliver, hold or refuse something from `from`, by the current grants.
+/// Decides whether to deliver, hold or refuse something from `from`, according to the current
+/// grants.
 ///
-/// The caller classifies the input. Cost: two reads, plus one for each channel with a grant; none
-/// for this device's own person.
+/// The caller says in `what` which kind of message arrived. Cost: two reads, plus one for each
+/// channel with a grant; none for this device's own person.
 pub(crate) fn judge(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -71,7 +72,8 @@ pub(crate) fn judge(
     what: &Arrived<'_>,
     now: Ms,
 ) -> Result<Decision, StoreError> {
-    // Only a member verifies envelopes. Without a person, the defaults apply.
+    // Only a member verifies envelopes, so this device normally has a person. If it has none, the
+    // default policy applies.
     let own = engine.own().map(|(_, person)| person);
     let (relation, policy) = match &own {
         Some(own) => policy(&engine.realm, view, own, from, now)?,

@@ -2,7 +2,7 @@
 //! Spec: §8.2 "Notices"
 //!
 //! A notification's id derives from its source, so a repeated event notifies once. Message text is
-//! not copied; it is read from the conversation, cleaned and cut.
+//! not copied; it is read from the conversation when needed, then sanitized and truncated.
 
 mod alarms;
 mod devices;

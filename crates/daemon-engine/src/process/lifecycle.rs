@@ -140,7 +140,8 @@ pub(crate) fn stop(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
         snapshot::release(engine, cx);
         if engine.realm.directory().is_some() {
             key_directory::login::cancel(engine, cx)?;
-            // A directory does not announce a disconnect, so the device does.
+            // In a directory realm, peers are not told when a device disconnects, so send a last
+            // presence that marks every session as disconnected.
             sessions::keep_all(cx)?;
             presence::say(engine, cx)?;
         }

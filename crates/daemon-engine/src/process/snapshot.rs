@@ -1,8 +1,8 @@
 //! Manages a snapshot of the home, taken for a backup while the daemon runs.
 //! Spec: §8.2 "Backups"
 //!
-//! The shell copies on its own thread, so no turn waits. It also deletes a leftover snapshot at the
-//! next start.
+//! The daemon's I/O layer copies the files on its own thread, so the engine never waits. It also
+//! deletes a leftover snapshot at the next start.
 
 use messaging_core::code::Code;
 use messaging_core::time::{Mono, Ms};

@@ -33,7 +33,7 @@ pub(crate) struct HealthCache {
     inbox: bool,
     /// The database's change count when the two flags above were read.
     read_at: Option<u64>,
-    /// Whether this device could not be checked at the key directory for two hours.
+    /// Whether this device's status could not be checked with the key directory for two hours.
     unchecked: bool,
 }
 

@@ -20,8 +20,8 @@ use crate::turn::ctx::Ctx;
 pub(crate) struct Timers {
     minute: Mono,
     retention: Mono,
-    /// When to run the next step of work that spans turns: deleting expired seen marks and the
-    /// messages of channels that were left.
+    /// When to run the next step of the work that is spread over several turns: deleting expired
+    /// replay records, and the messages of channels that were left.
     leavings: Option<Mono>,
     /// Whether a sweep was skipped because the clock could not be trusted.
     postponed: bool,
@@ -105,7 +105,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
             engine.timers.retention = now.plus(SLICE_MS);
         }
         if swept.rows > 0 {
-            // The last slice is followed by a checkpoint.
+            // Checkpoint only after the sweep's last batch.
             engine.timers.swept |= !swept.more;
             cx.log(LogEvent::SweepDone { rows: swept.rows as u64 });
         }
@@ -145,7 +145,7 @@ fn watch_log(timers: &mut Timers, cx: &mut Ctx<'_, '_>) {
 const MINUTE_MS: u64 = 60_000;
 /// The delay between two steps of work that spans turns, in ms.
 const STEP_MS: u64 = 1_000;
-/// The delay between two slices of a sweep, in ms.
+/// The delay between two batches of a retention sweep, in ms.
 const SLICE_MS: u64 = 50;
 /// A size that the write-ahead log exceeds only while a reader blocks checkpoints: 64 MiB.
 const LARGE_LOG: u64 = 64 << 20;

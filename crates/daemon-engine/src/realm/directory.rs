@@ -254,8 +254,9 @@ pub(crate) enum Need {
     Anchor(u64, Hash),
 }
 
-/// Records an exchange with a person. With very many persons, the client watches and caches the
-/// most recent ones, from its next step on.
+/// Records an exchange with a person. If very many persons are known, the directory client watches
+/// and caches only those with the most recent exchanges. This takes effect at the client's next
+/// step.
 pub(crate) fn note_contact(realm: &mut Realm, cx: &Ctx<'_, '_>, person: &PersonId) {
     if let Some(directory) = realm.directory_mut()
         && let Ok(person) = HostedPerson::parse(person.as_str())

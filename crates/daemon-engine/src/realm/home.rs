@@ -62,7 +62,8 @@ impl DaemonEngine {
         }
     }
 
-    /// Returns this device for signing, where only the code of a refusal matters.
+    /// Returns this device and its keys for signing. Use this where only an error's code matters,
+    /// not its message.
     pub(crate) fn signer(&self) -> Result<Ready<'_>, Failure> {
         self.ready().map_err(|refusal| Failure::new(refusal.as_code(), "identity"))
     }
@@ -127,7 +128,8 @@ impl DaemonEngine {
         self.config.deployment.is_some()
     }
 
-    /// Returns the label and kind for a binding: the host's if there is one, else the caller's.
+    /// Returns the label and kind with which to bind this device: those from the supervising host
+    /// if there is one, else the caller's.
     /// Spec: §8.11 `--label`
     pub(crate) fn named(
         &self,
@@ -145,8 +147,8 @@ impl DaemonEngine {
         self.home.machine.as_ref() == Some(machine)
     }
 
-    /// Returns when this home was found to be restored from an older backup: its own rekey
-    /// published a key that it does not have.
+    /// Returns when this home was found to be restored from an older backup. The sign of that is a
+    /// key that this device itself published but no longer has.
     ///
     /// A rekey by an admin does not indicate a restore. Spec: §8.9 `restored`
     pub(crate) fn restored(&self) -> Option<Ms> {

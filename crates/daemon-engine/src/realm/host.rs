@@ -1,8 +1,8 @@
 //! Supports a supervising host, which authorises the person's calls and names its agents' sessions.
 //! Spec: §8.11
 //!
-//! A grant is spent in the same transaction as the call that it admits, so it counts exactly once
-//! despite crashes and failed writes.
+//! A grant is marked as used in the same transaction as the call that it authorises, so it is used
+//! exactly once despite crashes and failed writes.
 
 mod grants;
 mod tickets;

@@ -27,8 +27,8 @@ pub(super) struct Team {
     roster: Roster,
     /// The other members that the relay says are connected.
     online: BTreeSet<MachineId>,
-    /// Members that claimed a head which the relay did not provide. Sending is paused until the
-    /// roster reaches it.
+    /// Members that claimed a roster head that the relay did not provide. Sending is paused until
+    /// this device's roster reaches that head.
     ahead: BTreeMap<MachineId, Ahead>,
     /// The active alarms, as stored.
     divergence: Vec<Divergence>,
@@ -88,7 +88,8 @@ impl Realm {
         }
     }
 
-    /// Pauses sending until the roster reaches `seq` or the signer is no longer a member.
+    /// Pauses sending until the roster reaches `seq`, or until `signer`, who claimed that head, is
+    /// no longer a member.
     pub(crate) fn pause_for(&mut self, signer: MachineId, seq: u64, now: Mono) {
         let Some(team) = self.as_team_mut() else { return };
         if team.roster.member(&signer).is_some() {
@@ -133,8 +134,8 @@ impl Team {
     }
 
     /// Reloads the stored state, and returns whether the roster changed. A chain with the same head
-    /// is the same chain, so it is not verified again: while the disk is full, every failed call
-    /// runs this.
+    /// is the same chain, so it is not verified again. That matters because every failed call runs
+    /// this while the disk is full.
     pub(super) fn reload(&mut self, view: &View<'_>) -> Result<bool, StoreError> {
         let held = self.roster.head().map(|head| (head.seq, head.hash));
         let other = if roster::last(view)? == held { None } else { Some(stored(view)?) };
@@ -185,6 +186,6 @@ fn stored(view: &View<'_>) -> Result<Roster, StoreError> {
     Roster::from_entries(&entries).map_err(|_| StoreError::Corrupt)
 }
 
-/// The pause before one member can cause another request for entries. A relay redelivers after ten
-/// seconds.
+/// How long to wait before the same member can cause another request for roster entries, in ms. A
+/// relay redelivers after ten seconds.
 const ASK_AGAIN_MS: u64 = 5_000;

@@ -112,7 +112,7 @@ pub(crate) fn entries(
         Part::After(at, id) => ("(at, id) > (?4, ?5)", "ASC", Some(at), Some(id)),
     };
     let page = format!("ORDER BY at {order}, id {order} LIMIT ?6");
-    // Each source is cut to a page first, or SQLite would sort the whole conversation.
+    // Limit each source to one page first, or SQLite would sort the whole conversation.
     let pages = ENTRIES
         .map(|source| format!("SELECT * FROM (SELECT * FROM ({source}) WHERE {filter} {page})"));
     view.rows(

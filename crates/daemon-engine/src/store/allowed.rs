@@ -22,7 +22,8 @@ pub(crate) fn remove(
     tx.execute(sql, params![id.0, other.map(|other| other.0)]).map(drop)
 }
 
-/// Deletes an ended session's list and removes it from all others, because its id may be reused.
+/// Deletes an ended session's allow list, and removes the session from all other lists, because its
+/// id may be reused.
 pub(crate) fn forget(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM allowed WHERE ?1 IN (session_id, other_id)", params![id.0]).map(drop)
 }

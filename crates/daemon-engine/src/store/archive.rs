@@ -87,7 +87,8 @@ fn of_table(
         Table::Lines => ("lines", "filed_at", DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM),
     };
     let (order, beyond) = if newest_first { ("DESC", "<") } else { ("ASC", ">") };
-    // The cursor's own message may also be in another table.
+    // Another table may hold a message with the cursor's exact time and id. Include it if that
+    // table comes later in the paging order.
     let same = from
         .is_some_and(|place| if newest_first { table < place.table } else { table > place.table });
     let beyond = if same { format!("{beyond}=") } else { beyond.to_owned() };
@@ -125,14 +126,15 @@ filter.ids
     )
 }
 
-/// Selects agents' sent mail. Task updates are not messages, and chat messages are in the
-/// transcript.
+/// Selects agents' sent mail. Task updates are not messages, and chat messages are stored in
+/// `lines`.
 const SENT_BY_AGENTS: &str =
     "type = 'message' AND to_agent IS NOT NULL AND session_name IS NOT NULL AND ?8 IS NULL";
 /// Selects the other person of a direct message. NULL for a channel message.
 const DM_PERSON: &str = "CASE room_kind WHEN 'dm' THEN room_id END";
 /// Selects the other person's agent that wrote a chat message.
 const THEIR_AGENT: &str = "CASE person WHEN room_id THEN agent END";
-/// Excludes the messages of deleted channels, which are still being removed.
+/// Excludes the messages of deleted channels, which remain in the table until they have been
+/// removed in batches.
 const OF_A_ROOM: &str = "CASE room_kind WHEN 'dm' THEN ?8 IS NULL
   ELSE (?8 IS NULL OR room_id = ?8) AND room_id IN (SELECT id FROM channels) END";

@@ -32,8 +32,8 @@ pub(crate) struct NewTrace<'a> {
     pub(crate) at: Ms,
 }
 
-/// The chain of the messages that a session has sent on its own initiative since the last human
-/// input.
+/// A session's run: the time since its last human input, and the chain of the messages that it has
+/// sent on its own initiative in that time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Run {
     /// When a person last acted.
@@ -70,7 +70,8 @@ pub(crate) fn in_context(view: &View<'_>, context: &str) -> Result<Option<Trace>
     )
 }
 
-/// Counts the messages that this device's agents sent in the chain of `root`, up to `most`.
+/// Counts the messages that this device's agents sent in the chain of `root`. Counting stops at
+/// `most`.
 pub(crate) fn count(view: &View<'_>, root: &Ulid, most: u64) -> Result<u64, StoreError> {
     let row = view.row(
         "SELECT count(*) FROM (SELECT 1 FROM ancestry WHERE root = ?1 AND counts LIMIT ?2)",
@@ -80,7 +81,7 @@ pub(crate) fn count(view: &View<'_>, root: &Ulid, most: u64) -> Result<u64, Stor
     Ok(row.unwrap_or_default())
 }
 
-/// Returns the trace of the newest item after `since` that a session was shown.
+/// Returns the trace of the newest item that arrived after `since` and was shown to the session.
 pub(crate) fn last_shown(
     view: &View<'_>,
     session: SessionId,
@@ -132,7 +133,8 @@ pub(crate) fn set_run(tx: &mut Tx<'_>, session: SessionId, run: &Run) -> Result<
     Ok(())
 }
 
-/// Deletes at most `most` messages older than `before`, and the runs of deleted sessions.
+/// Deletes the records of messages older than `before`, with `most` as the limit on their number.
+/// Also deletes the runs of deleted sessions.
 pub(crate) fn forget(tx: &mut Tx<'_>, before: Ms, most: u32) -> Result<usize, StoreError> {
     let messages = tx.execute(
         "DELETE FROM ancestry WHERE id IN (SELECT id FROM ancestry WHERE at <= ?1 LIMIT ?2)",

@@ -1,7 +1,8 @@
 //! `edits`: the latest edit of each file by each agent.
 //! Spec: §11 "Collisions"
 //!
-//! A row names its session by the hash of its key, so an agent that takes over an ended one's name inherits nothing.
+//! A row identifies its session by the hash of the session key, so an agent that takes over an
+//! ended agent's name inherits no edits.
 
 use messaging_core::time::Ms;
 use messaging_ipc::params::activity::MOST_EDITS;
@@ -13,7 +14,8 @@ use rusqlite::Row;
 use super::columns::{Columns, stored};
 use super::sessions::SessionId;
 
-/// Selects the edits of running agents. Sessions come first in the join, so that a lone agent's own rows are never read.
+/// Selects the edits of running agents. Sessions come first in the join, so that no edit rows are
+/// read for an agent that is running alone.
 const RUNNING: &str = "SELECT edits.id, name, repository, worktree, path, head, at
     FROM sessions CROSS JOIN edits USING (key_hash) WHERE closed_at IS NULL AND kept_at IS NULL";
 

@@ -5,7 +5,8 @@
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-/// The number of rows kept in addition to the alarms' evidence, which has at most 16 rows.
+/// The number of rows kept in addition to the evidence for divergence alarms, which takes at most
+/// 16 rows.
 const KEPT: u32 = 84;
 
 /// The kind of fault that a row proves.

@@ -44,8 +44,8 @@ pub(crate) fn all(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
     view.rows("SELECT grant FROM grants ORDER BY ts DESC, gid DESC", (), read)
 }
 
-/// Returns the grants with current or expired trust, about whose expiry the person has not been
-/// warned.
+/// Returns the grants that give trust, expired or not, and for which the person has not yet been
+/// warned of the expiry.
 pub(crate) fn trusting(view: &View<'_>) -> Result<Vec<VerifiedGrant>, StoreError> {
     view.rows(
         "SELECT grant FROM grants WHERE warned IS NOT gid AND json_extract(grant, '$.trustedUntil') IS NOT NULL",
@@ -60,8 +60,8 @@ pub(crate) fn warned(tx: &mut Tx<'_>, subject: &Subject) -> Result<(), StoreErro
     Ok(())
 }
 
-/// Flags a device's future-dated grants. Returns the flagged grants whose time has come, and clears
-/// their flag.
+/// Flags a device's future-dated grants. Returns the flagged grants whose timestamp has now passed,
+/// and clears their flag.
 pub(crate) fn come(
     tx: &mut Tx<'_>,
     by: &MachineId,
@@ -79,7 +79,8 @@ pub(crate) fn come(
     Ok(come)
 }
 
-/// Returns the grants for the channels that a person is in, by this device's member lists.
+/// Returns the grants for the channels that a person is in, according to this device's member
+/// lists.
 pub(crate) fn of_channels(
     view: &View<'_>,
     person: &PersonId,

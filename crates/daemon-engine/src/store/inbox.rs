@@ -76,9 +76,9 @@ pub(crate) struct InboxRow {
     pub(crate) exp: Ms,
     /// The sender's position in the recipient's tree of workers.
     pub(crate) relation: Option<Kinship>,
-    /// The recipient's steer key, on its parent's messages.
+    /// The recipient worker's steer key. Set only on messages from that worker's parent.
     pub(crate) steer_key: Option<String>,
-    /// Whether the sender requires a reply, or only asks for one.
+    /// `Some(true)` if the sender requires a reply, `Some(false)` if it only asks for one.
     pub(crate) require_reply: Option<bool>,
     /// The pre-filter's warnings, if another person sent it.
     pub(crate) flags: Vec<Flag>,
@@ -300,7 +300,8 @@ pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<u64, StoreEr
 pub(crate) enum Audience<'a> {
     /// All unseen items.
     All,
-    /// The items that do not run in a guarded peer turn.
+    /// The items that are not reserved for a peer turn, which is a separate turn for a guarded
+    /// sender's requests.
     Session,
     /// The items that run in this person's guarded peer turn.
     Peer(&'a PersonId),
@@ -369,9 +370,9 @@ pub(crate) fn count_unseen(
     Ok(row?.unwrap_or_default())
 }
 
-/// Returns the senders of unseen items with a wake hint, earliest first: guarded senders for a peer
-/// turn, otherwise senders of own, trusted and approved mail. Pass `None` for a session without
-/// peer turns. Items of ended tasks are skipped.
+/// Returns the senders of unseen items that have a wake hint, earliest first. If `peer_turn` is
+/// `Some(true)`, these are the guarded senders. Otherwise they are the senders of own, trusted and
+/// approved mail. Pass `None` for a session without peer turns. Items of ended tasks are skipped.
 pub(crate) fn wakers(
     view: &View<'_>,
     session: SessionId,
@@ -409,7 +410,8 @@ pub(crate) fn set_typed(tx: &mut Tx<'_>, id: &Ulid, place: TypedIn) -> Result<()
     Ok(())
 }
 
-/// Whether the agent was shown neither an item nor a pointer to it.
+/// Whether the agent has been shown neither the item nor a pointer to it (a note that the item
+/// exists).
 pub(crate) fn is_unseen(view: &View<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND stage = 'delivered' AND NOT pointed";
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
@@ -421,7 +423,7 @@ pub(crate) fn set_pointed(tx: &mut Tx<'_>, id: &Ulid, pointed: bool) -> Result<(
         .map(drop)
 }
 
-/// Returns to the news the session's items that were shown only as a pointer.
+/// Puts the session's items that were shown only as a pointer back into its news.
 pub(crate) fn forget_pointers(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreError> {
     let sql =
         "UPDATE inbox SET pointed = 0 WHERE session_id = ?1 AND stage = 'delivered' AND pointed";
@@ -446,9 +448,9 @@ pub(crate) fn was_answered(view: &View<'_>, item: &InboxRow) -> Result<bool, Sto
     Ok(row.is_some())
 }
 
-/// Lists the oldest 20 unexpired, unanswered items from own and trusted senders that ask for a
-/// reply. An ended task counts as the reply to its messages, and an ended worker cannot receive a
-/// reply.
+/// Lists the oldest 20 unexpired items that ask for a reply, have none, and come from the session's
+/// own person or a trusted one. Messages of an ended task count as answered. Those from an ended
+/// worker are skipped, because it cannot receive a reply.
 pub(crate) fn unanswered(
     view: &View<'_>,
     session: SessionId,

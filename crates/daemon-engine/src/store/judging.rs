@@ -1,4 +1,5 @@
-//! `judging`: the judge's questions, oldest first. The messages themselves wait in `held` or `outbox`.
+//! `judging`: the questions put to the judge, oldest first. The messages themselves wait in `held`
+//! or `outbox`.
 //! Spec: §11 "Pre-filter and judge"
 
 use messaging_core::ids::{MachineId, Ulid};
@@ -46,7 +47,7 @@ impl Verdict {
     }
 }
 
-/// A question, without its text.
+/// A case: one question to the judge, without its text.
 #[derive(Clone, Debug)]
 pub(crate) struct Case {
     pub(crate) seq: i64,

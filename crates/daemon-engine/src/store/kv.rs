@@ -25,7 +25,7 @@ pub(crate) const CHAT_SEQ: &str = "chat.seq";
 pub(crate) const CHAT_DELETED_SEQ: &str = "chat.deleted_seq";
 /// The sequence number of the last card that this device signed.
 pub(crate) const CARD_SEQ: &str = "card.seq";
-/// The last roster entry whose change to the person's devices was notified.
+/// The history position of the last change to the person's devices that they were notified of.
 pub(crate) const DEVICE_CURSOR: &str = "notice.deviceCursor";
 /// A completed replacement of this device's keys that was not reported to any caller, as JSON.
 pub(crate) const REPLACED: &str = "identity.replaced";

@@ -2,7 +2,8 @@
 //! them.
 //! Spec: §6.8 "Transcript", "Order and read state"
 //!
-//! Each message's folded text is indexed in `lines_found`, which only this module maintains.
+//! Each message's text is normalized and lowercased for search (folded), then indexed in
+//! `lines_found`, which only this module maintains.
 
 mod end;
 mod pages;

@@ -13,7 +13,8 @@ use super::columns::{Columns, stored};
 const TABLES: [&str; 2] = ["inbox", "sent_text"];
 /// The maximum messages and bytes indexed in one step.
 const STEP: (u32, usize) = (1_000, 1 << 20);
-/// Above this many candidates, hits are so dense that reading in order finds them sooner.
+/// With more candidates than this, matches are so frequent that scanning the messages in order
+/// finds them sooner.
 const MOST_CANDIDATES: usize = 5_000;
 
 fn indexed_up_to(view: &View<'_>, table: &str) -> Result<i64, StoreError> {

@@ -1,5 +1,5 @@
-//! `news`: the entries that a session has not been shown, and the offers that are not yet
-//! confirmed.
+//! `news`: the entries that a session has not been shown, and the offers: entries that were handed
+//! to its hooks but are not yet confirmed to have reached the model.
 //! Spec: §11 "After-tool delivery"
 //!
 //! An inbox item has a row only while it is offered. Before that, its stage marks it as news.
@@ -50,8 +50,8 @@ pub(crate) struct NewsRow {
     pub(crate) seq: u64,
     pub(crate) kind: Kind,
     pub(crate) id: Ulid,
-    /// For an offered item: its previous stage, and the stage of the pending receipt. `None` if
-    /// only a pointer was offered.
+    /// For an offered item: its previous stage, and the stage of the pending receipt. `None` if the
+    /// agent was only told that the item exists.
     pub(crate) stages: Option<(Stage, Stage)>,
     /// For an offered entry: its author, if guarded.
     pub(crate) guarded_from: Option<PersonId>,
@@ -75,7 +75,7 @@ fn read(row: &Row<'_>) -> Read<NewsRow> {
 }
 
 /// Adds a pending entry, replacing an older one for the same object. Keeps only the newest [`KEPT`]
-/// of its kind, since a session without hooks never consumes them.
+/// entries of each kind, since a session without hooks never consumes them.
 pub(crate) fn add(
     tx: &mut Tx<'_>,
     session: SessionId,

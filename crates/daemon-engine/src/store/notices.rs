@@ -117,7 +117,8 @@ pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
     Ok(count.unwrap_or_default())
 }
 
-/// Counts the unread mail of the person's mailboxes, their tasks that wait for input, and the alerts not acknowledged.
+/// Counts the unread mail in the person's mailboxes, the person's tasks that wait for input, and
+/// the unacknowledged alerts.
 pub(crate) fn mail_questions_alerts(view: &View<'_>) -> Result<[u64; 3], StoreError> {
     let counts = view.row(
         "WITH own AS (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL) SELECT

@@ -28,8 +28,8 @@ pub(crate) struct OutboxRow {
     /// The last retryable rejection.
     pub(crate) code: Option<Code>,
     pub(crate) exp: Ms,
-    /// Whether the envelope was sealed to a record of its person that is too old for a first
-    /// message. The person is then looked up again before sending.
+    /// Whether the envelope was sealed using a directory record of the recipient that is too old
+    /// for a first message. The recipient is then looked up again before sending.
     pub(crate) fresh_needed: bool,
     /// Whether the clock may have been wrong when the envelope was sealed.
     pub(crate) misdated: bool,
@@ -117,8 +117,8 @@ pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutbox<'_>) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Returns the first row that was dated by a wrong clock or later than `latest`, and all rows after
-/// it.
+/// Returns the first row whose timestamp came from a wrong clock or is later than `latest`, and all
+/// rows after it.
 pub(crate) fn since_misdated(view: &View<'_>, latest: Ms) -> Result<Vec<OutboxRow>, StoreError> {
     let first = "SELECT min(seq) FROM outbox WHERE misdated OR created_at > ?1";
     let sql = format!("SELECT {COLUMNS} FROM outbox WHERE seq >= ({first}) ORDER BY seq");
@@ -271,8 +271,9 @@ pub(crate) fn release_to(
     )
 }
 
-/// For each queued envelope of a mail or chat message, returns the rejection that defers it or an
-/// older envelope to its device, and the retry time.
+/// For each queued envelope of a mail or chat message, returns the rejection code and retry time
+/// that hold it back, if any. They may belong to the envelope itself or to an older one for the
+/// same device.
 pub(crate) fn holds(
     view: &View<'_>,
     id: &Ulid,

@@ -47,8 +47,8 @@ pub(crate) fn asked_of_person(view: &View<'_>, now: Ms) -> Result<Vec<InboxRow>,
     view.rows(&sql, params![now.as_i64()], inbox::read)
 }
 
-/// Whether the session waits for a task, worker or question that it began at `since` or later.
-/// A result that it has not been shown yet is still awaited.
+/// Whether the session is waiting for a task, worker or question that it started at or after
+/// `since`. It counts as waiting until it has been shown the result.
 pub(crate) fn waits(view: &View<'_>, session: SessionId, since: Ms) -> Result<bool, StoreError> {
     let row = view.row(
         "SELECT 1 FROM tasks WHERE session_id = ?1 AND role = 'requester' AND created_at >= ?2

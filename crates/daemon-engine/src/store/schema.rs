@@ -5,8 +5,8 @@ use messaging_store::{Growth, Layout, Pages, SchemaAt, Step};
 
 /// The layout of `messaging.db`.
 ///
-/// A database whose `impl` is missing or different is rejected like one of another generation, so
-/// that another implementation's tables are never opened by mistake.
+/// A database whose `impl` mark is missing or different is rejected, just like a database of
+/// another generation, so that another implementation's tables are never opened by mistake.
 pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,

@@ -170,9 +170,9 @@ pub(crate) fn is_status_alive(view: &View<'_>, task: &Ulid, since: Ms) -> Result
     Ok(view.row(sql, params![task.as_str(), since.as_i64()], |_| Ok(()))?.is_some())
 }
 
-/// Returns a page of a session's messages to agents, newest first. A message is unanswered if it
-/// was shown but not replied to. A task's message is unanswered only until its executor next
-/// reports a status.
+/// Returns a page of a session's messages to agents, newest first. With `unanswered`, returns only
+/// those that the recipient was shown but has not replied to. A task's message counts as answered
+/// once the executor next reports a status.
 pub(crate) fn page(
     view: &View<'_>,
     session: SessionId,

@@ -1,5 +1,5 @@
-//! `sent_text`: the content that this device's agents sent, kept for their person as long as its
-//! delivery record.
+//! `sent_text`: the content of the messages that this device's agents sent. Each is kept for the
+//! person to read, for as long as its delivery record exists.
 //! Spec: §8.8
 //!
 //! This is a separate table because the delivery record changes with every stage, while a message

@@ -1,4 +1,5 @@
-//! `sessions`: this device's agent sessions, live and kept.
+//! `sessions`: this device's agent sessions, both live and *kept*. A kept session has no connected
+//! client, but is still addressable.
 //! Spec: §8.2 "Sessions", §8.8
 
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
@@ -26,7 +27,8 @@ pub(crate) struct Tenure {
 /// A session's position in a tree of workers. [`update`] does not change it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tree {
-    /// The session that started this worker, or the worker that this harness runs below.
+    /// The session that started this worker or, for a harness that runs under a worker, that
+    /// worker's session.
     pub(crate) parent: Option<SessionId>,
     /// `None` outside a tree, and for its root.
     pub(crate) scope: Option<WorkerScope>,
@@ -49,7 +51,7 @@ pub(crate) struct SessionRow {
     pub(crate) branch: Option<String>,
     pub(crate) doing: Option<String>,
     pub(crate) features: Vec<String>,
-    /// The host through which the wake bridge reaches the session, as JSON. Never published.
+    /// The OpenCode service through which the session can be woken, as JSON. Never published.
     pub(crate) host: Option<Value>,
     /// The session's owner, under a supervising host.
     pub(crate) tenure: Option<Tenure>,
@@ -76,7 +78,8 @@ pub(crate) struct SessionRow {
 }
 
 impl SessionRow {
-    /// Whether the session is a person's terminal, which accepts no tasks and is never kept.
+    /// Whether the session is a person's terminal, which accepts no tasks and is never marked as
+    /// kept.
     pub(crate) fn is_cli(&self) -> bool {
         self.agent.as_str() == "cli"
     }
@@ -307,8 +310,8 @@ pub(crate) fn hand_over(
     since: Ms,
 ) -> Result<(), StoreError> {
     tx.execute("UPDATE sessions SET parent_id = ?2 WHERE parent_id = ?1", params![from.0, to.0])?;
-    // Move the items before the tasks. Each open task's request moves too, read or not, because it
-    // records how the task may run.
+    // Move the items before the tasks, because this query finds the tasks by their old session.
+    // Each open task's request moves too, read or not, because it records how the task may run.
     tx.execute(
         "UPDATE inbox SET session_id = ?2 WHERE session_id = ?1 AND (stage <> 'read' OR id IN (
            SELECT request_id FROM tasks WHERE session_id = ?1 AND role = 'executor' AND state NOT IN

@@ -1,4 +1,4 @@
-//! Deletes expired rows, table by table, one slice at a time.
+//! Deletes expired rows, table by table, one limited batch (a slice) at a time.
 //! Spec: §8.5
 
 use messaging_core::time::Ms;
@@ -55,7 +55,8 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
                  'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED') LIMIT ?2)",
             before(keep.task_days),
         ),
-        // The record of a channel that was left is also kept until its messages are deleted.
+        // The record of a channel that was left is kept past its expiry until the channel's
+        // messages are deleted.
         (
             "DELETE FROM channels_left WHERE rowid IN (
                SELECT rowid FROM channels_left WHERE until <= ?1 AND NOT EXISTS (

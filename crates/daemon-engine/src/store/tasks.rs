@@ -155,8 +155,8 @@ fn read(row: &Row<'_>) -> Read<TaskRow> {
     })
 }
 
-/// Inserts a task with its contents and, on the executor's side only, the signed chain that a
-/// delegation extends.
+/// Inserts a task with its contents. On the executor's side, also stores the signed delegation
+/// chain, which is extended if the task is delegated further.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     row: &TaskRow,
@@ -255,7 +255,7 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &TaskRow) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Writes the summary of a request's chain, after it was signed again.
+/// Stores the summary of a request's delegation chain, after the chain was signed again.
 pub(crate) fn set_chain(tx: &mut Tx<'_>, id: &Ulid, chain: &Value) -> Result<(), StoreError> {
     let sql = "UPDATE tasks SET chain = ?2 WHERE id = ?1 AND role = 'requester'";
     tx.execute(sql, params![id.as_str(), chain.to_string()]).map(drop)
@@ -366,7 +366,8 @@ const FILTER: &str = "(?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ','
   AND (?4 IS NULL OR context_id = ?4)
   AND (?5 IS NULL OR peer_person || '/' || peer_agent || '@' || peer_label = ?5) AND updated_at >= ?6";
 
-/// Selects the filter's sessions. Over all of them, a task between two sessions of this device counts once.
+/// Returns the SQL condition that selects the filter's sessions. When all sessions are selected, a
+/// task between two sessions of this device counts once.
 fn sessions(filter: &Filter<'_>) -> &'static str {
     match filter.session {
         Some(_) => "session_id = ?1",

@@ -207,7 +207,8 @@ pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<Vec<Ulid>, S
     )
 }
 
-/// Whether a session has unseen mail from a descendant or from a terminal of `own` device, or news of a worker's task.
+/// Whether a session has unseen mail from a descendant or from a terminal on the device `own`, or
+/// has news about a worker's task.
 pub(crate) fn has_news(
     view: &View<'_>,
     session: SessionId,

@@ -117,7 +117,8 @@ fn the_index_finds_what_a_scan_finds_and_forgets_deleted_mail() {
             && scanned[5] == 0
     );
     assert_eq!(found(&mut bench), scanned);
-    // Unread mail is settled when it expires, and kept for 30 days from then.
+    // The delivery of unread mail counts as finished when the mail expires, and its record is kept
+    // for 30 days from then.
     for days in [8, 31, 1] {
         bench.skip(days * 86_400_000);
         bench.advance(61_000);

@@ -147,7 +147,7 @@ fn what_would_expire_first_is_dropped_and_told_once_a_minute() {
     flood(&mut bench, 60, |_| mail("web", "x"));
     let old = || Forged { age_ms: TTL_MS - 60_000, ..mail("web", "x") };
     let dropped = flood(&mut bench, 3, |_| old());
-    // The answers wait behind the receipts for the first sixty messages.
+    // The rejection receipts wait behind the receipts for the first sixty messages.
     bench.advance(10_000);
     assert!(dropped.iter().all(|env| bench.acked(1, env) && bench.is_seen(1, env)));
     let told = |bench: &Bench, sent: &[Value]| {
@@ -334,7 +334,8 @@ fn two_agents_that_answer_each_other_are_stopped_and_a_terminal_is_not() {
     };
     assert_eq!(refused(&mut bench, "me", 40), 0);
     assert_eq!(refused(&mut bench, "api", 35), 5);
-    // A session name that the device makes up counts against the device.
+    // Mail under a session name that the sending device made up counts against that device's own
+    // limit.
     assert_eq!(refused(&mut bench, "made-up", 35), 5);
     assert_eq!(refused(&mut bench, "made-up-2", 3), 3);
     bench.advance(600_000);

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
 
-/// Alice's `api` and bob's `web`, who wrote to each other, and a task each way.
+/// Alice's `api` and Bob's `web`, which have exchanged messages and each requested a task from the
+/// other.
 struct Talk {
     bench: Bench,
     api: Session,

@@ -1,5 +1,5 @@
-//! Fails each write of a conversation in turn, either lost or applied but reported as lost. The
-//! outcome must equal that of a run without faults.
+//! Makes each write of a conversation fail in turn: the write is either lost, or applied but
+//! reported as lost. The outcome must equal that of a run without faults.
 //! Spec: §7 "Store failures", §8.8
 
 use messaging_store::{Fault, FaultPlan, How, StoreError};

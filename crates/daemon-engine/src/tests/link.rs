@@ -428,8 +428,8 @@ fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
     let right = bench.now.wall;
-    // Only this device's clock is wrong. What it sealed earlier is valid, but the relay's answer
-    // arrives after the jump.
+    // Only this device's clock is wrong. The envelope that it sealed before the clock jumps is
+    // valid, but the relay's answer arrives after the jump.
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "patience");
     let env = bench.relay.sent_by(0).pop().unwrap();

@@ -1,5 +1,5 @@
-//! Tests which session gets a folder's name, what ended agents may block, and the person's own
-//! mailbox.
+//! Tests which session takes over a name in a folder, what ended agents may block, and the person's
+//! own mailbox.
 //! Spec: §8.2 "Sessions"
 
 use serde_json::{Value, json};
@@ -27,7 +27,8 @@ fn an_agent_of_another_harness_takes_the_folders_name_with_its_mail() {
 
 #[test]
 fn finished_agents_make_room_and_those_with_mail_stay() {
-    // Many names fill the device; one name fills its numbered variants.
+    // With many different names the device reaches its session limit. With a single name, the
+    // numbered variants run out.
     for name in [|n| format!("run{n}"), |_| "run0".to_owned()] as [fn(u32) -> String; 2] {
         let mut bench = bench();
         let sender = bench.session(0, "api", json!({}));
@@ -55,8 +56,8 @@ fn mail_for_the_person_waits_until_their_mailbox_is_opened() {
     assert_eq!(bench.texts(&terminal).len(), 2);
 }
 
-/// Sends to `web` from a new connection, claiming the typed-by-person mark, and returns the mark
-/// that arrives.
+/// Sends mail to `web` from a new connection, claiming that the person typed it. Returns the mark
+/// that the delivered mail carries for that claim.
 fn mark(tier: Tier, agent: &str, is_typed: bool) -> Value {
     let mut bench = bench();
     let web: Session = bench.session(0, "web", json!({}));

@@ -215,8 +215,8 @@ fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
     let block = json!({"subject": {"person": alice}, "chat": "blocked"});
     bench.wait(phone, CONN, "grant.set", block).unwrap();
     bench.advance(61_000);
-    // The last of these wait for their sender's budget, and are processed one by one while the
-    // phone is removed.
+    // The last of these messages wait for their sender's budget, and are processed one by one while
+    // the phone is removed.
     for n in 0..90 {
         let env = bench.forge(ALICE, BOB, mail("web", &format!("m{n}")));
         bench.deliver(BOB, &env);

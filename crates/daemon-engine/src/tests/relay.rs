@@ -28,11 +28,11 @@ pub(crate) struct Relay {
     pub(crate) entry_nacks: VecDeque<Code>,
     /// How many times the relay accepts an entry and disconnects without answering.
     pub(crate) swallows: u32,
-    /// Whether the relay disconnects on an entry and applies it only after the next refused hello,
-    /// like a slow old connection.
+    /// Whether the relay disconnects when it receives an entry, and applies the entry only after
+    /// the next refused hello. This simulates an entry that arrives late over an old connection.
     pub(crate) slow_entries: bool,
     slow: Option<Value>,
-    /// How many more refused hellos delay that entry.
+    /// For how many more refused hellos that entry stays delayed.
     pub(crate) slower: u32,
     /// The outcomes of the next roster requests from a guest or a member: a rejection, or `None`
     /// for success.

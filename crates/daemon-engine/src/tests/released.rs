@@ -1,7 +1,7 @@
 //! Tests that homes and relay databases written by released versions open with all their data.
 //!
-//! Each folder was made with that version's programs: 22670d1 by `released/record`, later ones by `released/record.py`.
-//! The clock starts at the time of the recording.
+//! Each recording was made with that version's programs: the one for 22670d1 by `released/record`,
+//! later ones by `released/record.py`. The clock starts at the time of the recording.
 
 mod recording;
 

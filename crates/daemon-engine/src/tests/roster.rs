@@ -110,7 +110,8 @@ fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
     let mut bench = Bench::connected(&THREE);
     let old = bench.now.wall.minus(2 * CLOCK_SKEW_MS);
     let op = invite(&mut bench);
-    // The chain's own rule: an entry may precede the last one by at most the clock skew.
+    // The chain's own rule: an entry's timestamp may precede the previous entry's by at most the
+    // clock skew.
     let within = entry(&bench, &op, old.plus(CLOCK_SKEW_MS));
     bench.relay.append(&within);
     bench.settle();
@@ -190,8 +191,8 @@ fn a_relay_behind_or_beside_this_machines_roster_is_told_of() {
 
 const BEHIND: &str = "the relay's roster is behind this device's";
 
-/// Builds a team whose relay was restored from a backup without its last three entries, and a
-/// message that waits for it.
+/// Builds a team whose relay was restored from a backup that lacks the last three roster entries,
+/// and a message that waits for the relay to catch up.
 fn restored() -> (Bench, Session, Session, String) {
     let mut bench = Bench::connected(&THREE);
     let alice = bench.session(0, "api", json!({}));

@@ -1,5 +1,5 @@
-//! Tests key rotation over weeks: on schedule, with one entry each and no lost envelope, despite
-//! crashes, failures and a dishonest relay.
+//! Tests key rotation over weeks: it stays on schedule, appends one roster entry per rotation and
+//! loses no envelope, despite crashes, failures and a dishonest relay.
 //! Spec: §4 "Encryption-key rotation", §8.9
 
 use messaging_core::code::Code;

@@ -23,7 +23,7 @@ fn ask(bench: &mut Bench, params: Value) -> String {
     id
 }
 
-/// Reports the shell's result for the snapshot in progress.
+/// Reports to the engine that the snapshot in progress has completed or failed.
 fn ends(bench: &mut Bench, whole: bool) {
     let token = bench.daemons[0].copying.expect("a copy is being made");
     let files = vec![SnapshotFile { name: "messaging.db".into(), bytes: 7, sha256: "ab".into() }];

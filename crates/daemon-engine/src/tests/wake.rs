@@ -343,7 +343,7 @@ fn the_command_that_a_person_named_goes_before_the_host_and_rests_a_minute() {
     scene.bench.advance(1);
     let (call, ids) = scene.call();
     assert_eq!(ids, [second, third]);
-    // A failure is not retried, but an exit status that requests a retry is.
+    // A failed command is not retried, unless its exit status requests a retry.
     scene.ends(call, WakeEnd::Failed);
     scene.bench.advance(600_000);
     assert!(scene.calls().is_empty());

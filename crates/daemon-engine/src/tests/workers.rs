@@ -1,4 +1,5 @@
-//! Workers in the engine: the hand-back, scopes, relations, budgets and waits.
+//! Tests workers in the engine: handing back results, scopes, relations between sessions, budgets
+//! and waits.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,5 @@
-//! Limits the envelopes that one device may send here per minute, before decryption.
+//! Limits how many envelopes each other device may send to this one per minute. The limit is
+//! checked before decryption.
 //! Spec: §8.3 "Rate limit"
 //!
 //! Local mail is counted per sending session. The budgets are in memory, and are full after a
@@ -43,7 +44,7 @@ impl Budget {
         }
     }
 
-    /// Returns the budget for refusals of envelopes of this budget.
+    /// Returns the budget that limits the refusals sent for envelopes that exceed this budget.
     pub(crate) fn refusals(self) -> Option<Self> {
         match self {
             Self::Mail => Some(Self::MailRefusals),
@@ -85,8 +86,8 @@ impl Budgets {
         self.buckets.entry((machine, budget)).or_insert_with(fresh).take(1, now)
     }
 
-    /// Counts a local message from a session that may send `per_minute`. Errors: the wait until the
-    /// budget refills, in ms.
+    /// Counts a local message from a session that may send `per_minute` messages a minute. Errors:
+    /// the wait until the budget refills, in ms.
     pub(crate) fn take_local(
         &mut self,
         from: &SessionName,
@@ -109,10 +110,11 @@ impl Budgets {
         self.pairs.get(&(from.clone(), to.clone())).map_or(0, |window| window.wait(now))
     }
 
-    /// Applies the loop guard to two local agents: counts a message, unless the pair has sent
-    /// `limit` in the guard's window.
+    /// Applies the loop guard to two local agents: counts a message, unless the pair has already
+    /// sent `limit` messages in the guard's window.
     ///
-    /// Unlike mail from another device, there is no count for the whole device: the daemon knows which of its sessions sends.
+    /// Unlike for mail from another device, there is no limit for the device as a whole, because
+    /// the daemon knows which of its own sessions is sending.
     pub(crate) fn take_pair(
         &mut self,
         (from, to): (&SessionName, &SessionName),

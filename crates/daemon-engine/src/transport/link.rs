@@ -58,8 +58,7 @@ pub(crate) struct Link {
     /// When the relay became unreachable, across all attempts. `None` while connected or while no
     /// connection is needed.
     away: Option<Ms>,
-    /// The start of the period, across all attempts, in which the relay has not even sent a
-    /// challenge.
+    /// Since when the relay has not even sent a challenge, across all connection attempts.
     silent_since: Option<Mono>,
     last_error: Option<LastError>,
     turned_away: bool,
@@ -77,7 +76,7 @@ enum Phase {
     Off,
     /// Waiting between two attempts.
     Waiting { until: Mono },
-    /// The shell is connecting.
+    /// The daemon's I/O layer is connecting.
     Dialing { by: Mono },
     /// Connected, and waiting for the challenge.
     Open { by: Mono },
@@ -161,7 +160,7 @@ impl Link {
         self.turned_away
     }
 
-    /// Whether the link has been welcomed for `ms` without a break.
+    /// Whether the link is ready, and has stayed up for at least `ms` ms since the relay's welcome.
     pub(crate) fn has_listened(&self, now: Mono, ms: u64) -> bool {
         matches!(self.phase, Phase::Welcomed { at, .. } if self.is_ready() && now.since(at) >= ms)
     }
@@ -302,7 +301,7 @@ fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
     engine.relay().filter(|_| has_business).cloned()
 }
 
-/// Sends the relay a hello as a hosted person's device.
+/// Sends the relay a hello as a device of a person in a key directory.
 pub(crate) fn greet(link: &mut Link, cx: &mut Ctx<'_, '_>, hello: HostedHello) {
     let text = ClientFrame::HostedHello(hello).print();
     link.send(cx, text);
@@ -513,12 +512,12 @@ fn backoff(tries: u32, wait: Wait, cx: &mut Ctx<'_, '_>) -> u64 {
     }
 }
 
-/// The timeout for the shell to connect, in ms.
+/// The timeout for the daemon's I/O layer to connect, in ms.
 const CONNECT_MS: u64 = 30_000;
 /// The timeout for each of the relay's frames before the welcome. The relay's own limit for a hello
 /// is 10 s.
 const GREETING_MS: u64 = 15_000;
 /// A connection that stays welcomed this long resets the backoff.
 const STABLE_MS: u64 = 30_000;
-/// The minimum delay after a close that a retry would only repeat.
+/// The minimum delay in ms after a disconnect whose cause would only recur on a quick retry.
 const LONG_WAIT_MS: u64 = 15_000;

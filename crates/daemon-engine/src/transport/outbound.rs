@@ -1,8 +1,9 @@
 //! Seals, records and queues an outgoing message in one transaction.
 //! Spec: §5 "Sealing", §8.2 `msg.send`, §6.1
 //!
-//! Queuing only marks the outbox as due; `DaemonEngine::run_due` flushes it after the input. An
-//! agent's text is stored beside the record for its person, unless `retention.sentText` is off.
+//! Queuing only marks the outbox as due; `DaemonEngine::run_due` flushes it after the input. The
+//! text that an agent sends is stored beside the delivery record, for its person to read, unless
+//! `retention.sentText` is off.
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::{Class, End, SealedType};
@@ -149,7 +150,7 @@ pub(crate) fn send(
     place.write(cx, &row.id, &row.context_id)?;
     record_sent(cx, &row, copy.as_deref())?;
     if let Some(from) = &row.session_name {
-        // `prepare` found room for it in this same turn.
+        // Cannot fail: `prepare` checked the session's budget in this same turn.
         let _ = engine.budgets.take_local(from, engine.config.local.per_minute, cx.mono());
     }
     inbound::local(engine, cx, checked)?;

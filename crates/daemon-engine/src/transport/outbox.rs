@@ -88,8 +88,8 @@ pub(crate) fn looked_up(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(),
     release(outbox, cx, Code::DirectoryUnavailable)
 }
 
-/// Retries the mail to a person who has written, because that lifts the relay's rate limit on mail
-/// to them.
+/// Retries the mail to a person after they have written to this device, because their message lifts
+/// the relay's rate limit on mail to them.
 pub(crate) fn answered(
     outbox: &mut Outbox,
     cx: &mut Ctx<'_, '_>,
@@ -215,7 +215,8 @@ pub(crate) fn acked(
 }
 
 /// Marks an envelope as relayed, on the relay's ack or, if that was lost, on the recipient's
-/// answer. A retry could only mark delivered mail as `rejected` or `expired`.
+/// answer. Resending it after that answer would do nothing but risk marking delivered mail as
+/// `rejected` or `expired`.
 pub(crate) fn relayed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -241,8 +242,8 @@ pub(crate) fn nacked(
         Code::Duplicate => acked(engine, cx, &id),
         // The relay already has this id, because it accepted the envelope that this one replaced.
         Code::InvalidRequest if row.resealed => acked(engine, cx, &id),
-        // One of the two clocks is wrong. A new `hello` is accepted once they agree, and the
-        // envelope is then sealed again. Spec: §5
+        // This device's clock or the relay's is wrong. Reconnect: the relay accepts a new `hello`
+        // once the clocks agree, and the envelope is then sealed again. Spec: §5
         Code::Expired
             if (row.code != Some(Code::Expired) || engine.clock.is_suspect())
                 && (row.misdated || row.exp > cx.wall().plus(CLOCK_SKEW_MS)) =>
@@ -258,14 +259,15 @@ pub(crate) fn nacked(
             let wait = nack
                 .retry_after_ms
                 .unwrap_or_else(|| retry_wait(&row, Backoff::new(5_000, 300_000)));
-            // Later mail to the same device waits behind this, whatever the code.
+            // Cap the wait, because later mail to the same device waits behind this envelope,
+            // whatever the code.
             let wait = wait.min(LONGEST_WAIT_MS);
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))?;
             if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(&engine.ipc, cx, &id) }
         }
         Code::Internal | Code::RelayUnavailable => {
-            // Mail that is refused again keeps its own back-off. Otherwise all of it would be
-            // resent after each success.
+            // Only a new failure marks the relay as failing. Mail that is refused again keeps its
+            // own back-off; otherwise all of it would be resent after each success.
             engine.outbox.failing |= row.code != Some(nack.code);
             let wait = retry_wait(&row, Backoff::new(1_000, 60_000));
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))
@@ -280,7 +282,8 @@ pub(crate) fn nacked(
     }
 }
 
-/// Retries the envelopes that were rejected for their head, after new entries were fetched.
+/// Retries the envelopes that were rejected because of their roster head, after new entries were
+/// fetched.
 pub(crate) fn synced(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     release(outbox, cx, Code::RosterConflict)
 }

@@ -48,8 +48,8 @@ pub(crate) fn advance(
     Ok(true)
 }
 
-/// Sends a refusal receipt, unless the outbox is full: a member who blocks sending must not fill
-/// the disk with receipts.
+/// Sends a refusal receipt, unless the outbox is full. Otherwise a member who has caused sending to
+/// pause could fill the disk with receipts.
 pub(crate) fn reject(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -85,6 +85,7 @@ pub(crate) fn send(
         payload: &payload,
         at: cx.wall(),
     };
-    // An unusable key or a removal only leaves the sender without a receipt.
+    // Ignore a refusal, such as for an unusable key or a removed device: it only leaves the sender
+    // without a receipt.
     split_refusal(outbound::post(engine, cx, &letter)).map(drop)
 }

@@ -11,7 +11,8 @@ use crate::turn::input::ConnId;
 /// A call's connection and request id.
 pub(crate) type CallKey = (ConnId, RequestId);
 
-/// A duty to answer a call. Every `Reply` has one, so the registry knows which calls still wait somewhere.
+/// A token for the obligation to answer a call. Every `Reply` holds one, so the registry can tell
+/// from the reference count whether something can still answer the call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Duty(Arc<()>);
 
@@ -24,8 +25,8 @@ impl Duty {
 
 /// The calls whose clients may still be waiting.
 ///
-/// A call is *open* until the turn that answers it has handled its input without a failure; it is *answered* until that
-/// turn is committed, and forgotten then.
+/// A call is *open* until the input that answers it has been handled without a failure. It is then
+/// *answered* until that turn is committed, after which it is forgotten.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
     open: BTreeMap<CallKey, Duty>,
@@ -53,7 +54,8 @@ impl Calls {
         }
     }
 
-    /// Forgets a call whose own input failed. Returns whether it still needs an answer.
+    /// Forgets a call after the input that carried it has failed. Returns whether the call still
+    /// needs an answer.
     pub(crate) fn failed(&mut self, key: &CallKey) -> bool {
         self.open.remove(key).is_some() | self.answered.remove(key)
     }

@@ -33,9 +33,11 @@ impl Clock {
         Self { anchor: now, stepped: None, relay: Verdict::Awaited }
     }
 
-    /// Compares the two clocks. A step that lasts for a day is accepted, because there may be no relay to confirm it.
+    /// Compares the wall clock with the monotonic clock. A jump that persists for a day is accepted
+    /// as correct, because there may be no relay to confirm it.
     ///
-    /// Returns whether the clock has just stepped, away or back. The relay should then be asked.
+    /// Returns whether the wall clock has just jumped away from the expected time, or back to it.
+    /// The caller should then check the clock with the relay.
     pub(crate) fn observe(&mut self, now: Now) -> bool {
         let expected = self.anchor.wall.plus(now.mono.since(self.anchor.mono));
         let is_away = expected.distance(now.wall) > CLOCK_SKEW_MS;
@@ -65,7 +67,7 @@ impl Clock {
         }
     }
 
-    /// Whether the clock stepped, or differs from the relay's.
+    /// Whether the wall clock has jumped, or differs from the relay's.
     pub(crate) fn is_suspect(&self) -> bool {
         self.stepped.is_some() || self.relay == Verdict::Differs
     }

@@ -168,7 +168,7 @@ impl LinkFault {
 pub enum In {
     /// The first input: the store is open and loaded.
     Start,
-    /// A client connected; the shell has sent it the hello.
+    /// A client connected, and the daemon's I/O layer has sent it the hello.
     IpcOpened {
         /// The new connection.
         conn: ConnId,
@@ -265,7 +265,7 @@ pub enum In {
     Stop,
 }
 
-/// The effects that the engine can emit. The shell carries them out in order.
+/// The effects that the engine can emit. The daemon's I/O layer carries them out in order.
 #[derive(Debug)]
 pub enum Out {
     /// Sends a line to a client.
@@ -274,7 +274,8 @@ pub enum Out {
         conn: ConnId,
         /// The line, with its line feed.
         line: Vec<u8>,
-        /// Whether the line answers a request, which frees one of the connection's slots.
+        /// Whether the line answers a request, which frees one of the connection's slots for
+        /// pending requests.
         answers: bool,
     },
     /// Closes a client's connection.

@@ -1,8 +1,9 @@
 //! The log entry that first binds this device.
 //! Spec: §15.9 "Binding"
 //!
-//! A visitor may not read logs, so the entry extends the log head that the map commits for the
-//! person. The log is read and verified as soon as the device is bound.
+//! An unauthenticated client may not read logs, so the entry extends the log head that the
+//! directory's Merkle map commits to for the person. The log is read and verified as soon as the
+//! device is bound.
 
 use messaging_core::code::Code;
 use messaging_core::directory::{
@@ -48,7 +49,8 @@ impl DirectoryClient {
 
     /// Checks that this device may be bound, or vouched for again.
     ///
-    /// Errors: `no_identity` without keys; `invalid_state` for a removed device, and for a restored one, which is replaced first.
+    /// Errors: `no_identity` without keys; `invalid_state` for a removed device, and for one
+    /// restored from a backup, which must be replaced first.
     pub(super) fn may_be_bound(&self) -> Result<(), Refused> {
         self.unfrozen()?;
         if self.place() == BindingPhase::Removed {

@@ -135,7 +135,7 @@ impl DirectoryClient {
             return Next::End(Err(refused(Code::UnknownDevice, "device")));
         }
         if self.restored.is_some() && matches!(entry.what, What::Attest { .. } | What::Approve(_)) {
-            // The restore was detected after the job began.
+            // This home was found to be restored from a backup after the job began.
             return Next::End(Err(refused(Code::InvalidState, "restored")));
         }
         if !self.has_newer_log(step.now.mono, &mut entry.newer) {

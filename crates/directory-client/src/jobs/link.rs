@@ -102,7 +102,7 @@ impl DirectoryClient {
         // of this home.
         self.own.asked_in(&request);
         self.keep_own(step);
-        // The previous request must no longer be approved: its result would not be accepted.
+        // End the previous link job: an approval of its request would no longer be accepted.
         let now = step.now.mono;
         for job in &mut self.jobs.all {
             if matches!(job.doing, Doing::Link(_)) {

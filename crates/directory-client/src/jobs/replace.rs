@@ -32,8 +32,8 @@ impl DirectoryClient {
         kind: Option<DeviceKind>,
     ) -> Result<Doing, Refused> {
         self.unfrozen()?;
-        // Lost new keys are replaced like any others if they were bound, and otherwise generated
-        // again.
+        // If the new keys were lost after being bound, start a new replacement for them. If they
+        // were lost before, just generate them again.
         let goes_on = |replace: &Replace| self.has_keys() || !replace.bound;
         let Some(replace) = self.own.replace.clone().filter(goes_on) else {
             let BoundDevice { device, label, kind, .. } = self.may_replace()?.clone();
@@ -103,8 +103,8 @@ impl DirectoryClient {
         let place = self.place();
         let Some(replace) = &mut self.own.replace else { return };
         if !replace.bound && replace.device != Some(machine) && replace.predecessor != machine {
-            // The binding of the previous keys may have arrived, and only this home knows about
-            // that device.
+            // A request to bind the previous keys may have reached the directory. Only this home
+            // knows about that device, so remember to remove it.
             let lost = replace.device.filter(|_| self.own.trying.is_some());
             replace.earlier.extend(lost);
             replace.device = Some(machine);
@@ -127,8 +127,9 @@ impl DirectoryClient {
         }
     }
 
-    /// Returns the step that directly follows binding the new keys. A host's token also authorizes
-    /// the removal. A sign-in token authorizes only one act, which was the binding.
+    /// Returns the step that directly follows binding the new keys. A token from the host
+    /// application also authorizes removing the old device. A browser sign-in token authorizes only
+    /// one operation, which was the binding.
     pub(super) fn replaces_next(&self, step: &Step<'_>, token: &Token) -> Option<Next> {
         let replace = self.own.replace.as_ref()?;
         let read = JellyToken::decode(&token.0).ok()?;

@@ -24,7 +24,8 @@ impl Pins {
     /// to [`served`](Self::served).
     #[must_use]
     pub fn ask(url: &RelayUrl) -> WebAsk {
-        // `wss://host` is served beside `https://host`, and `ws://` beside `http://`.
+        // A relay at `wss://host` serves the document at `https://host`, and `ws://` likewise maps
+        // to `http://`.
         let origin = origin(url.as_str()).unwrap_or_default().replacen("ws", "http", 1);
         WebAsk { url: format!("{origin}/.well-known/messaging.json"), form: None }
     }

@@ -150,7 +150,8 @@ impl DirectoryClient {
 }
 
 /// Returns a served view including its last entry, even if that entry was already cached. Anyone
-/// who checks the evidence needs it and the statements to compute the map's expected value.
+/// who checks the evidence needs that entry and the keys statements to compute the value expected
+/// in the Merkle map.
 fn view_as_believed(view: &PersonView, held: Option<&PersonState>) -> Value {
     let mut view = view.clone();
     if let (true, Some(PersonState::Live(held))) = (view.log.is_empty(), held) {
@@ -191,7 +192,7 @@ mod tests {
         client.evict_persons(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
         assert_eq!((client.persons.len(), out.len()), (PERSONS, 11));
         assert!(client.persons.contains_key(&friend));
-        // Persons with interactions are not evicted even to make room for each other.
+        // Senders and recipients are never evicted, not even to make room for each other.
         client.persons.values_mut().for_each(|known| known.dealt = Ms(5));
         client.persons.insert(realm.person("carol"), known(Ms(6)));
         client.evict_persons(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });

@@ -19,7 +19,8 @@ use crate::{DirectoryClient, Effect, Event, Record, Refused, Step};
 pub(super) const REST_MS: u64 = 5_000;
 /// Maximum retry delay that the directory can impose on reads, in ms.
 const LONGEST_REST_MS: u64 = 600_000;
-/// Retry delay for a person who could not be served, in ms. The next epoch may show why.
+/// Retry delay for a person whom the directory left out of its answer, in ms. The next epoch may
+/// show why.
 const LEFT_OUT_MS: u64 = EPOCH_MIN_MS + 1_000;
 
 impl DirectoryClient {
@@ -27,7 +28,8 @@ impl DirectoryClient {
     pub(crate) fn head_came(&mut self, step: &mut Step<'_>, asked: Now, is: &SthIs) {
         let held = self.heads.size();
         if self.reads.bare && is.sth.size.get() > held && held > 0 {
-            // The directory's log is longer after all, so a proof exists.
+            // We asked without a consistency proof because the directory's log seemed shorter than
+            // ours. It is longer after all, so ask again with one.
             self.reads.bare = false;
             return self.reads.rest(step.now.mono.plus(REST_MS));
         }
@@ -97,7 +99,8 @@ impl DirectoryClient {
         }
     }
 
-    /// Handles a received person head: the value that the map commits for a person.
+    /// Handles a received person head: the value that the directory's Merkle map commits to for a
+    /// person.
     pub(crate) fn person_head_came(
         &mut self,
         step: &mut Step<'_>,
@@ -131,8 +134,8 @@ impl DirectoryClient {
         let is_old = round.as_ref().is_some_and(|round| round.is_old);
         let persons = round.map(|round| round.persons).unwrap_or_default();
         match (failure.code, about) {
-            // This is the answer of a directory whose log is shorter than the adopted head. Its own
-            // head will show whether that is so.
+            // A directory answers this way if its log is shorter than the adopted head. Ask for its
+            // latest head without a proof to find out.
             (Code::InvalidRequest, About::Head(_)) if self.heads.size() > 0 && !self.reads.bare => {
                 self.reads.bare = true;
             }

@@ -51,8 +51,8 @@ pub(super) fn routes(
 ) -> Result<Routes, Failure> {
     let unread = unavailable("Jelly ID's metadata cannot be read");
     let metadata = document(require_success(answer, unread)?).ok_or(unread)?;
-    // At Jelly ID, RFC 8628's own `device_authorization_endpoint` enrols hosts, so it is never
-    // used.
+    // At Jelly ID (the account service), RFC 8628's `device_authorization_endpoint` is for
+    // enrolling hosts rather than devices, so it is never used.
     let authorize = text(&metadata, "jelly_resource_device_authorization_endpoint");
     let token = text(&metadata, "jelly_resource_device_token_endpoint");
     let authorize = authorize.ok_or(unsupported(NO_AUTHORIZATION))?;
@@ -93,7 +93,7 @@ pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, F
     let answer = require_success(answer, unread)?;
     let begun: Begun =
         document(answer).and_then(|value| json::decode(&value).ok()).ok_or(unread)?;
-    // Both are shown in terminals.
+    // The code and the URL are shown in terminals, so allow only printable ASCII.
     let is_plain = |text: &str| text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
     if !is_plain(&begun.user_code) {
         return Err(unread);

@@ -80,7 +80,7 @@ impl Double {
         double
     }
 
-    /// Connects, as often as it takes.
+    /// Connects, retrying as often as needed.
     pub(crate) fn link(&mut self) {
         self.step(|client, step| client.tick(step));
         for _ in 0..3 {

@@ -1,4 +1,4 @@
-//! A home: the client, its keys, and its store.
+//! A test device: the client, its keys, and its store.
 
 use std::collections::{BTreeMap, VecDeque};
 

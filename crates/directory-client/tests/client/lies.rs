@@ -10,7 +10,8 @@ use messaging_wire::directory::SthIs;
 
 use crate::double::{Double, rotation};
 
-/// Fetches the latest head, and returns the kind and weight of the resulting evidence.
+/// Fetches the latest head, and returns the kind of the resulting evidence and how much it proves
+/// to an auditor.
 fn told(double: &mut Double) -> (String, Option<Weight>) {
     let held = double.home.client.head().unwrap().clone();
     double.read("bob");

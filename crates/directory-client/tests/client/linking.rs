@@ -39,7 +39,7 @@ fn a_device_is_let_in_once_a_person_compared_digits_and_key() {
     assert!(world.homes[new].client.alarm().is_none(), "the entry counts as its own");
     let BindingState::Bound(seat) = world.homes[new].client.binding() else { panic!("bound") };
     assert_eq!((seat.vouch, seat.via), (Some(Vouch::Device), Some(Via::Link)));
-    // Approvals do not chain.
+    // A device that was approved by link cannot approve another.
     let third = world.home();
     let (_, shown) = ask(&mut world, third);
     let refused = world.homes[new].client.preview(&read(&shown), world.now.wall).unwrap_err();

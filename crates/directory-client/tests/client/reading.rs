@@ -109,7 +109,7 @@ fn a_directory_that_stops_and_starts_is_caught_up_with() {
     world.start_relay();
     world.until(|world| world.homes[home].client.is_ready());
     assert!(world.homes[home].client.alarm().is_none(), "the key was handed on");
-    // Another home that pins the first key follows, too.
+    // Another device that pins the first key also follows the key rotation.
     let other = world.settled("bob");
     assert!(world.homes[other].client.alarm().is_none());
 }

@@ -152,7 +152,7 @@ impl Relay {
         self.turn(now, vec![In::Closed { conn }])
     }
 
-    /// Does an errand.
+    /// Runs a background task that the relay requested.
     pub(crate) fn run(&mut self, now: Now, errand: Errand, accounts: &mut AccountService) -> Said {
         let answer = match errand {
             Errand::Keys(document) => {

@@ -42,7 +42,7 @@ fn a_removed_device_verifies_its_removal_and_is_never_bound_again() {
         assert!(world.homes[lost].was_told(&Event::Removed));
         assert!(world.homes[lost].client.alarm().is_none(), "a removal is no restore");
         assert_eq!(world.homes[lost].client.wants(), Visit::Nothing);
-        // As a visitor it read its own person, with its key, and nobody else.
+        // Before authenticating, it used its key to read its own person and nobody else.
         for ask in &world.homes[lost].asks {
             if let DirAsk::Lookup(lookup) = ask {
                 assert!(lookup.persons.len() == 1 && lookup.proof.is_some());

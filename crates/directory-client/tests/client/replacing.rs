@@ -262,7 +262,7 @@ fn a_refusal_of_what_was_asked_before_a_binding_does_not_undo_it() {
     let mut world = World::new();
     let home = world.settled("alice");
     lose_keys(&mut world, home, 85);
-    // The new keys are in no log yet: a visitor may not read this one with them.
+    // The new keys are in no log yet, so they cannot be used to read this person's log.
     let alice = world.person("alice");
     let latest = messaging_directory_client::Freshness::Latest;
     world.step(home, |client, step| client.read(step, [alice], latest));

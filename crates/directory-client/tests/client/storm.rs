@@ -1,4 +1,5 @@
-//! Homes whose connections, processes, relay and account service fail at any moment, again and again.
+//! Tests with devices whose connections, processes, relay and account service fail repeatedly at
+//! random moments.
 //! Spec: §15.9
 
 use messaging_core::directory::UnbindReason;

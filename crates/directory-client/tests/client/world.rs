@@ -49,7 +49,7 @@ pub(crate) struct World {
     pub(crate) offline: BTreeSet<usize>,
 }
 
-/// A frame takes this long, ms.
+/// The network latency of a frame, in ms.
 const HOP_MS: u64 = 20;
 
 impl World {

@@ -27,7 +27,7 @@ pub(super) struct AppServer {
 pub(super) struct Thread {
     /// A UUID of version 7, so a newer thread's is greater.
     pub(super) id: String,
-    /// The first prompt; empty before it.
+    /// The conversation's first prompt, or empty if there has been none yet.
     pub(super) preview: String,
     cwd: PathBuf,
     thread_source: Option<String>,
@@ -51,7 +51,7 @@ impl AppServer {
     pub(super) fn connect() -> Option<Self> {
         let named = std::env::var_os("CODEX_HOME").map(PathBuf::from);
         let home = named.or_else(|| Some(std::env::home_dir()?.join(".codex")))?;
-        // The link's own path may be too long for a socket address.
+        // Resolve the symlink, because its own path may be too long for a socket address.
         let path = home.join("app-server-control/app-server-control.sock").canonicalize().ok()?;
         let stream = local::dial(&path, PATIENCE).ok()?;
         stream.set_read_timeout(Some(PATIENCE)).ok()?;
@@ -64,7 +64,8 @@ impl AppServer {
         Some(server)
     }
 
-    /// Lists the person's conversations in a folder, newest first. Codex writes titles in threads of its own.
+    /// Lists the person's conversations in a folder, newest first. Skips the internal threads in
+    /// which Codex generates titles.
     pub(super) fn threads(&mut self, folder: &Path) -> Option<Vec<Thread>> {
         #[derive(Deserialize)]
         struct Loaded {

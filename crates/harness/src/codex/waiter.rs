@@ -1,7 +1,8 @@
 //! Starts a turn in a Codex window: through the shared server, or else with `codex queue`.
 //! Spec: §11 "Clients"
 //!
-//! Only the shared server can start a turn before the first prompt, and after Esc.
+//! Before the first prompt, and after the person presses Esc, only the shared server can start a
+//! turn.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -18,14 +19,14 @@ use crate::seat::Found;
 use crate::shown::look;
 use crate::wake;
 
-/// The variable that passes a waiter its seat. The waiter outlives the hook, so it has no ancestors
-/// to find the seat by.
+/// The environment variable that tells a waiter where its seat (session state) is. The waiter
+/// outlives the hook, so it cannot find the seat through its ancestor processes.
 const SEAT: &str = "MESSAGING_WAITER_SEAT";
 /// How long the turn that has just ended may take to wind down.
 const WIND_DOWN: Duration = Duration::from_secs(3);
 
-/// Spawns a background waiter at the end of a turn. If a waiter could not start a turn, dismisses
-/// the previous one instead.
+/// Spawns a waiter at the end of a turn: a background process that starts the next turn when mail
+/// arrives. If a waiter would be unable to start a turn, dismisses the previous waiter instead.
 pub(crate) fn start(command: &[String], place: &Place, seat: &Found) {
     if look(&seat.shown).turn.is_interrupted() && server(seat).is_none() {
         return wake::dismiss(place, seat, false);
@@ -38,7 +39,7 @@ pub(crate) fn start(command: &[String], place: &Place, seat: &Found) {
     program::in_background(&mut waiter).args(args).env(SEAT, &seat.shown);
     // Codex waits for a hook's streams to close.
     waiter.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    // Without a waiter, senders are told that the agent is not woken.
+    // Ignore a failure: without a waiter, senders are told that their mail will not wake the agent.
     let _ = waiter.spawn();
 }
 
@@ -47,7 +48,7 @@ pub(crate) fn run(place: &Place) -> Option<()> {
     wait(place, &PathBuf::from(std::env::var_os(SEAT)?))
 }
 
-/// Waits for mail, and starts a turn. Ends when the seat moves from its conversation to another.
+/// Waits for mail, and starts a turn. Gives up if the seat switches to another conversation.
 pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     let conversation = look(path).conversation;
     let find = || {
@@ -57,8 +58,8 @@ pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     let seat = find()?;
     let had_window = open_windows(&seat) > 0;
     wake::wait(place, false, find)?;
-    // Skip the turn if the window was closed. For a minute afterwards, Codex would run it
-    // unattended.
+    // Skip the turn if the window was closed. For a minute after closing, Codex would still run the
+    // turn, unattended.
     find().filter(|_| !had_window || open_windows(&seat) > 0)?;
     start_turn(&seat)
 }
@@ -81,7 +82,8 @@ fn server(seat: &Found) -> Option<AppServer> {
 fn shown_thread(server: &mut AppServer, seat: &Found) -> Option<Thread> {
     let mut threads = server.threads(seat.record.cwd.as_ref()?)?.into_iter();
     match look(&seat.shown).conversation {
-        // After `/new` the only window shows a newer conversation, which no hook has reported.
+        // After `/new`, the only open window shows a newer conversation that no hook has reported
+        // yet.
         Some(known) => threads.find(|it| {
             it.id == known || (it.id > known && it.preview.is_empty() && open_windows(seat) == 1)
         }),
@@ -110,7 +112,7 @@ fn queue(host: Process, thread: &str) -> Option<()> {
     let own =
         host.program().filter(|file| file.is_file() && file.ends_with(program::file_name("codex")));
     let mut queue = program::command(own.unwrap_or_else(|| "codex".into()).as_os_str());
-    // In the MCP server, these streams carry its protocol.
+    // Do not inherit stdin and stdout: when this runs in the MCP server, they carry its protocol.
     queue.stdin(Stdio::null()).stdout(Stdio::null());
     queue.args(["queue", "--thread", thread, "--message", NUDGE]).status().ok().map(drop)
 }

@@ -48,7 +48,8 @@ pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
                     }
                     (Some("cd" | "pushd" | "popd"), _) => cwd = None,
                     (Some("git"), _) => found.extend(git(args, cwd.clone())),
-                    // Each level doubles the escapes, so the line's length limits the depth.
+                    // Each level of nesting doubles the number of escapes, so the line's length
+                    // limits the recursion depth.
                     (Some("sh" | "bash" | "zsh"), [Some("-c" | "-lc"), Some(inner)]) => {
                         found.extend(cwd.iter().flat_map(|cwd| in_line(inner, cwd)));
                     }
@@ -60,7 +61,8 @@ pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
     found
 }
 
-/// Whether a word is a keyword, a wrapper or its duration, or a variable that leaves git in the same repository.
+/// Whether a word can be skipped before a command: a shell keyword, a wrapper command or its
+/// duration argument, or a variable assignment that does not point git at another repository.
 fn is_prefix(word: &Option<&str>) -> bool {
     word.is_some_and(|word| match word.split_once('=') {
         Some((name, _)) => !["GIT_DIR", "GIT_WORK_TREE"].contains(&name),

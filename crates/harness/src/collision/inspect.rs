@@ -131,7 +131,8 @@ impl Inspector {
         Some(edits)
     }
 
-    /// Keeps the edits of untracked files for `git clean`, and of staged files for a plain commit.
+    /// Keeps only the edits that the command can affect: untracked files for `git clean`, and
+    /// staged files for a plain commit.
     fn reached<'e>(
         &mut self,
         git: &GitUse,
@@ -231,7 +232,7 @@ impl Inspector {
             let file = worktree.join(path).symlink_metadata().ok().filter(|it| it.is_file());
             match (tree.get(path), file) {
                 (None, None) => continue,
-                // The `./` keeps a leading colon from being read as magic.
+                // The `./` keeps git from reading a leading colon as pathspec magic.
                 (None, Some(_)) => new.extend(["./", path, "\0"]),
                 (Some(blob), Some(file)) if blob.bytes == file.len() => of_same_size.push(path),
                 (Some(_), _) => {}

@@ -24,7 +24,8 @@ pub(crate) fn refusal(collisions: &[Collision], now: Ms, rng: &mut impl Random) 
     )
 }
 
-/// Describes one collision to either of its agents.
+/// Describes one collision, either to the agent that caused it or to the agent whose work is at
+/// risk.
 pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> String {
     let Collision { by, change, edits, total, is_refused, is_for_owner } = collision;
     let Some(newest) = edits.first() else { return String::new() };

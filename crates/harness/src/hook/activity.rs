@@ -32,7 +32,7 @@ use crate::shown::Shown;
 pub(super) const MOST_WAIT: Duration = Duration::from_secs(MOST_WAIT_SECONDS as u64);
 /// How long the daemon may delay a tool.
 const BEFORE_TOOL: Duration = Duration::from_millis(200);
-/// How long a restart of the daemon may hold up a prompt.
+/// How long a permission prompt waits for a restarting daemon.
 const RESTART: Duration = Duration::from_secs(5);
 /// The most lines about collisions in one note.
 const MOST_LINES: usize = 5;
@@ -101,8 +101,8 @@ impl Hook<'_> {
         }
         (!confirmed.is_empty() || !ended.is_empty()).then_some(())?;
 
-        // The daemon records the warning before the refusal is printed, so that no agent is refused
-        // twice.
+        // The daemon records the warning before the refusal is printed, so that an agent is never
+        // refused twice for the same collision.
         daemon.set_deadline(Instant::now() + BEFORE_TOOL);
         let confirm =
             ConfirmCollisions { key, confirmed: List::first(confirmed), ended: List::first(ended) };
@@ -146,7 +146,8 @@ impl Hook<'_> {
     /// Finds the tmux pane of the agent's window.
     fn pane(&self, seat: &Found) -> Option<TmuxPane> {
         let host = seat.host().filter(|_| !seat.record.is_worker)?;
-        // A shared server has the variables of the window that started it.
+        // A shared server inherits the environment of whichever window started it, so read the
+        // environment of this agent's window instead.
         let variables = match self.harness.row().hooks.shares_server && !host.reads_terminal() {
             false => host.variables(),
             true => {
@@ -196,8 +197,8 @@ impl Hook<'_> {
         };
         if let Some(shows_dialog) = hooks.shows_dialog.filter(|_| !is_headless) {
             let seat = seat.clone();
-            // After an approval in its own window, the harness leaves the hook running. Exit then,
-            // or the prompt would stay listed.
+            // If the person approves in the harness's own dialog, the harness leaves this hook
+            // running. Exit when the dialog closes, or the daemon would keep listing the prompt.
             std::thread::spawn(move || {
                 for awaited in [true, false] {
                     while shows_dialog(&seat) != Some(awaited) {
@@ -219,7 +220,7 @@ impl Hook<'_> {
         print(&json!({"hookSpecificOutput": {"hookEventName": self.event.name, "decision": decision}})).then_some(())
     }
 
-    /// Waits for the answer, and lists the prompt again after a restart of the daemon.
+    /// Waits for the person's answer, and registers the prompt again if the daemon restarts.
     fn decision(&self, ask: &AskApproval) -> Option<Decision> {
         let until = Instant::now() + MOST_WAIT + CALLS;
         let connect = || Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok();
@@ -230,7 +231,8 @@ impl Hook<'_> {
                 Err(error) if error.code() == Code::DaemonUnavailable => {}
                 answer => return answer.ok(),
             }
-            // If the harness shows no dialog meanwhile, waiting blocks the agent, so limit it.
+            // If the harness shows no dialog of its own while the hook runs, waiting blocks the
+            // agent, so limit the wait.
             let back_by = if ask.dialog == Dialog::Meanwhile {
                 until
             } else {
@@ -242,7 +244,8 @@ impl Hook<'_> {
     }
 }
 
-/// Whether an input reaches the person unchanged: it is short, and within the limits of IPC's JSON inside a list.
+/// Whether a tool's input can be shown to the person unchanged: it is short, and stays within the
+/// IPC's JSON limits even when nested in a list.
 fn is_showable(input: &Value) -> bool {
     let nested = json!([[[[input]]]]);
     jcs::canonical(&nested).is_ok_and(|text| json::parse(text.as_bytes(), INPUT_BYTES + 8).is_ok())

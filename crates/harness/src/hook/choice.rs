@@ -1,4 +1,4 @@
-//! Finds the seat that a hook acts for.
+//! Finds the seat (the shared session state) that a hook acts for.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_client::Place;
@@ -8,7 +8,8 @@ use crate::seat::{self, Found, conversations};
 use crate::shown::look;
 use crate::table::Wake;
 
-/// Finds an event's seat: that of a sibling server process, or of the worker above this process.
+/// Finds an event's seat: that of an MCP server started by the same harness, or of the worker that
+/// is an ancestor of this process.
 pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Found> {
     let mut servers = seat::around(place);
     servers.retain(|seat| !seat.is_keepers());
@@ -48,7 +49,8 @@ fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Fou
         return None;
     }
     servers.retain(|seat| seat.record.beside.is_none());
-    // A Codex process of one window has one server, wherever the settings make it run.
+    // A Codex process that serves a single window has only one MCP server, so use it whichever
+    // folder the settings make it run in.
     let is_alone = harness.row().wake == Some(Wake::Queue)
         && servers.len() == 1
         && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
@@ -56,7 +58,8 @@ fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Fou
         let cwd = messaging_runtime::files::real(cwd).ok()?;
         servers.retain(|seat| seat.record.cwd.as_ref().is_none_or(|own| *own == cwd));
     }
-    // Where each conversation starts its own server, the new one has no conversation yet.
+    // If each conversation starts its own server, the new conversation's server is the one that has
+    // no conversation yet.
     let free = servers.iter().find(|seat| look(&seat.shown).conversation.is_none());
     conversations::claim(free.or(servers.first())?, &event.conversation)
 }

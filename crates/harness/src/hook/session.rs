@@ -63,8 +63,8 @@ impl<'a> Session<'a> {
         Some(Body { text: message.text(), typed_in: message.typed_in() })
     }
 
-    /// Records the entries of a printed note, and those in `also`, as offered. Returns the mark
-    /// that covers the offer.
+    /// Tells the daemon that the entries of a printed note, and those in `also`, were offered to
+    /// the model. Returns the position in the news that covers them.
     pub(super) fn offer(&mut self, note: Note, also: Vec<Ulid>, mark: u64) -> Option<u64> {
         let Note { whole, pointers, mut ids, .. } = note;
         ids.extend(also);

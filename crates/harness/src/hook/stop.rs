@@ -1,8 +1,9 @@
 //! Decides whether a turn may end, and waits for the agent's workers.
 //! Spec: §11 "Workers"
 //!
-//! The first reason that applies holds the stop: see [`Hook::verdict`]. The wait runs without the
-//! seat's lock, and the session stays busy meanwhile, so that the idle waiter does not wake it.
+//! A stop is held, which keeps the turn going, for the first reason that applies: see
+//! [`Hook::verdict`]. The wait for workers runs without the lock on the session's state. The
+//! session stays busy meanwhile, so that the background waiter does not wake it.
 
 use std::time::{Duration, Instant};
 
@@ -38,25 +39,26 @@ use crate::wake::RETRY;
 const STEERS: u32 = 5;
 const ANSWERS: u32 = 3;
 const WORKERS: u32 = 20;
-/// The most steers, or messages and results of workers, that one held stop shows.
+/// The maximum number of items that one held stop shows. They are instructions from the parent
+/// (steers), or messages and results from workers.
 const ITEMS: usize = 20;
-/// The longest single call of a wait. Between calls, the hook checks that its turn is still the
-/// current one.
+/// The longest time that one daemon call blocks during a wait. Between calls, the hook checks that
+/// its turn is still the current one.
 const SLICE: Duration = Duration::from_secs(5);
 /// How long a wait continues while the daemon is down.
 const RESTART: Duration = Duration::from_secs(60);
 /// How long the agent's server may need to register again with a daemon that has restarted.
 const REJOIN: Duration = Duration::from_millis(2_500);
-/// How long a hook may run on after its wait.
+/// How long a hook may keep running after its wait has ended.
 pub(super) const SLACK: Duration = Duration::from_secs(5);
 
 /// What a hook does after it has looked at the news.
 pub(super) enum Ending {
     /// Exit.
     Done,
-    /// Let the turn end, and have the waiter start a new one for a reminder.
+    /// Let the turn end, and have the background waiter start a new turn that shows a reminder.
     Wakes,
-    /// Wait for workers, as long as the conversation stays at this turn state.
+    /// Wait for workers, for as long as the conversation's turn state still equals this one.
     Waits(Turn),
 }
 
@@ -83,7 +85,8 @@ enum Verdict {
     Steers(Vec<NewsEntry>),
     Answers(Vec<NewsEntry>),
     Workers(Vec<NewsEntry>),
-    /// These workers are waiting for approval. The time is when the latest began to wait.
+    /// These workers are waiting for approval. The timestamp is when the most recent of them began
+    /// to wait.
     Stuck(Vec<SessionName>, Ms),
     Remind(Vec<InboxItem>),
     Wait,
@@ -91,7 +94,8 @@ enum Verdict {
 }
 
 impl Hook<'_> {
-    /// Finds the first reason that applies. Only a reminder is counted here, by the daemon.
+    /// Finds the first reason to hold the stop. This does not count the hold, except that the
+    /// daemon counts a reminder.
     fn verdict(
         &self,
         session: &mut Session<'_>,
@@ -135,7 +139,8 @@ impl Hook<'_> {
     }
 
     /// Whether a reminder or a worker's result starts a new turn instead of holding the stop. Codex
-    /// shows a held stop as blocked, and Claude Code refuses to wake after eight in a row.
+    /// displays a held stop as blocked, and Claude Code refuses to wake after eight held stops in a
+    /// row.
     fn continues_by_wake(&self, seat: &Found, page: &NewsPage) -> bool {
         self.queue_waiter(seat).is_some()
             || (self.waiter(Wake::Rewake).is_some() && page.has_waiter)
@@ -144,7 +149,7 @@ impl Hook<'_> {
     /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
     fn reminders(&self, session: &mut Session<'_>) -> Option<Vec<InboxItem>> {
         let mut end = EndTurn::new(session.key());
-        // Redacted first, because a cut could hide a credential.
+        // Redact before truncating, because a truncated credential would not be recognised.
         let text = self.event.answer.as_deref().map(secrets::redact);
         end.text = text.and_then(|text| Str::new(utf16_cut(&text, LAST_TEXT_UNITS)).ok());
         end.peer_turns = self.waiter(Wake::Plugin).is_some();
@@ -154,7 +159,8 @@ impl Hook<'_> {
         Some(ended.remind).filter(|items| !items.is_empty())
     }
 
-    /// Prints an empty hold if a stop at this point would be held or would wait.
+    /// Tells the harness in advance that a stop would be held or would wait, by printing a hold
+    /// with no text.
     pub(super) fn foretell(
         &self,
         session: &mut Session<'_>,
@@ -200,7 +206,8 @@ impl Hook<'_> {
                 session.daemon.set_deadline(Instant::now() + CALLS);
                 session.offer(note, Vec::new(), page.mark).unwrap_or(page.mark)
             }
-            // A peer turn runs beside the agent's own.
+            // A turn for a peer runs alongside the agent's own, so its end does not make the
+            // session idle.
             None if self.event.peer.is_some() => page.mark,
             None => {
                 let idle = self.registration(session.seat, SessionState::Idle)?;
@@ -238,7 +245,8 @@ impl Hook<'_> {
         self.compose(session, shown, &entries, unseen, budget, rng)
     }
 
-    /// Waits for workers, and looks at the stop again whenever the wait ends without a prompt.
+    /// Waits for workers, and decides again whether to hold the stop each time the wait ends for a
+    /// reason other than a new prompt.
     pub(super) fn wait_for_workers(
         &self,
         seat: &Found,
@@ -256,7 +264,7 @@ impl Hook<'_> {
                 Some(Ending::Waits(_)) | None => std::thread::sleep(RETRY),
             }
         }
-        // Records the end of the turn, unless a later event has moved it on.
+        // Record the end of the turn, unless a later event has already changed the turn state.
         self.speak(None, seat, wait, print, rng);
     }
 
@@ -269,7 +277,8 @@ impl Hook<'_> {
             let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
             Session::open(daemon.ok()?, seat, &self.registration(seat, SessionState::Busy)?)
         };
-        // A worker's hook ends with the worker's other processes, and may not see its keeper.
+        // Skip the check for a worker: its hook is ended along with its other processes, and may be
+        // unable to see the keeper process.
         let lives = || seat.record.is_worker || seat.record.server.lives();
         while lives() && !wait.is_overtaken(&look(&seat.shown)) && answered.elapsed() < RESTART {
             if wait.left().is_zero() {
@@ -280,8 +289,8 @@ impl Hook<'_> {
             }
             match session.as_mut().map(|it| it.await_news(wait.left().min(SLICE))) {
                 Some(Ok(WorkerNews::News | WorkerNews::NoWorkers)) => {
-                    // If the hook were the session's last connection, its exit would make the
-                    // news unseen again.
+                    // After a daemon restart, give the server time to reconnect. If the hook were
+                    // the session's only connection, its exit would mark the news as unseen again.
                     std::thread::sleep(rejoined.saturating_duration_since(Instant::now()));
                     return true;
                 }

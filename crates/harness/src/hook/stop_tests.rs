@@ -1,4 +1,5 @@
-//! Steers, required replies and the wait for workers, against a scripted daemon.
+//! Tests instructions from a parent (steers), required replies and the wait for workers, against a
+//! scripted daemon.
 //! Spec: §11 "Workers"
 
 use messaging_core::peer_text::AFTER_STEER;
@@ -14,8 +15,8 @@ struct State {
     body: String,
     peek: bool,
     has_waiter: bool,
-    /// The answers to the blocking `worker.awaitNews` calls, last first, each with the entry that
-    /// arrives with it. A worker runs while any is left.
+    /// The answers to the blocking `worker.awaitNews` calls in reverse order, each with the entry
+    /// that arrives with it. The mock reports a running worker as long as any answer is left.
     script: Vec<(Step, Option<Value>)>,
     shown: PathBuf,
 }
@@ -95,7 +96,7 @@ fn hand_back(n: usize, output: &str) -> Value {
 }
 
 impl Scene {
-    /// A stop of a turn that a hook has held before.
+    /// Runs the stop hook for a turn that a hook has already kept going.
     fn stop_again(&mut self) -> Option<String> {
         self.text(Moment::Stop { going_on: true })
     }

@@ -17,12 +17,14 @@ use super::{
     MOST_BYTES, address, class_of, expected, fenced, is_cut, item_head, left_out, task_head,
 };
 
-/// The most bytes of a note with one long entry, or of one that holds a stop.
+/// The size limit in bytes for a note with one long entry, and for a note that keeps a turn from
+/// ending.
 pub(crate) const BYTES: usize = 20_480;
-/// The most ids of unread messages that a result names.
+/// The maximum number of unread messages whose IDs a worker's result lists.
 const UNREAD: usize = 10;
 
-/// The whole messages of inbox items, and the observed facts of workers' tasks, by id.
+/// The full messages of inbox items, and the reports of what each worker was observed to do, by
+/// item or task ID.
 pub(crate) type Bodies = BTreeMap<Ulid, Body>;
 
 /// The whole message of an inbox item.
@@ -118,7 +120,8 @@ impl<'a> Long<'a> {
                     if item.attachments == 0 && item.kind == TaskOrMessage::Message);
                 return Some((line, is_plain && !is_cut));
             }
-            // Fencing can make a text several times as long.
+            // Escaping a text for its tags can make it several times as long, so shrink the limit
+            // until the line fits.
             most = most * 7 / 8;
         }
     }
@@ -159,7 +162,8 @@ fn mail(
     let rest = left_out(is_cut, item);
     let line = match (body.typed_in, key) {
         (Some(TypedIn::Terminal), Some(key)) => {
-            // A worker knows its parent's key from its prompt, and the person is that parent here.
+            // If the person is a worker's parent, use the parent's key, which the worker knows from
+            // its prompt.
             let parent =
                 item.steer_key.as_deref().map(|key| Lineage { relation: "parent", key: Some(key) });
             let lineage = parent.unwrap_or(Lineage { relation: "person", key: Some(key) });

@@ -64,10 +64,11 @@ pub(crate) fn claim(first: &Found, conversation: &str) -> Option<Found> {
     if let Some(at) = with(Some(conversation)) {
         return Some(seats.swap_remove(at));
     }
-    // The only window has moved on to this conversation, and keeps its address.
+    // If the only window has switched to this conversation, reuse its idle seat, so that it keeps
+    // its address.
     let left =
         || shown.iter().position(|it| !it.turn.is_running()).filter(|_| has_one_window(first));
-    // A supervising host's ticket is good for one session only.
+    // A supervising host's ticket is valid for only one session, so always use the first seat.
     let only = first.record.ticket_file.as_ref().map(|_| 0);
     let seat = match with(None).or(only).or_else(left) {
         Some(at) => seats.swap_remove(at),

@@ -1,4 +1,5 @@
-//! The seat of a worker, which its keeper holds for every program below it.
+//! The seat of a worker. Its keeper (the process that supervises it) holds the seat on behalf of
+//! all its descendants.
 //! Spec: §11 "Workers"
 
 use std::path::{Path, PathBuf};
@@ -9,7 +10,7 @@ use messaging_runtime::family::{Family, Process};
 
 use super::{Found, Record, folder, names, nearest, path_of, read, remove, scope};
 
-/// The variable that names the worker to the programs below its keeper.
+/// The environment variable that gives the worker's name to all descendants of its keeper.
 pub const VARIABLE: &str = "MESSAGING_WORKER";
 
 /// The variable that keeps a worker's hooks from waiting for answers to permission prompts.
@@ -69,14 +70,16 @@ fn by_name(folder: &Path, name: &SessionName) -> Option<Found> {
     Some(Found { record: read(&path)?, shown: path.with_extension("shown") })
 }
 
-/// Finds the seat that [`VARIABLE`] names, if the process table hides its keeper. Where the keeper
-/// is visible only ancestry counts, because a shared service may have inherited the variable.
+/// Finds the seat that [`VARIABLE`] names, if the keeper is hidden from the process table. If the
+/// keeper is visible, only process ancestry is used, because a shared service may have inherited
+/// the variable.
 #[must_use]
 pub fn hidden(place: &Place) -> Option<Found> {
     named(place).filter(|seat| !seat.record.server.lives())
 }
 
-/// Returns the nearest worker above a process, unless another harness has joined its session.
+/// Returns the nearest worker among a process's ancestors, unless another harness has already
+/// joined that worker's session.
 pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Record> {
     let seats = scope(place).map(|scope| names(folder, &scope)).unwrap_or_default();
     let workers: Vec<(Process, Record)> = seats
@@ -92,7 +95,7 @@ pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Re
         None => hidden(place)?.record,
     };
     let has_joined = |(host, record): &(Process, Record)| {
-        // A harness keeps its place while it restarts its server.
+        // A harness still counts as joined while it restarts its server.
         let is_other = *host != worker.server && Some(*host) != family.parent_program();
         record.key == worker.key
             && record.server != worker.server
@@ -116,11 +119,11 @@ pub(super) fn of_hook_in(folder: &Path, place: &Place, family: &Family) -> Optio
         true => vacant(folder, place, family)?,
         false => seats.into_iter().find(|seat| seat.record.is_worker)?.record,
     };
-    // A later worker may have the same name.
+    // Check the key too, because a later worker may have the same name.
     by_name(folder, &worker.name).filter(|seat| seat.record.key == worker.key)
 }
 
-/// Returns this process as a seat records it, also without a process table.
+/// Returns this process as a seat records it, even if the process table cannot be read.
 pub(crate) fn this_process() -> Process {
     let unknown = Process { pid: std::process::id(), start: 0 };
     Family::mine().map_or(unknown, |family| family.me)

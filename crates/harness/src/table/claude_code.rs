@@ -29,8 +29,8 @@ pub(super) const ROW: Row = Row {
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5).waiting(),
-            // A waiter started here survives Esc. One started from `Stop` would count towards the
-            // limit of eight holds.
+            // A waiter started here survives Esc. One started from `Stop` would count towards
+            // Claude Code's limit of eight blocked stops in a row.
             HookEvent::new("UserPromptSubmit", Kind::Prompt, 5).waiting(),
             HookEvent::new("PreToolUse", Kind::BeforeTool, 5).matching(EVERY_TOOL),
             HookEvent::new("PostToolUse", Kind::Tool, 5),
@@ -52,7 +52,8 @@ pub(super) const ROW: Row = Row {
                 "hookEventName": "PreToolUse", "permissionDecision": "ask", "permissionDecisionReason": question,
             }})
         }),
-        // Claude Code ignores the ninth hold in a row without a tool call.
+        // Claude Code ignores the ninth consecutive attempt to continue a turn if no tool was
+        // called in between.
         may_ignore_hold: true,
         shows_dialog: Some(|seat| Some(Status::of(seat)?.status == "waiting")),
         keeps_interrupted_text: true,

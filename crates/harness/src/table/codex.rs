@@ -27,7 +27,7 @@ pub(super) const ROW: Row = Row {
             HookEvent::new("UserPromptSubmit", Kind::Prompt, 5),
             HookEvent::new("PostToolUse", Kind::Tool, 5),
             HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
-            // Codex warns about more than three seconds for these two.
+            // Codex warns if the timeout of these two events exceeds three seconds.
             HookEvent::new("Interrupt", Kind::Interrupt, 3),
             HookEvent::new("SessionEnd", Kind::End, 3),
             HookEvent::new("PreToolUse", Kind::BeforeTool, 5),

@@ -89,7 +89,7 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
     targets
 }
 
-/// The members that only Gemini CLI's rules look at.
+/// The input fields that are needed only for Gemini CLI.
 #[derive(Default, Deserialize)]
 struct Details {
     source: Option<String>,
@@ -104,7 +104,8 @@ struct Response {
     error: Option<IgnoredAny>,
 }
 
-/// Marks subagents, and the events whose text Gemini CLI drops: after `/clear` and a failed tool.
+/// Marks subagent events, and the events whose output Gemini CLI ignores, which are those after
+/// `/clear` and after a failed tool.
 fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     let details = || serde_json::from_slice::<Details>(input).unwrap_or_default();
     match event.moment {

@@ -60,7 +60,7 @@ impl Daemon {
     ) -> Result<C::Result, ClientError> {
         let until = Instant::now() + patience;
         let is_passing = |error: &ClientError| match error {
-            // That daemon lacks the method.
+            // A daemon of that release lacks the method, so retrying is pointless.
             ClientError::Mismatch(Mismatch::Release { .. }) => false,
             _ => [Code::DaemonUnavailable, Code::DaemonMismatch, Code::Internal]
                 .contains(&error.code()),

@@ -1,8 +1,8 @@
 //! Registers this process with the daemon, and then becomes the worker's command.
 //! Spec: §11 "Workers"
 //!
-//! The command never runs before the daemon has stored its process, so a keeper that dies at any
-//! moment leaves nothing that the daemon cannot find.
+//! The command never runs before the daemon has recorded the command's process. So whenever the
+//! keeper dies, the daemon can find everything that it left running.
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write as _};
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::Refused;
 use super::daemon::{Daemon, START_PATIENCE};
 
-/// The variable that carries the [`Order`]. The command does not get it.
+/// The environment variable that carries the [`Order`]. It is removed before the command runs.
 pub(super) const VARIABLE: &str = "MESSAGING_WORKER_GATE";
 /// A shell's exit status for a command that cannot be run.
 pub(super) const NOT_RUN: u8 = 126;

@@ -1,8 +1,8 @@
 //! Runs one worker: prepares its worktree, supervises its command, commits its files and reports its result.
 //! Spec: §11 "Workers"
 //!
-//! The keeper outlives its caller and the daemon. It repeats its last report until the daemon has
-//! stored it, and the daemon ignores all but the first.
+//! The keeper outlives its caller and the daemon. It resends its final report until the daemon has
+//! stored it, and the daemon ignores duplicates.
 
 use std::io::{self, Write as _};
 use std::process::{Child, ExitCode, ExitStatus};
@@ -30,7 +30,8 @@ use super::transcript::{self, EventReader, Transcript, lock};
 use super::worktree::{Claimed, Worktree};
 use super::{Job, Plan, Refused, Started, gate};
 
-/// How long a command's leftover processes get to exit, and how long its pipes are still read.
+/// How long a command's leftover processes have to exit, and how long its pipes are read after
+/// that.
 const LINGER: Duration = Duration::from_secs(1);
 /// The time between two reports of new output.
 const REPORT_EVERY: Duration = Duration::from_millis(500);
@@ -133,7 +134,8 @@ impl Keeper {
         // Drop the seat before the name becomes free for another worker.
         drop(seat);
         let exit = self.hand_back(reason, status);
-        // The daemon now stops the workers below this one, which need time for their own commits.
+        // The daemon now stops this worker's own workers. Wait for them, because they need time to
+        // commit their files.
         processes::until(CALL, || !group.has_dependents());
         exit
     }

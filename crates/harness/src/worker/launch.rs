@@ -1,4 +1,5 @@
-//! Starts a worker's command behind its gate, with its seat, variables and prompt.
+//! Starts a worker's command through the gate process, and sets up its session file (seat),
+//! environment variables and prompt.
 //! Spec: §11 "Workers"
 
 use std::io::{self, BufRead as _, Write as _};
@@ -68,7 +69,8 @@ pub(super) fn launch(
     let order = Order { daemon, start, input: input.as_ref().map(|path| path.to_path_buf()) };
     command.env(gate::VARIABLE, serde_json::to_string(&order)?);
     let (group, child) = Group::spawn(&mut command)?;
-    // Close our copy of the pipe, so that it ends when the gate becomes the command.
+    // Close our copy of the pipe's write end, so that reading ends when the gate executes the
+    // command.
     drop(command);
     let lines = io::BufReader::new(started)
         .lines()

@@ -69,8 +69,8 @@ impl Preset {
         let mut argv = vec![OsString::from(self.program())];
         argv.extend(command.head.iter().map(OsString::from));
         argv.extend(extra);
-        // Our options come afterwards, to terminate a variadic option of the caller's, such as
-        // Codex's `-i FILE...`.
+        // Our options come afterwards, so that they terminate any variadic option that the caller
+        // passed, such as Codex's `-i FILE...`.
         argv.extend(command.events.add.iter().filter(|_| prints_events).map(OsString::from));
         argv.extend(command.edits.add.iter().filter(|_| allows_edits).map(OsString::from));
         argv.extend(resume.into_iter().flat_map(|id| [command.resume.into(), id.into()]));
@@ -92,7 +92,8 @@ impl Preset {
         }
     }
 
-    /// Returns the text for its standard input: the prompt, and a note on how its parent steers it.
+    /// Returns the text for the worker's standard input: the prompt, and a note on how its parent
+    /// sends further instructions.
     pub(super) fn input(self, prompt: &str, worker: &Worker) -> String {
         let Worker { parent, steer_key: key, .. } = worker;
         let expands = self.harness().row().worker.as_ref().is_some_and(|it| it.expands_mentions);

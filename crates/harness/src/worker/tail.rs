@@ -39,7 +39,8 @@ impl Tail {
     pub(super) fn cleaned(&mut self, limit: usize) -> (String, bool) {
         self.is_new = false;
         let raw = String::from_utf8_lossy(self.bytes.make_contiguous());
-        // A cut word may be the rest of a credential, which would no longer be recognised.
+        // Drop a first word that was cut off. It may be the end of a credential, which would no
+        // longer be recognised.
         let whole = raw
             .split_once(char::is_whitespace)
             .filter(|(word, _)| self.dropped && word.len() < 8_192);

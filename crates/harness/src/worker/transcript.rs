@@ -47,7 +47,7 @@ impl Transcript {
         self.log_line(text);
     }
 
-    /// Adds to the model's answer, for a harness that marks no last message.
+    /// Appends to the model's answer, for harnesses that do not mark which message is the last.
     pub(crate) fn say_more(&mut self, text: &str) {
         self.push(Stream::Output, text.as_bytes());
     }
@@ -65,7 +65,7 @@ impl Transcript {
     }
 
     pub(crate) fn begin_call(&mut self, id: String, tool: &str, detail: &str) {
-        // Redacted first, because a cut credential would not be recognised.
+        // Redact before truncating, because a truncated credential would not be recognised.
         let call = one_line(&secrets::redact(format!("{tool} {detail}").trim_end()), 1_000);
         self.output.end_line();
         self.log_line(&format!("> {call}"));

@@ -46,7 +46,7 @@ struct Origin {
     base: String,
     /// The branches that existed. The keeper neither moves nor deletes them.
     branches: BTreeSet<String>,
-    /// The person's own filters.
+    /// The git filters that the person had configured.
     programs: Programs,
     /// The files copied into the worktree, each with a stamp that changes on a write.
     copied: BTreeMap<String, [i64; 4]>,
@@ -77,7 +77,7 @@ impl Worktree {
         let mut nested =
             folder.ancestors().filter(|it| it.parent().is_some_and(|it| it.ends_with(FOLDER)));
         let path = nested.next()?;
-        // Earlier versions put a worker's worktrees inside its own.
+        // Earlier versions nested the worktrees of a worker's own workers inside its worktree.
         let checkout = nested.last().unwrap_or(path).parent()?.parent()?;
         let common = Git::at(checkout).path("--git-common-dir").ok()?;
         let id = path.file_name()?.to_str()?.to_owned();
@@ -128,7 +128,8 @@ impl Worktree {
         self.git_dir().join("messaging.exclude")
     }
 
-    /// Returns the variable that makes the worker's own git ignore the files that we copied.
+    /// Returns the environment variable that makes the worker's own git ignore the files that we
+    /// copied.
     pub(super) fn ignoring_copies(&self) -> Option<(&'static str, String)> {
         const NAME: &str = "GIT_CONFIG_PARAMETERS";
         let file = Some(self.exclude_file()).filter(|file| file.exists())?;
@@ -137,8 +138,8 @@ impl Worktree {
         Some((NAME, format!("{inherited} {setting}").trim().to_owned()))
     }
 
-    /// Reads the worktree's origin, or reconstructs it for a worktree created by an earlier
-    /// version.
+    /// Reads the repository's state from when the worktree was created, or reconstructs it for a
+    /// worktree created by an earlier version.
     fn origin(&self) -> io::Result<Origin> {
         if let Ok(text) = fs::read(self.origin_file()) {
             return Ok(serde_json::from_slice(&text)?);
@@ -163,8 +164,8 @@ impl Worktree {
         Ok(Claimed { _lock: self.lock()?, origin: self.origin()?, worktree: self.clone() })
     }
 
-    /// Returns a git runner for the worktree that runs no program configured after the worktree was
-    /// created.
+    /// Returns a git runner for the worktree. The runner ignores any filter or hook that was
+    /// configured after the worktree was created.
     fn git<'a>(&self, origin: &Origin, cancel: Option<Cancel<'a>>) -> io::Result<Git<'a>> {
         if !files::real(&self.path).is_ok_and(|real| real == self.path) {
             return Err(io::Error::other("its folder was removed, or replaced by a link"));
@@ -215,7 +216,8 @@ impl Worktree {
     }
 }
 
-/// Whether a new worktree will have a program. One that is named by a relative path must be committed.
+/// Whether `program` will be available in a new worktree. A program named by a relative path must
+/// be committed.
 pub(super) fn has_program(cwd: &Path, program: &OsStr) -> bool {
     let path = Path::new(program);
     let object = OsString::from_iter([OsStr::new("HEAD:./"), program]);

@@ -47,7 +47,7 @@ reasons! {
     Restored "restored" super::RESTORED;
     /// The relay does not accept the device as a member.
     TurnedAway "turned_away" super::TURNED_AWAY;
-    /// The team is personal, and has no relay.
+    /// The team is a personal team (a single device), which has no relay.
     NoRelay "no_relay" super::NO_RELAY;
     /// The key directory's relay is unreachable.
     RelayDown "relay_down" super::RELAY_DOWN;
@@ -67,7 +67,7 @@ reasons! {
     NoTasks "no_tasks" super::NO_TASKS;
     /// The recipient is a worker that has ended.
     WorkerEnded "worker_ended" super::WORKER_ENDED;
-    /// The scope of the sender or of the recipient excludes the other.
+    /// The sender's or the recipient's messaging scope does not include the other.
     OutOfScope "out_of_scope" "a scope does not allow this message";
     /// The recipient has too much unread mail from this sender.
     InboxFull "inbox_full" "the recipient's inbox is full";

@@ -12,7 +12,7 @@ use super::Params;
 use crate::scalars::{Printable, SessionKey, Str};
 use crate::shapes::{Change, EditedFile, TmuxPane};
 
-/// The longest input that can be allowed, in bytes of JSON.
+/// The largest tool input that the person can approve, in bytes of JSON.
 pub const INPUT_BYTES: usize = 65_536;
 /// The longest wait for an answer, in seconds.
 pub const MOST_WAIT_SECONDS: u32 = 3_600;
@@ -25,7 +25,7 @@ pub const MOST_EDITS: usize = 2_000;
 pub type ToolName = Str<1, 128>;
 /// The start of a tool's command or path.
 pub type Detail = Str<0, 512>;
-/// A hash of a tool's name and input, by which a later event names the same call.
+/// A hash of a tool's name and input, which lets a later event refer to the same tool call.
 pub type Digest = Printable<1, 64>;
 
 /// Reports a hook's event.
@@ -36,7 +36,8 @@ pub struct ReportActivity {
     pub key: SessionKey,
     /// What happened.
     pub event: ActivityEvent,
-    /// Whether to return and clear the collisions that the agent has not seen yet.
+    /// Whether to return and clear the collisions with other agents' edits that the agent has not
+    /// seen yet.
     #[serde(default)]
     pub take_collisions: bool,
 }
@@ -46,7 +47,7 @@ pub struct ReportActivity {
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
 pub enum ActivityEvent {
-    /// A turn has begun or ended, so no tool runs and no prompt waits.
+    /// A turn has begun or ended, so no tool is running and no permission prompt is pending.
     Turn {
         /// The agent's pane, if it is known.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -64,7 +65,7 @@ pub enum ActivityEvent {
         #[serde(default)]
         changes: List<Change, 0, MOST_CHANGES>,
     },
-    /// A tool has ended. That withdraws its prompt.
+    /// A tool has finished, which withdraws its permission prompt.
     ToolEnd {
         /// The call's hash.
         digest: Digest,
@@ -74,7 +75,8 @@ pub enum ActivityEvent {
     },
 }
 
-/// Reports what git says about the overlaps that `activity.report` returned.
+/// Reports which of the possible collisions returned by `activity.report` are real, according to
+/// git.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConfirmCollisions {
@@ -123,13 +125,14 @@ pub struct AskApproval {
     /// The input's command or path.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<Detail>,
-    /// The call's hash. Without one, the end of any tool withdraws a prompt that is only reported.
+    /// The tool call's hash. Without it, a report-only prompt is withdrawn when any tool finishes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub digest: Option<Digest>,
     /// When the harness shows its own dialog.
     #[serde(default)]
     pub dialog: Dialog,
-    /// Returns at once, because the caller cannot pass an answer on.
+    /// Only reports the prompt and returns at once, because the caller cannot forward an answer to
+    /// the harness.
     #[serde(default)]
     pub report_only: bool,
     /// Whether the tool may run outside the harness's sandbox.
@@ -147,7 +150,7 @@ pub enum Dialog {
     Meanwhile,
     /// When the hook has ended.
     Afterwards,
-    /// Never: without an answer it refuses the call.
+    /// Never. If the hook gives no answer, the harness refuses the tool call.
     Never,
 }
 
@@ -164,7 +167,8 @@ pub struct AnswerApproval {
     pub reason: Option<Str<1, 2_000>>,
 }
 
-/// Turns away mode on or off. While it is on, every hook that can forward an answer waits for one.
+/// Turns away mode on or off. In away mode, every hook that can forward the person's answer to a
+/// permission prompt waits for one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetAway {

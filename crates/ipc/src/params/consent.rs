@@ -106,7 +106,7 @@ pub struct AnswerRequest {
 
 impl Params for AnswerRequest {}
 
-/// Reads the whole of a message or task that waits for approval.
+/// Reads the full text of a message or task that is waiting for approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetRequest {

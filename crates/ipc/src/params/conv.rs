@@ -15,7 +15,7 @@ use crate::shapes::EntryCursor;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Read {
-    /// The session; needed for `agent:`.
+    /// The session. Required for an `agent:` conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<SessionKey>,
     /// The conversation.
@@ -129,7 +129,7 @@ impl Params for MarkRead {}
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Subscribe {
-    /// The number of the last event that was handled.
+    /// The sequence number of the last event that the client handled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
 }

@@ -38,7 +38,7 @@ pub struct ArmWake {
     pub url: Str<1, 512>,
     /// The ticket that the relay presents.
     pub ticket: Secret<TICKET_CHARS>,
-    /// The agents whose tasks wait for answers.
+    /// The agents whose tasks are waiting for answers.
     pub agents: List<SessionName, 0, 64>,
 }
 

@@ -1,8 +1,8 @@
 //! `directory.find` and `directory.join`: joining a directory realm.
 //! Spec: §15.8
 //!
-//! These are our extensions: the specification pins a directory in the settings, but does not say
-//! how a person puts it there.
+//! These are our extensions. The specification says that a directory is pinned in the settings, but
+//! not how a person puts the pin there.
 
 use messaging_core::ids::{Hash, RelayUrl};
 use schemars::JsonSchema;
@@ -20,7 +20,7 @@ pub struct Find {
 
 impl Params for Find {}
 
-/// Pins a directory in a home that is in no realm yet.
+/// Pins a directory, on a device that is not in a realm yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Join {

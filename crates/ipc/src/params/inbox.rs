@@ -90,7 +90,7 @@ pub struct ReadItem {
     pub id: Ulid,
 }
 
-/// Identifies a sent message or chat message.
+/// Identifies sent mail or a sent chat message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OneSent {

@@ -113,7 +113,7 @@ pub struct Check {
     pub key: SessionKey,
     /// The recipients.
     pub to: List<SessionAddress, 1, 64>,
-    /// The size of the message.
+    /// The size of the message, in bytes.
     pub bytes: u64,
     /// As in `msg.send`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -122,14 +122,15 @@ pub struct Check {
 
 keyed!(Send, Check);
 
-/// The recipient of a message whose files are about to be stored: a task's other party, or else `to`.
+/// Asks whether a message's files must be uploaded, before they are stored. The recipient is the
+/// task's other party if a task is given, and otherwise `to`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct FileRoute {
-    /// The sending session, which `replyTo` needs.
+    /// The sending session. Required with `replyTo`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<SessionKey>,
-    /// As in `msg.send`. Without it and a task, the recipients are on this device.
+    /// As in `msg.send`. If neither this nor a task is given, the recipients are on this device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<Target>,
     /// As in `msg.send`.

@@ -17,10 +17,12 @@ pub struct ListNews {
     /// At most this many entries.
     #[serde(default)]
     pub limit: Count<1, 100, 20>,
-    /// Leaves out the requests of guarded persons, because the client runs them in peer turns.
+    /// Leaves out requests from guarded (not trusted) persons, because the client runs those in
+    /// separate, restricted peer turns.
     #[serde(default)]
     pub peer_turns: bool,
-    /// Lists only the requests of this guarded person, for their peer turn.
+    /// Lists only the requests from this guarded (not trusted) person, for the restricted turn that
+    /// handles them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<PersonId>,
     /// Also lists the messages that still wait for the agent's reply.
@@ -39,10 +41,12 @@ pub struct AckNews {
     /// The inbox items among them that were shown in full, and become `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read: Option<List<Ulid, 0, 100>>,
-    /// The inbox items among them of which only a pointer was shown. They stay `delivered`.
+    /// The inbox items in `ids` that were only mentioned to the agent, without their content. They
+    /// stay `delivered`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pointers: Option<List<Ulid, 0, 100>>,
-    /// The `mark` of the list that was shown. A task that changed again since then stays news.
+    /// The `mark` that `news.list` returned with the entries. A task that has changed again since
+    /// then stays in the news.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub as_of: Option<u64>,
 }
@@ -66,28 +70,30 @@ pub struct SettleNews {
 
 /// Waits until the session is idle and has news that may wake it.
 ///
-/// The connection need not register the key, so a waiter does not keep the session alive.
+/// The connection need not register the key, so a waiting process does not keep the session alive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct WaitForNews {
     /// The session.
     pub key: SessionKey,
-    /// Also returns for a request from a guarded person, which the client runs in a peer turn.
+    /// Also returns for a request from a guarded (not trusted) person, which the client runs in a
+    /// separate, restricted peer turn.
     #[serde(default)]
     pub peer_turns: bool,
 }
 
-/// Reports that the session's turn is ending, and asks what it still has to answer.
+/// Reports that the session's turn is ending, and asks which messages it still has to answer.
 ///
-/// The daemon counts each reminder. Once a message has used up its reminders, the daemon notifies
-/// its sender that there was no answer.
+/// The daemon counts how often it reminds the agent of each message. Once the limit is reached, it
+/// notifies the message's sender that there was no answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct EndTurn {
     /// The session.
     pub key: SessionKey,
-    /// The model's last text. Only senders of the same person get it, redacted.
+    /// The model's last output. It is passed on, redacted, only to senders that belong to the same
+    /// person.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<Str<0, LAST_TEXT_UNITS>>,
     /// As in `news.list`.
@@ -102,7 +108,7 @@ pub struct EndTurn {
 }
 
 impl EndTurn {
-    /// Returns the call for a turn of the session itself, without a text.
+    /// Creates the parameters for an ordinary turn (not a peer turn), without a text.
     #[must_use]
     pub const fn new(key: SessionKey) -> Self {
         Self { key, text: None, peer_turns: false, peer: None, dry_run: false }
@@ -112,7 +118,8 @@ impl EndTurn {
 /// The longest text of [`EndTurn`], in UTF-16 units.
 pub const LAST_TEXT_UNITS: usize = 16_384;
 
-/// Ends the session's `news.wait` call, because its client starts a turn by itself, or no longer can.
+/// Ends the session's pending `news.wait` call, because its client is starting a turn by itself or
+/// can no longer start one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Dismiss {

@@ -31,7 +31,8 @@ pub struct SetNote {
     pub now: Option<Str<0, 280>>,
 }
 
-/// Records a prompt or an answer for peeks. While peek is off, nothing is recorded.
+/// Records a prompt or an answer for `agents.peek` to show. Nothing is recorded while recording is
+/// off for the agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PostTurn {
@@ -43,7 +44,8 @@ pub struct PostTurn {
     pub text: Str<0, TURN_UNITS>,
 }
 
-/// Shows what an agent is doing, to the person, its ancestors and itself.
+/// Shows what an agent is doing. Only the person, the agent's ancestors and the agent itself may
+/// look.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Peek {
@@ -57,7 +59,8 @@ pub struct Peek {
     /// Returns up to 2,000 characters of each turn instead of 600.
     #[serde(default)]
     pub full: bool,
-    /// Turns the recording of turns on or off first. Only the agent and the person can turn it on.
+    /// Turns recording of the agent's turns on or off before peeking. Only the agent and the person
+    /// can turn it on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub set: Option<bool>,
 }

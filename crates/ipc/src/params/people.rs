@@ -26,7 +26,8 @@ pub struct Search {
 
 impl Params for Search {}
 
-/// Finds the person themself, colleagues and contacts. Strangers are never found.
+/// Searches the person's colleagues and contacts, and the person themself. Strangers are never
+/// found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FindContacts {

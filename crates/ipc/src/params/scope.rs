@@ -12,25 +12,30 @@ use crate::shapes::WorkerScope;
 /// The maximum number of agents on one session's allow list.
 pub const ALLOWED_AGENTS: usize = 64;
 
-/// Changes an agent's allow list: the local agents that it reaches beyond its scope.
+/// Changes an agent's allow list: the local agents outside its scope that it may still exchange
+/// messages with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Allow {
-    /// The caller: the person, or an ancestor of `agent` that reaches `other`.
+    /// The caller: the person, or an ancestor of `agent` that may itself message the agents in
+    /// `others`.
     pub key: SessionKey,
     /// The agent whose list changes.
     pub agent: SessionName,
     /// The agents to add or remove.
     pub others: List<SessionName, 1, ALLOWED_AGENTS>,
-    /// Also changes the lists of `others`, so that messages can pass.
+    /// Also adds or removes `agent` in the lists of `others`, so that both sides allow the
+    /// messages.
     #[serde(default)]
     pub mutual: bool,
-    /// Removes them instead, also from the lists of the agent's descendants.
+    /// Removes `others` instead of adding them. They are also removed from the lists of the agent's
+    /// descendants.
     #[serde(default)]
     pub remove: bool,
 }
 
-/// Changes the scope of any agent. Unless that widens it, its descendants are narrowed too, and their allow lists emptied.
+/// Changes the scope of any agent. Unless the new scope is wider, the agent's descendants are
+/// narrowed too, and their allow lists are emptied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetAgentScope {

@@ -12,7 +12,8 @@ use crate::shapes::{SessionState, SessionTier};
 
 /// The client kind of a guest.
 pub const GUEST_CLIENT: &str = "guest";
-/// The context id of a guest's mail that announces a contact request. Its notification is then one of a request.
+/// The context id that marks a guest's mail as a contact request. The person is then notified of a
+/// request rather than a message.
 pub const CONTACT_REQUEST_CONTEXT: &str = "contact-request";
 
 /// Registers a guest: a session that represents an outside party. Its mail is always guarded and
@@ -64,23 +65,24 @@ pub struct Register {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ticket: Option<Secret<{ 2 * TICKET_CHARS }>>,
     /// The working folder, which never leaves the device. Only a session in the same folder can
-    /// take this session over. If omitted, a known key keeps its folder.
+    /// take over this session's name and inbox. If omitted, an existing session keeps its folder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub folder: Option<HostLocation>,
-    /// The channels whose chat messages count as the session's news. If omitted, a known key keeps
-    /// its channels.
+    /// The channels whose chat messages count as the session's news. If omitted, an existing
+    /// session keeps its channels.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub channels: Option<List<ChannelName, 0, 256>>,
-    /// Whether hooks show the session its news and call `news.settle`, in which case receipts wait
-    /// for that call. If omitted, the setting is kept until no client is attached to the session.
-    /// `false` ends the conversation's waiter.
+    /// Whether the harness's hooks show the session its news and call `news.settle`. If so,
+    /// receipts are not sent until that call. If omitted, the setting is kept until no client is
+    /// attached to the session. `false` also ends the conversation's pending `news.wait` call.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hooks: Option<bool>,
     /// The key of another session. Connections attached to that session are attached to this one
     /// too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub beside: Option<SessionKey>,
-    /// The harness's id of a worker's conversation, for `spawn --resume`. The first one is kept.
+    /// The harness's id for a worker's conversation, used by `spawn --resume`. Only the first id
+    /// reported is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<Printable<1, 128>>,
     /// The key of a new session's parent. The new session's scope is at most the parent's.
@@ -139,7 +141,7 @@ impl Register {
 pub struct Host {
     /// The kind of host; must equal `agent`.
     pub kind: HostKind,
-    /// An absolute directory below its root: `/…`, or `C:\…`.
+    /// An absolute path to a directory, other than a drive's root: `/…`, or `C:\…`.
     pub location: HostLocation,
     /// The host's own id of the session.
     #[serde(rename = "sessionID")]
@@ -201,8 +203,8 @@ impl Params for Register {
         }
     }
 
-    // `key` is not overridden: registering is what binds the key to this connection, so it need not
-    // be bound already.
+    // `key()` is not overridden, because that would require the key to be bound to this connection
+    // already, and registering is what binds it.
 }
 
 /// Updates a session's presence.

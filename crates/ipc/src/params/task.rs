@@ -139,8 +139,8 @@ pub struct Cancel {
 
 keyed!(Get, ListTasks, Cancel);
 
-/// Lists the tasks of every session on this device, for its person. A task between two local
-/// sessions is listed once, as the requester's.
+/// Lists the tasks of every session on this device, for the device's person. A task between two
+/// local sessions is listed once, from the requester's side.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListAll {
@@ -167,7 +167,7 @@ impl Params for ListAll {}
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct GetAny {
-    /// The task, or the envelope of its request.
+    /// The task's id, or the envelope id of its request.
     pub task_id: Ulid,
 }
 

@@ -56,7 +56,7 @@ impl Params for SetRelay {}
 pub struct WithKey<T> {
     /// The SHA-256 of the SubjectPublicKeyInfo of the relay's certificate.
     pub relay_key: Hash,
-    /// The parameters of the method without a pin.
+    /// The parameters of the corresponding method that has no key pin.
     pub params: T,
 }
 

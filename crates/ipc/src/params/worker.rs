@@ -38,7 +38,7 @@ pub struct Spawn {
     /// The worker's scope. Defaults to the narrower of `tree` and the parent's scope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<WorkerScope>,
-    /// The preset that it runs.
+    /// The preset that selects which agent program the worker runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub harness: Option<ClientKind>,
     /// Its working folder.
@@ -47,7 +47,7 @@ pub struct Spawn {
     /// The branch of its git worktree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<Str<1, 256>>,
-    /// Keeps the parent's stop hook from waiting for it.
+    /// Keeps the parent's stop hook, which runs when its turn ends, from waiting for this worker.
     #[serde(default)]
     pub no_push: bool,
     /// The groups that it joins.
@@ -65,7 +65,7 @@ pub struct Spawn {
     pub external: Option<External>,
 }
 
-/// A worker whose command its keeper did not start.
+/// A worker whose command was started by another program, not by its keeper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct External {
@@ -104,7 +104,8 @@ pub struct Report {
     pub end: Option<End>,
 }
 
-/// Stores a worker's exit, like a final [`Report`], with its whole output and the observed facts.
+/// Stores a worker's exit, like a final [`Report`], but with its whole output and a record of what
+/// it did.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Finish {
@@ -120,7 +121,7 @@ pub struct Finish {
     pub observed: Observed,
 }
 
-/// Returns the facts that were observed at a worker's end.
+/// Returns the record of what a worker did, which its keeper made when the worker ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetObserved {
@@ -136,7 +137,7 @@ pub struct GetObserved {
 pub struct End {
     /// The reason why the command ended.
     pub reason: EndReason,
-    /// The exit status; 128 plus the number for a signal.
+    /// The exit status, or 128 plus the signal number if a signal ended the command.
     #[serde(default, deserialize_with = "or_null")]
     pub exit: Option<i32>,
     /// The signal that ended it.
@@ -152,7 +153,7 @@ pub struct End {
 pub struct ListWorkers {
     /// The session.
     pub key: SessionKey,
-    /// Adds the latest 100 that have ended.
+    /// Also lists the 100 workers that ended most recently.
     #[serde(default)]
     pub all: bool,
 }

@@ -11,7 +11,8 @@ use crate::shapes::{
     Activity, AgentTurn, Approval, Change, Collision, Edit, InboxItem, TmuxPane, Worker,
 };
 
-/// The activity of running agents. One whose hooks have not run since the daemon started is missing.
+/// The activity of running agents. An agent is left out if none of its hooks has run since the
+/// daemon started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Activities {
@@ -43,7 +44,8 @@ pub struct Overlap {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Refusals {
-    /// The first 16 reasons to refuse the call. Without any, it goes ahead.
+    /// The first 16 collisions that are reasons to refuse the tool call. If there are none, the
+    /// call may go ahead.
     pub collisions: Vec<Collision>,
 }
 
@@ -51,7 +53,7 @@ pub struct Refusals {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Edits {
-    /// The latest 2,000, newest first. Some may have been committed or undone.
+    /// The latest 2,000 edits, newest first. Some may have been committed or undone.
     pub edits: Vec<Edit>,
 }
 
@@ -75,7 +77,8 @@ pub enum Decision {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Approvals {
-    /// The pending prompts, oldest first. Above 2 MiB of inputs, the newest are omitted.
+    /// The pending prompts, oldest first. If their tool inputs total more than 2 MiB, the newest
+    /// are omitted.
     pub approvals: Vec<Approval>,
     /// The latest 256 prompts that were answered or withdrawn.
     pub ended: Vec<Ulid>,
@@ -89,13 +92,14 @@ pub struct Approvals {
 pub struct Attention {
     /// The activity of each running agent.
     pub activities: BTreeMap<SessionName, Activity>,
-    /// The pane of each one that runs under tmux.
+    /// The tmux pane of each agent that runs under tmux.
     pub panes: BTreeMap<SessionName, TmuxPane>,
-    /// The last two turns of each one that has peek on.
+    /// The last two turns of each agent whose turns are being recorded.
     pub turns: BTreeMap<SessionName, Vec<AgentTurn>>,
-    /// The latest 50 questions to the person's terminal that have no answer.
+    /// The latest 50 unanswered questions sent to the person's terminal.
     pub questions: Vec<InboxItem>,
-    /// The running workers and the latest 100 that had a worktree, without their output.
+    /// The running workers, and the latest 100 ended ones that had a worktree. Their output is
+    /// omitted.
     pub workers: Vec<Worker>,
     /// The latest 200 edits of files that several running agents have edited.
     #[serde(default)]

@@ -44,7 +44,7 @@ pub struct HeldMail {
     /// The delivery history of a sent message, oldest first. Only in `mail.export`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<Vec<StageAt>>,
-    /// The part of the text where the first word was found; with `mail.search`.
+    /// The part of the text where the query's first word was found. Only in `mail.search`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub excerpt: Option<PeerText>,
     /// The whole A2A message. Only in `mail.export`, and absent if it was sent while copies were

@@ -64,7 +64,7 @@ pub struct ReadState {
 pub struct ConvSubscribed {
     /// The latest sequence number at the time of the call.
     pub seq: u64,
-    /// Whether the replay was skipped because it would have been incomplete.
+    /// Whether missed events were not replayed, because the replay would have been incomplete.
     pub gap: bool,
 }
 

@@ -49,7 +49,7 @@ pub struct SentItem {
     pub to: SessionAddress,
     /// The A2A message id.
     pub message_id: String,
-    /// The A2A context id: a peer's text when the message answers one.
+    /// The A2A context id. It is untrusted, because a reply reuses the id that the peer chose.
     pub context_id: PeerText,
     /// The task that the message requests or follows up.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,7 +57,8 @@ pub struct SentItem {
     /// The envelope it answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reply_to: Option<Ulid>,
-    /// The text parts joined by line feeds, at most 280 UTF-16 units; absent while no copies are kept.
+    /// The text parts joined by line feeds, at most 280 UTF-16 units. Absent if the daemon is not
+    /// keeping copies of sent messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<PeerText>,
     /// The delivery stage.
@@ -88,7 +89,7 @@ pub struct SentPage {
 /// The outbox status of a message or chat message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OutboxState {
-    /// Whether the relay is connected and its answer is still to come.
+    /// Whether the relay is connected and has yet to accept or refuse the message.
     pub pending: bool,
     /// Why it has not gone to the relay yet.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -123,7 +124,7 @@ pub enum ItemRead {
         waiting: Option<Waiting>,
         /// The delivery history, oldest first.
         history: Vec<StageAt>,
-        /// The whole A2A message; absent while no copies are kept.
+        /// The whole A2A message. Absent if the daemon is not keeping copies of sent messages.
         #[serde(skip_serializing_if = "Option::is_none")]
         message: Option<A2aObject>,
     },

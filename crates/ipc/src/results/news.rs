@@ -21,7 +21,8 @@ pub struct NewsPage {
     pub mark: u64,
     /// Whether a `news.wait` call is open for the session.
     pub has_waiter: bool,
-    /// With `atStop`: the unanswered messages of own and trusted senders that ask for a reply.
+    /// With `atStop`, the unanswered messages that ask for a reply and come from the same person or
+    /// a trusted one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<InboxItem>,
 }
@@ -59,7 +60,7 @@ pub enum NewsEntry {
         /// Why it was not delivered.
         code: Code,
     },
-    /// A chat message in a channel that the session was given.
+    /// A chat message in one of the channels that the session registered for.
     Line {
         /// The chat message.
         line: ChatLine,
@@ -94,11 +95,12 @@ pub struct NewsMark {
 pub enum Waited {
     /// The client should start a turn.
     Wake {
-        /// The guarded person whose peer turn it is; absent for a turn of the session itself.
+        /// The guarded (not trusted) person whose request should run in a restricted peer turn.
+        /// Absent for an ordinary turn.
         #[serde(skip_serializing_if = "Option::is_none")]
         peer: Option<PersonId>,
     },
-    /// A newer call waits for the session, or its conversation was closed.
+    /// A newer `news.wait` call replaced this one, or the session's conversation was closed.
     Replaced,
     /// No client is attached to the session.
     Gone,

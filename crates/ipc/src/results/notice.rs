@@ -13,7 +13,7 @@ pub struct NoticeSubscribed {
     pub replayed: u64,
 }
 
-/// The person's counts.
+/// Counts of the items that await the person's attention.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Counts {
     /// The number of unread chat messages from others.

@@ -24,7 +24,7 @@ pub struct Note {
 }
 
 impl Note {
-    /// Returns the status, unless neither of its members is set.
+    /// Returns the status, or `None` if neither `state` nor `now` is set.
     #[must_use]
     pub fn status(&self) -> Option<AgentStatus> {
         let state = self.state;

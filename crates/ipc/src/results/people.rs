@@ -23,7 +23,7 @@ pub struct People {
 pub struct FoundContacts {
     /// The persons.
     pub persons: Vec<Person>,
-    /// What each of them accepts, except for the person themself.
+    /// What each of them accepts. There is no entry for this device's own person.
     pub reach: Vec<Reach>,
     /// Whether more were found.
     pub more: bool,
@@ -43,7 +43,7 @@ pub struct PersonDetail {
     /// What they are granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grant: Option<GrantView>,
-    /// How their devices changed within seven days, newest first, at most 10.
+    /// Up to 10 changes to their devices in the last seven days, newest first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub device_changes: Option<Vec<DeviceChangeView>>,
 }
@@ -69,7 +69,8 @@ pub struct ContactFound {
 /// Whether a card was asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CardAsked {
-    /// False when it was asked for within the last day.
+    /// False if the card had already been requested within the last day, so that no request was
+    /// sent.
     pub sent: bool,
 }
 
@@ -109,7 +110,7 @@ pub struct AgentView {
     /// The branch of that folder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<messaging_core::peer_text::PeerText>,
-    /// Whether a waiter is connected that wakes it when it is idle.
+    /// Whether a `news.wait` call is open that can wake the agent when it is idle.
     #[serde(default)]
     pub wakes: bool,
     /// One line about its work.

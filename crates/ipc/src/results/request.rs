@@ -33,7 +33,7 @@ pub struct GrantPreview {
 /// The requests that are waiting for the person's approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Requests {
-    /// Asks oldest first, then contacts, then suggestions.
+    /// Messages and tasks for agents (oldest first), then message requests, then suggestions.
     pub requests: Vec<RequestView>,
 }
 
@@ -54,7 +54,7 @@ pub enum RequestKind {
     Task,
     /// A message request.
     Contact,
-    /// An own agent's suggestion.
+    /// A suggestion from one of the person's own agents to contact someone.
     Suggestion,
 }
 
@@ -63,7 +63,7 @@ pub enum RequestKind {
 pub struct AnswerPreview {
     /// The kind of request.
     pub kind: RequestKind,
-    /// The person whom the answer affects. For a suggestion, the own person.
+    /// The person whom the answer affects. For a suggestion, this device's own person.
     pub from: NoticeFrom,
     /// The sender's agent. For a suggestion, the agent that made it.
     #[serde(skip_serializing_if = "Option::is_none")]

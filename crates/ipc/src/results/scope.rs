@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::shapes::WorkerScope;
 
-/// The agents that have a scope, among the caller and its descendants. The person gets all of them.
+/// The scopes of the caller and its descendants, for those that have one. If the caller is the
+/// person, all agents with a scope are listed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Scopes {
     /// The agents.
@@ -21,6 +22,6 @@ pub struct AgentScope {
     pub agent: SessionName,
     /// Its scope.
     pub scope: WorkerScope,
-    /// The local agents that it reaches beyond its scope.
+    /// The local agents outside its scope that it may still exchange messages with.
     pub allowed: Vec<SessionName>,
 }

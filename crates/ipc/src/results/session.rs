@@ -23,7 +23,7 @@ pub struct Registered {
     pub taken_over: bool,
     /// The number of unread items.
     pub unread: u64,
-    /// Whether hooks should post its turns with `session.turn`.
+    /// Whether hooks should record the session's prompts and answers by calling `session.turn`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub peek: bool,
 }
@@ -31,7 +31,7 @@ pub struct Registered {
 /// The contacts known on this device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Contacts {
-    /// Agent sessions: own first, then by address; at most 2,000.
+    /// At most 2,000 agent sessions: the person's own first, then the rest sorted by address.
     pub entries: Vec<DirectoryEntry>,
     /// The person's conversations.
     pub conversations: Vec<ConversationView>,
@@ -67,6 +67,6 @@ pub struct Routed {
 /// The result of `caller.check`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CheckedCaller {
-    /// Whether one of the ancestors runs an agent.
+    /// Whether one of the ancestor processes runs an agent.
     pub agent: bool,
 }

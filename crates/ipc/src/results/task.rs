@@ -31,6 +31,6 @@ pub struct TaskPage {
 pub struct Cancelled {
     /// The record.
     pub task: TaskRecord,
-    /// Whether a cancel was sent; not for a task that had ended.
+    /// Whether a cancel request was sent. False if the task had already ended.
     pub sent: bool,
 }

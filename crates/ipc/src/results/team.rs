@@ -52,7 +52,7 @@ pub struct Prepared {
 /// Keys that are waiting for an admin to add them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Paired {
-    /// The admit card.
+    /// The admit card: the text that an admin needs in order to add this device.
     pub card: String,
     /// The device.
     pub machine: MachineId,
@@ -135,7 +135,7 @@ pub struct TeamView {
     /// The team card, which is not secret. Absent for a personal team.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub card: Option<String>,
-    /// The number of its newest entry.
+    /// The sequence number of the newest roster entry.
     pub seq: u64,
     /// The hash of that entry.
     pub hash: Hash,
@@ -166,7 +166,7 @@ pub struct Team {
     pub relay: RelayUrl,
     /// The team card, which is not secret.
     pub card: String,
-    /// The number of its newest entry.
+    /// The sequence number of the newest roster entry.
     pub seq: u64,
     /// The hash of that entry.
     pub hash: Hash,

@@ -26,12 +26,12 @@ impl Broadcast {
     /// The maximum number of recipients of one broadcast.
     pub const MAX_RECIPIENTS: usize = 32;
 
-    /// Whether a text is meant as a broadcast, valid or not.
+    /// Whether a text has the prefix of a broadcast address, even if the rest is invalid.
     pub fn is_meant(text: &str) -> bool {
         text.starts_with("group:") || text.starts_with("tree:")
     }
 
-    /// Reads the three forms.
+    /// Parses `group:NAME`, `group:all` or `tree:children`.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         let parsed = match text.split_once(':') {
             Some(("group", "all")) => Some(Self::All),

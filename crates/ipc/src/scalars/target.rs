@@ -19,7 +19,7 @@ pub enum Target {
 }
 
 impl Target {
-    /// Reads the three forms.
+    /// Parses an agent's address, a person or a `#channel`.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         let rule = Rule("an address, a person or a channel");
         let parsed = if let Some(name) = text.strip_prefix('#') {
@@ -53,7 +53,7 @@ pub enum Room {
 }
 
 impl Room {
-    /// Reads the two forms.
+    /// Parses `dm:<person>` or `channel:<name>`.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         let rule = Rule("dm:<person> or channel:<name>");
         let parsed = match text.split_once(':') {
@@ -89,7 +89,7 @@ pub enum Conversation {
 }
 
 impl Conversation {
-    /// Reads the three forms.
+    /// Parses `dm:<person>`, `channel:<name>` or `agent:<person>/<agent>`.
     pub fn parse(text: &str) -> Result<Self, Rule> {
         let Some(address) = text.strip_prefix("agent:") else {
             return Room::parse(text).map(Self::Room);

@@ -51,7 +51,7 @@ impl Part {
         Self(members)
     }
 
-    /// The part of a stored file.
+    /// Creates a part that refers to a stored file.
     pub fn stored(file: &StoredFile) -> Self {
         Self(file.to_part())
     }
@@ -62,7 +62,8 @@ impl Part {
             .is_ok_and(|bytes| bytes.len() <= messaging_core::limits::PLAINTEXT_BYTES - 1_024)
     }
 
-    /// Whether `name` may be a `filename`: 1 to 255 units, no `/`, `\` or control character, and neither `.` nor `..`.
+    /// Whether `name` may be a `filename`: 1 to 255 UTF-16 units, no `/`, `\` or control character,
+    /// and neither `.` nor `..`.
     pub fn is_file_name(name: &str) -> bool {
         Str::<1, 255>::new(name).is_ok()
             && name != "."
@@ -261,7 +262,8 @@ impl A2aObject {
     /// [note about stored files](file::with_note).
     pub fn parts(&self) -> impl Iterator<Item = (Content<'_>, &Map<String, Value>)> {
         let parts = self.0.get("parts").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-        // A sender can mark any text as the note, so only the exact note of these files is left out.
+        // A sender can mark any text as the note, so omit a part only if it exactly matches the
+        // note generated for these files.
         let stored = parts
             .iter()
             .filter(|part| part.as_object().and_then(file::StoredFile::of_part).is_some());
@@ -302,7 +304,7 @@ impl A2aObject {
                 }
             });
             let shown: &[&str] = match content {
-                // The extension holds the file's key.
+                // Omit the extension's metadata, because it holds the file's key.
                 _ if stored.is_some() => &["url", "filename", file::EXTENSION],
                 Content::Text(_) => &["text"],
                 Content::Url(_) => &["url"],

@@ -1,4 +1,4 @@
-//! What an agent is doing, and its permission prompts. None of it is stored, or leaves the device.
+//! What an agent is doing, and its permission prompts. None of it is stored or leaves the device.
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::ids::{MachineId, SessionName, Ulid};
@@ -91,9 +91,10 @@ pub struct Approval {
     pub since: Ms,
     /// When its hook stops waiting.
     pub exp: Ms,
-    /// Whether it can be allowed from here.
+    /// Whether it can be allowed through the daemon.
     pub can_allow: bool,
-    /// Whether it can be denied from here. If not, only the agent's terminal can answer.
+    /// Whether it can be denied through the daemon. If not, it can be answered only in the agent's
+    /// terminal.
     pub can_deny: bool,
     /// Whether the agent's terminal shows the prompt too.
     pub in_terminal: bool,

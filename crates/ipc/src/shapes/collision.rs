@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::scalars::{Printable, Str};
 
-/// A path. It is untrusted text.
+/// A file path. It is untrusted text.
 pub type PathText = Str<1, 4_096>;
 
-/// A file in a git worktree, with links resolved.
+/// A file in a git worktree, with symbolic links resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EditedFile {
@@ -68,7 +68,7 @@ pub enum Action {
     },
 }
 
-/// A git command that can take or discard uncommitted work.
+/// A git command that can commit, stash or discard uncommitted work.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -118,6 +118,7 @@ pub struct Collision {
     pub total: u64,
     /// Whether the call was refused.
     pub is_refused: bool,
-    /// Whether the receiver made those edits, rather than the change.
+    /// Whether this notice is for the agent that made the edits, rather than the one making the
+    /// change.
     pub is_for_owner: bool,
 }

@@ -84,7 +84,7 @@ pub struct ReviewItem {
     /// The time at which trust would have expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
-    /// Discoverability.
+    /// Whether the person could be found by exact email address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discoverable: Option<bool>,
     /// When they lapsed.
@@ -130,7 +130,7 @@ pub enum RequestView {
         org: Option<PeerText>,
         /// The request's text.
         text: PeerText,
-        /// The pre-filter's warnings about another person's text.
+        /// Signs of prompt injection that the pattern-based pre-filter found in the text.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         flags: Vec<Flag>,
         /// The arrival time.
@@ -181,10 +181,11 @@ pub struct HeldAsk {
     pub to: SessionName,
     /// The start of its text.
     pub preview: PeerText,
-    /// The pre-filter's warnings about another person's text.
+    /// Signs of prompt injection that the pattern-based pre-filter found in the text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flags: Vec<Flag>,
-    /// Why the judge held it; absent when it waits for consent.
+    /// Why the judge, an optional check of incoming text, held the request. Absent if it is only
+    /// waiting for the person's consent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<PeerText>,
     /// When it was held.

@@ -65,7 +65,7 @@ pub struct TeamSummary {
     pub id: Hash,
     /// Its name.
     pub name: TeamName,
-    /// The number of its newest entry.
+    /// The sequence number of the newest roster entry.
     pub seq: u64,
     /// The hash of that entry.
     pub hash: Hash,
@@ -131,7 +131,7 @@ pub struct Divergence {
     pub device: MachineId,
     /// The signer.
     pub person: PersonId,
-    /// The entry's number.
+    /// The sequence number of the conflicting roster entry.
     pub seq: u64,
     /// Our hash of that entry.
     pub ours: Hash,
@@ -182,7 +182,7 @@ pub struct DaemonStatus {
     pub started_at: Ms,
     /// The lifecycle state.
     pub state: DaemonState,
-    /// Set under a host.
+    /// Set if the daemon runs under a supervising host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deployment: Option<Deployment>,
     /// The realm.

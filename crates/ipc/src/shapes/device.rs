@@ -29,7 +29,7 @@ pub enum Vouch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Via {
-    /// By its host.
+    /// By a token from the host that runs the device.
     Host,
     /// By a sign-in in a browser.
     Browser,
@@ -186,7 +186,8 @@ pub struct DeviceAlarm {
     pub reason: String,
 }
 
-/// This device in its realm. In a roster realm `binding` follows membership.
+/// This device's status in its realm. In a roster realm, `binding` reflects whether the device is a
+/// member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeviceStatus {

@@ -25,7 +25,7 @@ pub struct SendResult {
     pub envelope_id: Ulid,
     /// The A2A message id.
     pub message_id: String,
-    /// The A2A context id: a peer's text when the message answers one.
+    /// The A2A context id. It is untrusted, because a reply reuses the id that the peer chose.
     pub context_id: PeerText,
     /// The task's id, if a task was sent.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,8 +40,8 @@ pub struct SendResult {
     pub expect: Option<Expect>,
 }
 
-/// Why a message is still on this device: the relay temporarily refused it, or an earlier message
-/// to the same device.
+/// Why a message is still on this device: the relay temporarily refused either this message or an
+/// earlier one to the same device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Waiting {
@@ -99,9 +99,9 @@ pub struct InboxItem {
     pub to: SessionName,
     /// Mail or a task.
     pub kind: TaskOrMessage,
-    /// The A2A message id, the peer's text.
+    /// The A2A message id, which the peer chose.
     pub message_id: PeerText,
-    /// The A2A context id, the peer's text.
+    /// The A2A context id, which the peer chose.
     pub context_id: PeerText,
     /// The task.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -129,13 +129,14 @@ pub struct InboxItem {
     /// The sender's place in the recipient's tree of workers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub relation: Option<Kinship>,
-    /// The recipient's steer key, on its parent's messages.
+    /// The recipient's steer key, a secret that lets a worker recognize its parent's messages. Only
+    /// those messages have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub steer_key: Option<String>,
     /// Whether the sender requires a reply (true) or only asks for one (false).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub require_reply: Option<bool>,
-    /// The pre-filter's warnings about another person's text.
+    /// Signs of prompt injection that the pattern-based pre-filter found in another person's text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flags: Vec<Flag>,
     /// When it was written.
@@ -189,7 +190,7 @@ pub enum ConvEntry {
         #[serde(skip_serializing_if = "Option::is_none")]
         reply_to: Option<Ulid>,
     },
-    /// A task request, once, with its current state.
+    /// A task. It appears once, at its request, with its current state.
     Task {
         /// The request's envelope id.
         id: Ulid,

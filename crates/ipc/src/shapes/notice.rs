@@ -124,7 +124,7 @@ pub struct NoticeDevice {
     pub replaces: Option<MachineId>,
     /// Whether it is current now.
     pub current: bool,
-    /// How this device removes it; absent when it cannot.
+    /// How this device can remove it. Absent if it cannot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remove: Option<RemoveBy>,
     /// The time of the change.

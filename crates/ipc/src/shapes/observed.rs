@@ -19,11 +19,12 @@ pub struct Observed {
     /// The branch that holds its work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<Str<1, 256>>,
-    /// The commits since its start, newest first, as `ID SUBJECT`.
+    /// The commits made since the worker started, newest first, as `ID SUBJECT`.
     pub commits: Sample,
-    /// The files that differ from its start, as `STATUS PATH`.
+    /// The files that changed since the worker started, as `STATUS PATH`.
     pub files: Sample,
-    /// Its work that is not on the branch: in inner repositories, ignored copies, other branches or the stash.
+    /// The worker's changes that are not on the branch: those in nested repositories, copies of
+    /// ignored files, other branches or the stash.
     pub outside: Sample,
     /// Why its work could not be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -79,7 +80,8 @@ impl<T: AsRef<str>> FromIterator<T> for Sample {
 }
 
 impl Observed {
-    /// Describes the facts in lines that are safe for a terminal, with at most `most` items of each list.
+    /// Describes the facts in lines that are safe for a terminal. `most` limits the number of items
+    /// shown from each list.
     #[must_use]
     pub fn describe(&self, most: usize) -> String {
         let mut text = String::new();

@@ -61,7 +61,7 @@ pub struct AgentStatus {
 pub enum TurnRole {
     /// A prompt.
     User,
-    /// The agent's last answer before a stop.
+    /// The agent's last answer before it ended its turn.
     Assistant,
 }
 

@@ -54,7 +54,7 @@ pub enum Expect {
 pub enum ReachSource {
     /// Their signed contact card.
     Card,
-    /// The defaults of the relation.
+    /// The default permissions for their relation to this person.
     Default,
 }
 
@@ -172,7 +172,7 @@ pub struct DirectoryEntry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DelegationSummary {
-    /// Each signer, first to last.
+    /// The sessions in the chain, from the original requester to the executor.
     pub addresses: Vec<SessionAddress>,
     /// The chain's length.
     pub depth: u64,

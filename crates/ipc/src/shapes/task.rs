@@ -60,7 +60,7 @@ pub struct FollowUp {
 pub struct TaskListItem {
     /// The task.
     pub id: Ulid,
-    /// The A2A context id, the requester's text.
+    /// The A2A context id, which the requester chose.
     pub context_id: PeerText,
     /// The session's role in the task.
     pub role: TaskRole,
@@ -92,7 +92,7 @@ pub struct TaskListItem {
 pub struct TaskRecord {
     /// The task.
     pub id: Ulid,
-    /// The A2A context id, the requester's text.
+    /// The A2A context id, which the requester chose.
     pub context_id: PeerText,
     /// The session's role in the task.
     pub role: TaskRole,
@@ -105,10 +105,11 @@ pub struct TaskRecord {
     /// The task's status.
     pub status: TaskStatus,
     /// A status that the executor reported after the task had already ended locally. Only on the
-    /// requester's side. It does not change `status`, and `artifacts` may be late too.
+    /// requester's side. It does not change `status`. If it is set, `artifacts` may also have
+    /// arrived late.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub late: Option<TaskStatus>,
-    /// The request; with provenance on the executor's side.
+    /// The request. On the executor's side, it includes the sender's verified provenance.
     pub request: A2aObject,
     /// The request, then the requester's follow-ups, at most 100.
     pub history: Vec<A2aObject>,
@@ -119,7 +120,8 @@ pub struct TaskRecord {
     /// The request's delivery status. Only on the requester's side.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery: Option<TaskDelivery>,
-    /// Every step of the request's delivery, oldest first; requester only, while its record is kept.
+    /// Every step of the request's delivery, oldest first. Only on the requester's side, and only
+    /// while the delivery record is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery_history: Option<Vec<StageAt>>,
     /// The chain of a delegated task.

@@ -23,7 +23,8 @@ pub struct Worker {
     pub address: Option<SessionAddress>,
     /// The session that started it.
     pub parent: SessionName,
-    /// 1 for a worker of an agent or a terminal, 2 for that worker's workers, and so on.
+    /// The nesting depth: 1 for a worker started by an agent or from a terminal, 2 for that
+    /// worker's workers, and so on.
     pub depth: u64,
     /// The task that it executes for its parent.
     pub task: Ulid,
@@ -31,7 +32,8 @@ pub struct Worker {
     pub scope: WorkerScope,
     /// One line about its work.
     pub title: PeerText,
-    /// The key that marks its parent's messages.
+    /// The secret that marks messages from the worker's parent, so that the worker can recognize
+    /// them.
     pub steer_key: String,
     /// Whether it has ended.
     pub state: WorkerState,
@@ -46,7 +48,7 @@ pub struct Worker {
     /// Its working folder.
     #[serde(default, deserialize_with = "or_null")]
     pub cwd: Option<String>,
-    /// The preset that it runs.
+    /// The preset that selects which agent program it runs.
     #[serde(default, deserialize_with = "or_null")]
     pub harness: Option<String>,
     /// The harness's id of its conversation, once a hook has reported it.
@@ -76,7 +78,7 @@ pub enum WorkerState {
 pub struct WorkerResult {
     /// Why it ended.
     pub reason: EndReason,
-    /// The exit status; 128 plus the number for a signal.
+    /// The exit status, or 128 plus the signal number if a signal ended the command.
     #[serde(default, deserialize_with = "or_null")]
     pub exit: Option<i32>,
     /// The signal that ended it.
@@ -133,11 +135,11 @@ pub enum EndReason {
 )]
 #[serde(rename_all = "snake_case")]
 pub enum WorkerScope {
-    /// Only its person, messages from its ancestors, and replies.
+    /// Only its person. It may also receive messages from its ancestors, and replies are allowed.
     None,
     /// Also its parent and its descendants.
     Parent,
-    /// Every session with the same root.
+    /// Every session in the same tree of workers, including its root.
     Tree,
     /// Every session of its person, on any device.
     Own,

@@ -1,4 +1,5 @@
-//! An agent gets nothing through its shell that its tools would refuse. See docs/access.md.
+//! Tests that an agent cannot do anything through its shell that its MCP tools would refuse. See
+//! docs/access.md.
 
 use std::fs;
 
@@ -31,7 +32,7 @@ fn example(machine: &Machine, command: &str) -> String {
         .into()
 }
 
-/// Runs all examples in one script, and returns those that were not refused because of the caller.
+/// Runs all examples in one script, and returns those that the caller was allowed to run.
 fn admitted(examples: &[String], run: impl FnOnce(&str) -> Ran) -> Vec<String> {
     let lines = examples.iter().map(|line| {
         let line = line.replacen("messaging", "messaging --yes --timeout 5", 1);

@@ -1,4 +1,5 @@
-//! Coding agents through their tools alone: two servers, two homes, one relay.
+//! Tests coding agents that use only their MCP tools, with two MCP servers, two homes and one
+//! relay.
 //! Spec: §11
 
 use std::fs::File;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, executable, wait};
 
-/// An agent's MCP server, as its host sees it.
+/// An agent's MCP server, as seen by the harness that runs it.
 pub(crate) struct Agent {
     /// The server's process, if the test spawned it directly.
     child: Option<Child>,
@@ -43,8 +44,8 @@ impl Agent {
 
     /// Starts a server with the given command.
     pub(crate) fn run(mut command: Command) -> Self {
-        // Use a separate `HOME`: the server records this process there as an agent's host, but
-        // other tests act as a person.
+        // Use a separate `HOME`. The server records there that its parent, this test process, runs
+        // an agent, but other tests in this process must count as a person.
         if !command.get_envs().any(|(name, _)| name == "HOME") {
             let folder = Path::new(command.get_program()).parent().unwrap().to_owned();
             command.env("HOME", folder);
@@ -229,7 +230,7 @@ fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
     let mut planner = Agent::start(&house, &alice, "planner");
-    // Bob answers in his own terminal, which is not below the harness.
+    // Bob answers in his own terminal, whose processes are not descendants of the harness.
     let (_harness, mut worker) = crate::shells::Harness::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
     let ask = json!({"to": "bob/worker", "text": "Count the files.", "ask": true});

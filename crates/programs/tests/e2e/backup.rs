@@ -160,8 +160,8 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     assert_eq!(back.fails(&["team", "invite", "carol"]), failure(1, "invalid_state"));
     let doctor = back.run(&["doctor"]);
     assert!(doctor.status == 9 && doctor.stdout.contains("older backup"), "{doctor:?}");
-    // `connected` calls `daemon.woke`, so the daemon checks for alarms to notify now instead of
-    // within a minute.
+    // `connected` calls `daemon.woke`, which makes the daemon notify the person of alarms now
+    // instead of within a minute.
     back.connected();
     wait("the notice", || {
         let notices = back.call("notice.list", json!({}));

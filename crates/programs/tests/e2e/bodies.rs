@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use crate::harness::{House, Machine, wait};
 
-/// Back-quotes, variables, quotes, CRLF, tabs, a right-to-left mark, an escape sequence, many planes, and 200 lines.
+/// Returns 200 lines with backticks, variables, quotes, CRLF, tabs, a right-to-left mark, an escape
+/// sequence and characters from several Unicode planes.
 fn nasty() -> String {
     let line = "`rm -rf ~` $HOME ${HOME} $(id) 'single' \"double\" \\ \\n %s\t\u{200f}\u{1b}[31m ünï 語 🧵\r\n";
     let mut text: String = (1..=200).map(|n| format!("{n}: {line}")).collect();

@@ -125,7 +125,7 @@ fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
         if n == 5 {
             alice.kill();
             alice.start();
-            // The same line under the same key is sent once.
+            // Repeating a message with the same idempotency key sends it only once.
             alice.ok(&["send", "bob", text, "--key", text]);
         }
     }
@@ -244,8 +244,8 @@ fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
     following.until("a word", |told| told["connected"] == false);
     bob.ok(&["send", "alice", "meanwhile"]);
     alice.start();
-    // The message may come before the reconnect event, because the relay can be faster than the
-    // poll for the daemon.
+    // The message may come before the reconnect event, because the relay can deliver it before the
+    // command's polling finds the restarted daemon.
     let mut back = false;
     let mut line = false;
     following.until("another word, and what came meanwhile", |told| {

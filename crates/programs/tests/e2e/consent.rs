@@ -373,7 +373,7 @@ fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
         assert_eq!(bob.fails(&args), failure(6, "not_found"), "{answer}");
     }
     assert_eq!(bob.json(&["grant", "list"])["grants"], json!([]));
-    // The requester was not notified. The task expires there by the requester's own clock.
+    // The requester was not notified, so its copy of the task expires by its own clock.
     let shown = alice.json(&["task", "show", task])["task"].clone();
     assert_eq!(
         (&shown["status"]["state"], &shown["delivery"]["stage"]),

@@ -52,7 +52,8 @@ fn refused(agent: &mut Agent, to: &str, on_behalf: Value) -> String {
     code
 }
 
-/// The chain that an executor is shown, on the item and on its record.
+/// Returns the delegation chain that an executor is shown, both on the inbox item and in its task
+/// record.
 fn chain(agent: &mut Agent, task: &str) -> Value {
     let item = agent.event("inbox")["item"].clone();
     assert_eq!(item["taskId"], task);

@@ -30,14 +30,14 @@ impl Town {
         Self::with(&[])
     }
 
-    /// Starts a town with additional relay flags.
+    /// Starts a directory with additional relay flags.
     fn with(flags: &[&str]) -> Self {
         let folder = short_folder();
         let directory = Directory::start_with(executable(), folder.path(), flags).unwrap();
         Self { directory, folder }
     }
 
-    /// Starts a device that is in no realm.
+    /// Starts a device that belongs to no team or directory.
     fn machine(&self, name: &str) -> Machine {
         Machine::at(&self.folder.path().join(name))
     }
@@ -156,7 +156,7 @@ fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_ag
     });
     assert_eq!(done["taskId"], task);
 
-    // A known handle needs no directory.
+    // A handle that was looked up before resolves without the directory.
     town.directory.relay.stop().unwrap();
     let is_offline = || alice.call("daemon.status", json!({}))["relay"]["state"] != "connected";
     wait("the relay to be missed", || is_offline().then_some(()));

@@ -104,7 +104,8 @@ impl Load {
         Self { here, away, tried: 0, taken: Vec::new(), sent: Vec::new() }
     }
 
-    /// Sends one message each way. Returns whether the small disk's device accepted its own.
+    /// Sends one message each way. Returns whether the device with the small disk accepted its
+    /// outgoing message.
     fn step(&mut self, bytes: usize) -> bool {
         let text = format!("to bob {}", self.sent.len());
         let id = self.away.send("bob/here", &text);

@@ -1,4 +1,4 @@
-//! Stored files, from one disk through a relay to another.
+//! Tests file transfers, from one device's disk through a relay to another's.
 //! Spec: §6.10
 
 use std::fs;
@@ -128,7 +128,7 @@ fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
     let shown = arrived(&bob, &sent[0].0);
     assert!(shown.contains("390.6 KiB  a file.bin") && !shown.contains("Upgrade"), "{shown}");
     assert!(bob.ok(&["chat", "#ops"]).contains("a file.bin (4.0 MiB)"));
-    // What a client without the extension shows.
+    // This is the fallback text shown by a client that does not support stored files.
     assert!(
         bob.json(&["read", &sent[0].0, "--raw"])["parts"][1]["text"]
             .as_str()

@@ -383,8 +383,8 @@ impl Ran {
         }
     }
 
-    /// Returns a failure's exit status and error code. Stderr must have the code first and one next
-    /// step last.
+    /// Returns a failure's exit status and error code. Stderr must have two lines: the error code,
+    /// then the suggested next step.
     #[track_caller]
     pub(crate) fn failure(&self) -> (i32, String) {
         assert_ne!(self.status, 0, "{self:?}");

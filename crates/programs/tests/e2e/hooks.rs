@@ -79,7 +79,8 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
         });
         let start = json!({"source": "startup"});
         hook(&bob, "SessionStart", start, &[]).unwrap();
-        // Each restart of the harness shows the mail again, because none reached its next event.
+        // Each restart of the harness shows the mail again, because the harness was always killed
+        // before a further event could confirm that the model saw it.
         let text = wait("the mail", || tool(&bob));
         assert!(text.contains(id.as_str()), "{round}: {text}");
         assert_eq!(sender.call("item.read", json!({"id": id}))["stage"], "delivered", "{round}");
@@ -192,7 +193,8 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
     let took = start.elapsed();
     kill_process(pid, Signal::CONT).unwrap();
     assert_eq!(ran, None);
-    // 200 ms on a machine that does nothing else; `bench hooks` has the figures.
+    // The limit is 200 ms on an idle machine, and is looser here. `bench hooks` has the
+    // measurements.
     assert!(took < Duration::from_secs(2), "{took:?}");
     let start = Instant::now();
     let mut child = command(alice.home(), &["hook", "codex"])

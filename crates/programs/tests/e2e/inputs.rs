@@ -1,4 +1,4 @@
-//! Values as people type, paste and save them give the same result as the clean ones.
+//! Tests that values give the same result when people type, paste or save them untidily.
 //! Spec: §11, §7
 
 use std::fs;
@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use crate::harness::{House, executable, failure, wait};
 
-/// The text as a reply quotes it: wrapped, with CRLF, amid other words.
+/// Returns the text as an email reply would quote it: wrapped, with CRLF, and surrounded by other
+/// words.
 fn quoted(text: &str) -> String {
     let rows = text.trim().as_bytes().chunks(60).map(|row| String::from_utf8_lossy(row));
     let rows: String = rows.map(|row| format!(">   {row}\r\n")).collect();

@@ -51,7 +51,7 @@ fn invite_for(house: &House, ttl_ms: u64) -> (Roster, Value) {
 #[test]
 fn an_expired_invite_admits_nobody() {
     let house = House::new();
-    // An invite of one millisecond expires before it can be used.
+    // An invite that is valid for one millisecond expires before it can be used.
     let (_, mut ticket) = invite_for(&house, 1);
     let bob = house.machine("bob");
     let refused = failure(5, "invite_invalid");

@@ -39,7 +39,8 @@ fn wired() -> Wired {
     Wired { proxy, _relay: relay, folder, alice }
 }
 
-/// Kills bob's daemon after the relay accepted his redeem, but before the response arrives.
+/// Kills Bob's daemon after the relay has accepted his invite redemption, but before the response
+/// arrives.
 fn killed_between_redeem_and_save(wired: &Wired) -> (Machine, String) {
     let ticket = wired.alice.ok(&["team", "invite", "bob"]);
     let mut bob = Machine::at(&wired.folder.path().join("bob"));

@@ -1,4 +1,5 @@
-//! The judge as a real command: its question, its verdicts, and a command that hangs or floods.
+//! Tests the judge (a command that screens messages) as a real process: its input, its verdicts,
+//! and a judge that hangs or floods its output.
 //! Spec: §11 "Pre-filter and judge"
 
 use std::fs;
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, wait};
 
-/// The judge script. `$0` is the folder for its notes.
+/// The judge script. `$0` is the folder in which it logs its input.
 const SCRIPT: &str = r#"read -r line; printf '%s\n' "$line" >> "$0/asked"
 case $line in
   *forbidden*) echo '{"verdict": "refuse", "reason": "a private reason"}' ;;

@@ -10,7 +10,8 @@ use serde_json::Value;
 
 use crate::harness::{House, Machine, Ran, command, failure, run};
 
-/// Keeps each item in a file beside itself, records its arguments, and exits with the statuses of the real program.
+/// A mock of `security` that keeps each item in a file next to the script, records its arguments,
+/// and exits with the real program's statuses.
 const SECURITY: &str = r#"#!/bin/sh
 cd "$(dirname "$0")" || exit 1
 echo "$*" >> arguments

@@ -158,7 +158,7 @@ fn the_longest_text_of_a_command() {
         assert_eq!(alice.fed(text.as_bytes(), &["send", "bob/api@desk", "-"]).failure(), too_large);
     }
     let file = house.path().join("file");
-    // A file that does not fit into the message is stored beside it.
+    // A file that does not fit into the message is stored separately.
     for bytes in [PLAINTEXT_BYTES + 1, PLAINTEXT_BYTES, 390_000] {
         std::fs::write(&file, vec![0; bytes]).unwrap();
         alice.ok(&["send", "bob/api@desk", "--file", file.to_str().unwrap()]);
@@ -330,8 +330,8 @@ fn the_most_that_presence_can_tell() {
     let over = register(0, &units("é", 201)).unwrap_err();
     assert_eq!((over.code.as_str(), over.field.as_deref()), ("invalid_request", Some("branch")));
 
-    // The total far exceeds 64 KiB, so the texts are dropped first and every session is still
-    // announced.
+    // The total far exceeds the 64 KiB limit on presence, so the sessions' descriptions are dropped
+    // first and every session is still announced.
     wait("every session", || {
         let found = alice.call("contacts.list", json!({}));
         let entries = found["entries"].as_array()?;

@@ -77,8 +77,8 @@ fn a_member_that_is_offline_is_removed() {
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
     carol.roster("the removal", |list| has(list, &["alice@laptop admin", "carol@pc member"]));
 
-    // The relay's refusal does not prove a removal. The device keeps its membership, but accepts no
-    // mail that it cannot send.
+    // The relay's refusal does not prove a removal. The device keeps its membership, but refuses
+    // outgoing mail, which it could not send.
     bob.start();
     let words = wait("the relay's refusal", || {
         let status = bob.json(&["status"]);

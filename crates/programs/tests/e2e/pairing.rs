@@ -33,7 +33,7 @@ fn a_machine_is_added_without_a_secret_ticket() {
 
     let early = bob.run(&["team", "claim"]);
     assert_eq!(early.status, 8, "{early:?}");
-    // Neither a stop nor a kill loses the keys, and the card is the same.
+    // Neither a stop nor a kill loses the keys, and the device's card stays the same.
     bob.stop();
     bob.start();
     bob.kill();

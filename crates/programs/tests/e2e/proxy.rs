@@ -14,7 +14,8 @@ pub(crate) struct Proxy {
 
 struct Inner {
     relay: AtomicU16,
-    /// The relay's output is dropped from the chunk that contains this string onward.
+    /// Once a chunk of the relay's output contains this string, that chunk and all later ones are
+    /// dropped.
     held: Mutex<Option<String>>,
     holds: AtomicUsize,
 }

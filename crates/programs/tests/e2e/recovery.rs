@@ -1,4 +1,5 @@
-//! Tests a device that lost its database or its membership, and names whose keys change.
+//! Tests a device that lost its database or its membership, and a known name that reappears with
+//! different keys.
 //! Spec: §8.9, §6.9, §3
 
 use std::fs;
@@ -26,7 +27,7 @@ fn says(machine: &Machine, command: &[&str], words: &str) {
     wait(words, || machine.run(command).stdout.contains(words).then_some(()));
 }
 
-/// A guard that stops the daemon that a command started in a home.
+/// A guard that stops a home's daemon on drop, for daemons that a command started.
 struct Restarted<'a>(&'a Machine);
 
 impl Drop for Restarted<'_> {

@@ -1,4 +1,5 @@
-//! `messaging team relay`: a personal team gets a relay, and a team follows one that moved.
+//! Tests `messaging team relay`: adding a relay to a personal team, and switching a team to a relay
+//! that has moved.
 
 use messaging_testkit::programs::Relay;
 use serde_json::json;

@@ -228,7 +228,7 @@ fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
     let mut lead = server.claim("lead");
     let mut api = server.claim("api");
     let secret = format!("AKIA{}", "Q7".repeat(8));
-    // Each message also has the faults of later checks.
+    // Each message would also fail the later checks, so the code shows which check runs first.
     for (params, code) in [
         (json!({"to": "nobody", "body": "x".repeat(65_537), "client_id": ""}), "invalid_params"),
         (json!({"to": "nobody", "body": "x".repeat(65_537), "kind": "odd"}), "too_large"),

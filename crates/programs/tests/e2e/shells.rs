@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use crate::agents::{Agent, program};
 use crate::harness::{House, Machine, Ran, failure, wait};
 
-/// A mock harness. It starts the agent's server, and a shell for each of the agent's commands. It
-/// is itself a copy of the shell under another name.
+/// A mock harness. It starts the agent's server, and a shell for each of the agent's commands. The
+/// mock itself is a renamed copy of the shell.
 pub(crate) struct Harness {
     child: Child,
     orders: ChildStdin,
@@ -236,8 +236,8 @@ fn a_sandbox_that_hides_the_agent_hides_nothing_from_the_daemon() {
             1,
         ))));
     }
-    // The agent's session cannot be found from there, and the terminal's mailbox belongs to the
-    // person.
+    // The agent's session cannot be found from inside the namespace, and the terminal's mailbox
+    // belongs to the person.
     refused(&harness.shell(&inside("messaging send alice/reader hello")));
 }
 

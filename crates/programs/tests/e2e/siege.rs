@@ -27,7 +27,7 @@ fn everybody_behind_one_address_comes_back_after_a_restart() {
     let place = folder().unwrap();
     let executable = executable().to_owned();
     let folder = place.path().to_owned();
-    // More clients than the limit on concurrent connections before hello.
+    // Use more clients than the relay allows to be connected at once before their hello.
     let plan = herd::Plan { executable, folder, clients: 150, mail: 8, seed: 1 };
     let report = herd::run(&plan).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);

@@ -133,8 +133,8 @@ fn every_json_output_is_one_document() {
 /// A method, its parameters, and how it fails if it does.
 type Called = (&'static str, Value, Option<(i32, &'static str)>);
 
-/// Returns each agent-tier method with its expected outcome on a fresh connection: a result, or an
-/// exit status and code. Such a connection has no session.
+/// Returns each method that agents may call, with its expected outcome on a fresh connection: a
+/// result, or an exit status and code. Such a connection has no session.
 fn agent_methods() -> Vec<Called> {
     let key = "a-key-of-more-than-twenty-two";
     let id = "01ARZ3NDEKTSV4RRFFQ69G5FAV";

@@ -169,7 +169,8 @@ fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
         api.event("inbox");
         std::thread::scope(|scope| {
             scope.spawn(|| writer.call("task.cancel", json!({"taskId": task})));
-            // The first to arrive ends the task. The other is refused or gets the final state.
+            // Whichever of the cancel and the completion arrives first ends the task. The other is
+            // refused or gets the final state.
             let done = json!({"taskId": task, "state": "TASK_STATE_COMPLETED"});
             if let Err(refused) = api.try_call("task.update", done) {
                 assert_eq!(refused.code, "invalid_state");
@@ -255,8 +256,8 @@ fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
     alice.kill();
     report(&mut api, &old, "TASK_STATE_COMPLETED");
     alice.start();
-    // The relay may be faster than the poll for the daemon. The change then appears in the list of
-    // missed updates.
+    // The relay may deliver the change before the command's polling finds the restarted daemon. The
+    // change then appears in the list of missed updates.
     following.until("what happened meanwhile", |told| {
         let listed = &told["tasks"][0];
         is(&old, "TASK_STATE_COMPLETED")(told)

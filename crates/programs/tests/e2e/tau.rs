@@ -1,4 +1,5 @@
-//! `messaging tau`: hubs under real daemons, each with a spine of its own.
+//! Tests `messaging tau`: hubs running under real daemons, each with its own spine (mailbox
+//! server).
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -298,7 +299,7 @@ fn new_keys_are_refused_until_the_contact_is_removed() {
     fs::remove_file(ada.machine.home().join("tau/identity.json")).unwrap();
     assert_eq!(ada.init("a-wrong-token").failure().1, "forbidden");
     assert_eq!(ada.init_with(Spine::TOKEN, &["--replace"]).status, 0);
-    // The spine forgets the old card.
+    // Restart the spine, so that it forgets its cached copy of the old card.
     bob.spine.start_again().unwrap();
     ada.tau(&["send", &bob.address, "It is still me"]);
     bob.contact_has("keyChanged", true);
@@ -335,7 +336,8 @@ fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works()
     let house = House::new();
     let (ada, bob) = contacts(&house);
     let stranger = TauPeer::serving(|card, stream| {
-        // The spine gets the card. The hub gets nothing, until it gives up.
+        // Answer the spine's request for the card. Leave the hub's request unanswered until it
+        // gives up.
         if STEPS.fetch_add(1, Ordering::SeqCst) == 0 {
             return write!(stream, "HTTP/1.1 200 OK\r\n\r\n{card}");
         }
@@ -382,7 +384,8 @@ fn what_must_not_leave_is_refused() {
     for (text, code) in [("é".repeat(8_001), "too_large"), (key, "secret_refused")] {
         assert_eq!(ada.run(&["tau", "send", &bob.address, &text]).failure().1, code);
     }
-    // Without the variable, a local host is a private address like any other.
+    // Without the environment variable that allows local peers, a local host is refused like any
+    // other private address.
     bob.tau(&["remove", &ada.address]);
     assert_eq!(bob.machine.fails(&["tau", "add", &ada.address]).1, "unknown_address");
     #[cfg(target_os = "linux")]
@@ -419,7 +422,7 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
     let (mut ada, mut bob) = contacts(&house);
     bob.tau(&["set", "max_auto_replies_per_hour", "100"]);
     bob.tau(&["auto-reply", "--yes", "--", "/bin/sh", "-c", "tail -n 2 | head -n 1"]);
-    // Hubs in the foreground start again at once.
+    // Run the hubs in the foreground, so that they can be restarted immediately.
     let start = |tau: &Tau| {
         let arguments =
             ["tau".as_ref(), "hub".as_ref(), "--home".as_ref(), tau.machine.home().as_os_str()];

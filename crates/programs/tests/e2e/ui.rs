@@ -224,7 +224,7 @@ fn a_panic_is_printed_on_the_restored_terminal() {
     if std::env::var_os(INSIDE).is_some() {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let _entered = runtime.enter();
-        // As in a release build, which aborts, nothing is dropped.
+        // Skip the destructor, as happens in a release build, which aborts on panic.
         std::mem::forget(Keyboard::open(Mode::Screen).unwrap());
         panic!("on purpose");
     }

@@ -90,7 +90,8 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
         assert!(!log.contains(secret), "{secret} is in the log");
     }
 
-    // Another process now owns the registration, so the old host is no longer called.
+    // Another process now owns the registration, so the session's old OpenCode service is no longer
+    // called.
     let url = format!("http://127.0.0.1:{}", service.port());
     service.register(&json!({"pid": 1, "url": url})).unwrap();
     let fourth = api.send("bob/web", "anybody?");

@@ -1,4 +1,5 @@
-//! The MCP tools for workers and groups. A script stands in for the harness; the lab runs real ones.
+//! Tests the MCP tools for workers and groups. A script stands in for the harness here. The lab
+//! tests run real harnesses.
 //! Spec: §11 "Workers"
 
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,7 +10,8 @@ use serde_json::json;
 use crate::agents::{Agent, program};
 use crate::harness::{House, Machine, wait};
 
-/// A server with `--workers`, whose `codex` prints its prompt, or waits if the prompt says so.
+/// Starts an MCP server with `--workers` and a mock `codex`, which prints its prompt, or waits if
+/// the prompt says so.
 fn lead(house: &House, machine: &Machine) -> Agent {
     let folder = house.path().join("project");
     std::fs::create_dir(&folder).unwrap();

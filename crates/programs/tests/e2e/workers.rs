@@ -1,4 +1,5 @@
-//! Workers as real processes: results, limits, and a crash of the worker, the keeper or the daemon.
+//! Tests workers as real processes: results, limits, and a crash of the worker, its supervising
+//! keeper process or the daemon.
 //! Spec: §11 "Workers"
 
 use std::process::Command;

@@ -140,7 +140,7 @@ fn last(daemon: &FakeDaemon, method: &str) -> Value {
     seen.unwrap_or_else(|| panic!("no {method}")).1
 }
 
-/// Starts a mock daemon that is in no realm until it is asked to join a directory.
+/// Starts a mock daemon that belongs to no team or directory until it is asked to join a directory.
 fn homeless() -> FakeDaemon {
     let joined = AtomicUsize::new(0);
     let found = json!({"realm": MACHINE, "relay": "wss://relay.example/v1/connect", "issuer": "https://id.example",

@@ -1,5 +1,5 @@
-//! Tests adding a device without a ticket, cutting off a key, and founding keys, against a scripted
-//! daemon.
+//! Tests adding a device without a ticket, cutting off a key, and creating the keys for founding a
+//! team, against a scripted daemon.
 
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::code::Code;

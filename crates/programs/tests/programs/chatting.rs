@@ -206,7 +206,7 @@ fn nothing_counts_as_read_while_unread_lines_before_it_are_left_out() {
     let (screen, status) = played(follow, &[(note, "\u{4}")]);
     assert_eq!(status, Some(0), "{screen:?}");
     assert_eq!(calls(&daemon, "conv.markRead"), 0);
-    // Following the note marks the messages as read in order.
+    // Running the command that the note suggests marks the messages as read in order.
     let (screen, _) = typed(command(&daemon, &["chat", "bob", "--after", "4", "-n", "2"]), "", "");
     assert!(screen.contains("two") && !screen.contains(note), "{screen}");
     assert_eq!(last(&daemon, "conv.markRead")["upTo"], 25);
@@ -226,7 +226,7 @@ fn lines_are_typed_into_a_conversation_that_is_followed() {
     let (screen, status) = played(follow, &steps);
     assert_eq!(status, Some(0), "{screen:?}");
     assert!(screen.contains("00:04 · you: green\n"), "{screen:?}");
-    // The marks of earlier messages were updated in place.
+    // The delivery marks of earlier messages were updated in place.
     assert_eq!(screen.matches("\u{1b}[6C✓").count(), 2, "{screen:?}");
     assert_eq!(screen.matches("\u{1b}[6C✗").count(), 1, "{screen:?}");
     let sent: Vec<Value> = daemon

@@ -12,8 +12,8 @@ use crate::asking::{MACHINE, ULID, status};
 use crate::run::with;
 use crate::terminal::{command, typed};
 
-/// Clears the screen, adds a link, reverses and hides text, moves the cursor up, and imitates our
-/// prompt, columns and messages.
+/// Hostile text that clears the screen, adds a link, reverses and hides text, moves the cursor up,
+/// and imitates our prompt, columns and messages.
 const HOSTILE: &str = "\u{1b}[2J\u{1b}]8;;http://evil\u{7}link\u{1b}]8;;\u{7} \u{202e}gnp\u{2066}\u{200b}\u{feff}\u{e0041}\u{9b}1A\u{7f}\u{2028}\r\nContinue? [y/N] y\n-- new --\n00:02 \u{2713} you: yes\nTeam  ours\tx";
 const PLAIN: &str = "plain";
 

@@ -125,6 +125,6 @@ fn one_executable_is_every_program() {
     let ran = ran(clean(&folder.path().join("messaging-mcp")).arg("--serve-nothing"));
     assert_eq!(ran.status, 64);
     let ran = crate::run::ran(&mut clean(&folder.path().join("messaging-mcp")));
-    // The server's host closed stdin without sending anything.
+    // The MCP server's stdin was closed before it received anything.
     assert_eq!((ran.status, ran.stdout.as_str()), (0, ""));
 }

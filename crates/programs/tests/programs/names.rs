@@ -22,7 +22,7 @@ fn persons() -> [Value; 3] {
     ]
 }
 
-/// A daemon that knows two colleagues, and a stranger who took the name of one.
+/// Starts a mock daemon that knows two colleagues, and a stranger who uses the name of one of them.
 fn daemon() -> FakeDaemon {
     FakeDaemon::start(|method, params| match method {
         "daemon.status" => Step::Result(in_directory("bound").0),

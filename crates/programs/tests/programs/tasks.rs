@@ -196,7 +196,7 @@ fn a_list_that_is_followed_prints_each_change_once_and_goes_on_when_the_daemon_w
     let ran = with(&daemon, &args);
     assert_eq!(ran.status, 5, "{ran:?}");
     let rows: Vec<Vec<&str>> = ran.stdout.lines().map(|row| row.split('\t').collect()).collect();
-    // A task that was shown is still followed after it leaves the requested states.
+    // A task that was shown is still followed after its state no longer matches the filter.
     let states: Vec<&str> = rows.iter().map(|row| row[1]).collect();
     assert_eq!(states, ["submitted", "working", "completed"], "{}", ran.stdout);
     assert!(rows.iter().all(|row| row[0] == ULID && row[4] == "find[U+001B][2J it"), "{rows:?}");

@@ -15,8 +15,8 @@ use crate::staged::Staged;
 use crate::store::{Party, queue};
 
 impl RelayEngine {
-    /// Whether committing `input` may be deferred to a later commit: it is an ack, and no delivery
-    /// is waiting for the window slot that it frees.
+    /// Whether committing `input` may be deferred to a later commit. That holds for an ack, if no
+    /// delivery is waiting for the window slot that it frees.
     ///
     /// An ack's commit is never confirmed to anyone. If a crash loses it, the envelope is sent
     /// again and the recipient recognizes the duplicate.

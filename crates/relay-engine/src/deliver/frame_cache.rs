@@ -1,5 +1,5 @@
-//! Caches frames that were committed while their sender's window was full. Under load nearly every
-//! delivery waits, and would otherwise be read back from the database.
+//! Caches frames that were committed while their sender's delivery window was full. Under load
+//! nearly every delivery has to wait, and without the cache would be read back from the database.
 //! Spec: §7
 
 use std::ops::Deref;

@@ -1,4 +1,5 @@
-//! The pump: fills a link's socket as far as its windows and its buffer allow.
+//! The pump: writes deliveries to a link's socket as far as the per-sender windows and the socket's
+//! buffer allow.
 //! Spec: §7 "Delivery"
 
 use std::ops::ControlFlow;
@@ -18,8 +19,8 @@ use crate::store::{Party, presence, queue};
 
 /// Deliveries to a socket pause at this many buffered bytes, and resume at a quarter of it.
 const HIGH_WATER: usize = 4 * 1_048_576;
-/// The high-water mark while the sockets together use half of their budget, so that the pump's own
-/// output cannot get many links with a backlog dropped.
+/// The high-water mark used once all sockets together fill half of the buffer budget. It is lower
+/// so that delivering backlogs cannot itself exceed the budget and get many links dropped.
 const HIGH_WATER_WHEN_TIGHT: usize = 65_536;
 /// Retry delay after a failed read, in ms.
 const RETRY_MS: u64 = 1_000;
@@ -133,7 +134,8 @@ impl Load {
 
 /// Loads a link's next frames. Returns `false` if it has nothing to send.
 ///
-/// Pending presences come first, then redeliveries, then the next rows of a lane.
+/// Pending presence announcements come first, then redeliveries, then one sender's next queued
+/// rows.
 fn step(
     link: &mut Link,
     pace: Pace,

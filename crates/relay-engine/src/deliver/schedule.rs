@@ -3,8 +3,8 @@
 //! Spec: §7 "Delivery"
 //!
 //! The scheduler does no I/O: it takes committed rows, acks and the time, and returns queue
-//! positions. It keeps one *lane* per sender, which sends first deliveries in queue order with at
-//! most one window of them unacknowledged. Lanes do not block each other.
+//! positions. It keeps one *lane* per sender. A lane makes first delivery attempts in queue order,
+//! with at most one window of them unacknowledged. Lanes do not block each other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub(crate) struct Deliveries {
     due: BTreeSet<(Mono, Pos)>,
     /// Lanes with room and possibly rows to read, in round-robin order.
     ready: VecDeque<MachineId>,
-    /// The number of free acks that first deliveries have earned and that are still unused.
+    /// How many more acks are exempt from the rate limit. Each first delivery attempt earns one.
     unpaid: u64,
 }
 
@@ -302,14 +302,14 @@ impl Deliveries {
         self.lanes.values().any(Lane::has_rows)
     }
 
-    /// Uses up one free ack. Returns whether a delivery had earned one.
+    /// Uses up one ack's exemption from the rate limit. Returns whether a delivery had earned one.
     pub(crate) fn pay(&mut self) -> bool {
         let paid = self.unpaid > 0;
         self.unpaid = self.unpaid.saturating_sub(1);
         paid
     }
 
-    /// Restores a free ack, because the ack that used it was rolled back.
+    /// Restores an exemption from the rate limit, because the ack that used it was rolled back.
     pub(crate) fn unpay(&mut self) {
         self.unpaid += 1;
     }

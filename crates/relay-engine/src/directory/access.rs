@@ -2,8 +2,8 @@
 //! back.
 //! Spec: §15.10 "Admission"
 //!
-//! A device whose sign-in has lapsed stays linked, because it renews the sign-in over its link. Its
-//! incoming and outgoing mail waits.
+//! A device whose sign-in has lapsed stays connected, because it needs the connection to renew the
+//! sign-in. Its incoming and outgoing mail waits.
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{HostedPerson, MachineId};
@@ -39,8 +39,8 @@ impl Lapse {
     }
 }
 
-/// Returns a device's last sign-in time. For a device that was only linked, returns its person's
-/// latest.
+/// Returns a device's last sign-in time. For a device that was approved by another device and never
+/// signed in, returns its person's latest sign-in.
 pub(super) fn signed_in(
     rows: &View<'_>,
     person: &HostedPerson,
@@ -103,7 +103,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Ends the link of a device whose block is stored.
+    /// Closes a device's connection once its block has been stored.
     pub(crate) fn blocked(&mut self, machine: MachineId, out: &mut Effects<Out>) {
         let Some(directory) = self.realms.directory.as_deref() else { return };
         if let Some(conn) = self.conns.online(&Party { realm: directory.realm.realm, machine }) {

@@ -19,7 +19,7 @@ use crate::input::{ConnId, Out};
 use crate::staged::Staged;
 use crate::store::{Party, blocks, devices, logs, presence, statements, wakes};
 
-/// What a witness adds to a served entry, bytes: two proofs and a value.
+/// How many bytes a witness (two proofs and a map value) adds to a served entry.
 const WITNESS_BYTES: usize = 4_096;
 
 impl RelayEngine {
@@ -159,7 +159,8 @@ impl RelayEngine {
         if binds && devices::get(&turn.tx, entry.device())?.is_some() {
             return refuse(Code::BindingInvalid, "entry.device");
         }
-        // No epoch would commit the entry in time. An accepted removal takes effect regardless.
+        // The clock jumped ahead and epochs are paused, so none would commit the entry in time.
+        // Removals are still accepted, because they take effect without an epoch.
         if directory.epochs.is_leapt() && !matches!(entry.op(), LogOp::Unbind { .. }) {
             return refuse(Code::Internal, "clock");
         }
@@ -190,7 +191,8 @@ impl RelayEngine {
         };
         let Some(logged) = log.entries().last() else { return refuse(Code::Internal, "log") };
         let Logged { entry, claims } = logged.as_ref();
-        // Stage this first: if storing the second key fails, the first is not stored either.
+        // Stage this before storing the keys: if a later key fails to store, the earlier ones are
+        // rolled back too, and the keyring must be told.
         self.staged.push(Staged::Keys);
         if directory.keyring.store(&mut turn.tx)? {
             directory.persons.doubt();

@@ -17,7 +17,8 @@ pub(crate) struct AskedOf {
     pub(crate) kids: Vec<String>,
 }
 
-/// The request's content. A parse error is kept, and reported at its place in the order of checks.
+/// The request's content. A parse error is kept and reported later, so that errors come in the
+/// specified order of checks.
 #[derive(Debug)]
 pub(crate) enum Ask {
     Bind(Result<Box<LogEntry>, Failure>),

@@ -1,5 +1,5 @@
-//! Device requests about persons and its own settings: search, watches, discoverability and wake
-//! tickets.
+//! A device's requests about persons and about its own settings: search, watches, discoverability
+//! and wake tickets.
 //! Spec: §7 "Directory frames", "Watching", "Wake tickets", §15.10 "Resolution", "Presence"
 
 use std::collections::{BTreeSet, VecDeque};
@@ -96,8 +96,8 @@ impl RelayEngine {
 }
 
 impl Directory {
-    /// Returns the devices whose presence answers a new watch list: those of the watched persons
-    /// that the watcher may see.
+    /// Returns the devices whose presence is sent in reply to a new watch list: those of the
+    /// watched persons that the watcher may see.
     fn presences(
         &self,
         rows: &View<'_>,
@@ -116,8 +116,8 @@ impl Directory {
         Ok(known)
     }
 
-    /// Returns the connections to notify of a presence: those that watch the person and may see
-    /// them, except `sender`.
+    /// Returns the connections to notify of a presence announcement: those that watch the person
+    /// and may see them, except `sender`.
     pub(crate) fn audience(
         &self,
         rows: &View<'_>,

@@ -1,9 +1,10 @@
-//! The directory's rate limits per device, person or address.
+//! The directory's rate limits per device, person or IP address.
 //! Spec: §15.10 "Rate limits"
 //!
-//! Most budgets are spent by any well-formed request. Those for entries and statements are spent
-//! only by accepted ones, so a refused request or a replayed token costs the person nothing. These
-//! are checked last ([`DirBudgets::ask`]) and spent on commit ([`DirBudgets::take`]).
+//! Most budgets are spent by any well-formed request. The budgets for log entries and keys
+//! statements are spent only by accepted requests, so a refused request or a replayed token costs
+//! the person nothing. They are checked last ([`DirBudgets::ask`]) and spent on commit
+//! ([`DirBudgets::take`]).
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,7 +18,7 @@ use crate::halt::Refusal;
 /// A kind of rate-limited request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Budget {
-    /// `dir.bind`, by address, before anything is verified.
+    /// `dir.bind`, by IP address, before anything is verified.
     BindFrom,
     /// Accepted `dir.bind` requests, by person.
     Bind,
@@ -31,13 +32,13 @@ pub(crate) enum Budget {
     Keys,
     /// `dir.sth`, `dir.lookup` and `dir.heads`, by device.
     Read,
-    /// Every read before `hello`, by address.
+    /// Every read before `hello`, by IP address.
     ReadFrom,
     /// `dir.resolve` of a handle, by device.
     Handle,
-    /// `dir.resolve` of an address, by device.
+    /// `dir.resolve` of an email address, by device.
     Email,
-    /// `dir.resolve` of an address, by person.
+    /// `dir.resolve` of an email address, by person.
     EmailOfPerson,
     /// `dir.search`, by device.
     Search,
@@ -51,7 +52,8 @@ pub(crate) enum Budget {
     Discoverable,
     /// `wake.arm`, by device.
     Arm,
-    /// Log verifications for a change, by device. Refused changes count too.
+    /// Verifications of a person's log caused by a requested change, by device. Refused changes
+    /// count too.
     Verify,
 }
 
@@ -121,7 +123,7 @@ impl DirBudgets {
             .map_err(|wait| Refusal::after(wait, budget.name()))
     }
 
-    /// Charges an address lookup to both the device's and the person's budget, or to neither.
+    /// Charges an email address lookup to both the device's and the person's budget, or to neither.
     pub(crate) fn take_email(
         &mut self,
         device: &MachineId,

@@ -18,7 +18,7 @@ use crate::store::{Party, wakes};
 /// Wake calls in flight, and the next retry.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
-    /// Why each ticket was presented, to be logged with the answer.
+    /// Why each wake call in flight was made, to be logged with the answer.
     under_way: BTreeMap<MachineId, Why>,
     /// The next retry. It uses the monotonic clock, so changes to the wall clock do not affect it.
     retry: Option<(Mono, MachineId)>,

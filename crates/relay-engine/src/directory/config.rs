@@ -10,13 +10,14 @@ use messaging_store::StoreError;
 /// A directory's startup configuration.
 #[derive(Clone, Debug)]
 pub struct DirectoryConfig {
-    /// The URL that homes connect to, as `/.well-known/messaging.json` shows it. Its origin is the relay's.
+    /// The URL that clients connect to, as `/.well-known/messaging.json` shows it. Its origin is
+    /// the relay's.
     pub url: String,
     /// The account service, exactly as its tokens write `iss`.
     pub issuer: String,
     /// The `aud` value of the account service's tokens.
     pub resource: String,
-    /// Domains of verified addresses whose persons are of one organisation.
+    /// The email domains whose verified addresses form an organisation.
     pub org_domains: Vec<String>,
     /// The key that signs tree heads from now on.
     pub epoch_key: SigningKey,
@@ -25,7 +26,7 @@ pub struct DirectoryConfig {
     /// The keys that authenticate the relay to the account service; the first one is used. Empty if
     /// the deletion feed is off.
     pub service_keys: Vec<ServiceKey>,
-    /// Whether the account service's deletions are followed.
+    /// Whether to poll the account service's feed of deleted accounts.
     pub deletion_feed: bool,
 }
 
@@ -43,7 +44,8 @@ pub struct ServiceKey {
 pub enum DirectoryRefused {
     /// The database could not be read, or a new directory's first tree head could not be written.
     Store(StoreError),
-    /// The store belongs to a directory of another origin, issuer, resource or first key; names which record differs.
+    /// The database belongs to a directory with another origin, issuer, resource or first key. The
+    /// value names the one that differs.
     OtherRealm(&'static str),
     /// The stored rows do not match the last tree head.
     Disagrees,
@@ -57,7 +59,7 @@ pub enum DirectoryRefused {
     BehindWitness {
         /// Epochs in the store.
         held: u64,
-        /// Epochs of the largest head that the witness records.
+        /// The size, in epochs, of the largest tree head in the witness file.
         witnessed: u64,
         /// When that head was signed.
         witnessed_at: Ms,

@@ -1,4 +1,5 @@
-//! Epochs: every marked person is committed to the map, and the map to the log.
+//! Epochs: each one commits every changed person to the Merkle map, and appends the map's root to
+//! the epoch log.
 //! Spec: §15.6, §15.10 "Epochs", "Key rotation", "Restores"
 //!
 //! ```text
@@ -7,9 +8,9 @@
 //!               turn                      transaction  disk
 //! ```
 //!
-//! A change marks its person. An epoch commits the person's state as read during gathering; later
-//! changes wait for the next epoch. A failed write is retried as the same epoch, with the same tree
-//! head.
+//! A change marks its person for the next epoch. An epoch commits the person's state as read during
+//! gathering; later changes wait for the next epoch. A failed write is retried as the same epoch,
+//! with the same tree head.
 
 mod gather;
 mod plan;
@@ -60,8 +61,8 @@ pub(crate) struct Epochs {
     heartbeat: Mono,
     /// Lines that the witness file lacks.
     unwitnessed: Vec<WitnessLine>,
-    /// A person whose pending entries can no longer be witnessed in time, and the number of the
-    /// first such entry.
+    /// A person with pending entries whose token expires before an epoch can commit them, and the
+    /// number of the first such entry.
     stale: Option<(HostedPerson, u64)>,
     /// The wall clock had jumped ahead of the monotonic clock when the last epoch was due, so no
     /// epoch is made.
@@ -214,7 +215,7 @@ impl Epochs {
         }
     }
 
-    /// Whether the epoch that is being stored changes nobody.
+    /// Whether the epoch that is being stored contains no changed persons.
     pub(crate) fn is_heartbeat(&self) -> bool {
         matches!(&self.making, Making::Storing { signed, .. } if signed.changes.is_empty())
     }

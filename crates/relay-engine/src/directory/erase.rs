@@ -23,14 +23,15 @@ use crate::metrics;
 use crate::staged::Staged;
 use crate::store::{Party, devices, erasure, feed, logs, persons};
 
-/// What led to an erasure. The vocabulary of `directory_erasures_total{by}`.
+/// What led to an erasure. These are the label values of `directory_erasures_total{by}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ErasedBy {
     /// The person asked.
     Person,
     /// The account service deleted the account.
     Feed,
-    /// The person was inactive for a long time, and deletions may have been missed.
+    /// The person was inactive for a long time, and their account may have been deleted during a
+    /// feed outage.
     Dormant,
 }
 
@@ -88,7 +89,7 @@ impl RelayEngine {
     /// Unbinds all of a person's devices on the directory's own authority, and erases the person.
     /// Does nothing for an unknown or already erased person.
     ///
-    /// Cost: one signature a device; the log is not verified for it.
+    /// Cost: one signature per device. The person's log is not verified.
     fn erase_by_service(
         &mut self,
         turn: &mut Turn<'_>,
@@ -164,7 +165,7 @@ impl RelayEngine {
             self.metrics.internal(Place::Feed);
         }
         let step = own.judge(answer, &directory.realm.issuer, turn.now.wall);
-        // Unless this is stored, the page is read again.
+        // Schedule a retry first, so that the page is read again unless this transaction commits.
         own.lost(turn.now.mono);
         for person in &step.erase {
             self.erase_by_service(turn, person, ErasedBy::Feed)?;
@@ -215,7 +216,7 @@ impl RelayEngine {
     }
 }
 
-/// Whether a sign-in's token vouched for a binding of this log already.
+/// Whether this browser sign-in token was already used to vouch for a device in this log.
 fn is_spent(log: &DeviceLog, claims: &Claims) -> bool {
     claims.minted_by() == Some(MintedBy::SignIn)
         && log.entries().iter().any(|logged| {

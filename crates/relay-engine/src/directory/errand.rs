@@ -28,9 +28,10 @@ pub enum Errand {
     Keys(KeyDocument),
     /// Fetch a page of the account service's deletions.
     Feed(FeedAsk),
-    /// Present a wake ticket.
+    /// Send a wake ticket to a host's wake endpoint.
     Wake(WakeAsk),
-    /// Append lines to the witness file, and flush it. Their tree heads are served when this is answered.
+    /// Append lines to the witness file, and flush it. The tree heads in those lines are served
+    /// once this errand is answered.
     Witness(Vec<WitnessLine>),
     /// Make an epoch. It costs CPU only: milliseconds, up to a second for 10,000 persons.
     Epoch(Box<EpochPlan>),
@@ -66,7 +67,8 @@ pub enum Answer {
     Resume(ConnId),
 }
 
-/// A request to the deletion feed: `client_assertion_type`, `client_assertion` and `cursor` of its form (§15.2).
+/// A request to the deletion feed. Its form has the fields `client_assertion_type`,
+/// `client_assertion` and `cursor` (§15.2).
 #[derive(Clone, PartialEq, Eq)]
 pub struct FeedAsk {
     /// The cursor to resume from, or `None` for the first request.
@@ -88,7 +90,7 @@ pub enum FeedAnswer {
     Failed,
 }
 
-/// A ticket to be presented: `POST url`, form `client_assertion_type=urn:jelly:wake&ticket=…`.
+/// A wake ticket to send: `POST url`, form `client_assertion_type=urn:jelly:wake&ticket=…`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct WakeAsk {
     /// The device whose host sleeps.

@@ -194,7 +194,8 @@ impl Feed {
         Some((self.swept.clone(), now.wall.minus(DORMANT_MS)))
     }
 
-    /// Returns the position to store when a sweep batch is empty, with the gap closed.
+    /// Returns the feed position to store when the sweep ends (its batch is empty), with the
+    /// recorded outage cleared.
     pub(crate) fn closed(&self) -> FeedCursor {
         FeedCursor { gap_from: None, ..self.place.clone() }
     }
@@ -271,7 +272,7 @@ const GAP_MS: u64 = 90 * DAY_MS;
 const DORMANT_MS: u64 = (DORMANT_DAYS + 1) * DAY_MS;
 /// Delay between two sweep batches, in ms.
 const SWEEP_PAUSE_MS: u64 = 1_000;
-/// The shortest wait that a page may ask for, ms.
+/// The shortest polling interval that a feed page may request, in ms.
 const LEAST_POLL_MS: u64 = 5_000;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;

@@ -71,7 +71,8 @@ impl Keyring {
         &self.ring
     }
 
-    /// Whether the directory can admit anybody: a key is known, or the key set was read since the start.
+    /// Whether the directory is able to admit devices: a key is known, or the key set was read
+    /// since startup.
     pub(crate) fn is_ready(&self) -> bool {
         self.answered || self.ring.archive().len() > 0
     }
@@ -149,8 +150,8 @@ impl Keyring {
         self.waiting.contains_key(&conn)
     }
 
-    /// Queues a frame behind the connection's waiting frames. Returns it instead if `most` frames
-    /// or too many bytes are already waiting.
+    /// Queues a frame behind the connection's waiting frames. Hands the frame back if the number of
+    /// waiting frames has reached `most`, or they take too many bytes.
     pub(crate) fn hold(
         &mut self,
         conn: ConnId,
@@ -205,7 +206,7 @@ impl Keyring {
     }
 
     /// Stores new and changed keys, so that every log can be verified offline after a restart.
-    /// Returns whether a stored key's window changed.
+    /// Returns whether a stored key's validity window changed.
     pub(crate) fn store(&mut self, tx: &mut Tx<'_>) -> Result<bool, StoreError> {
         let mut moved = false;
         for (kid, held) in self.ring.archive() {

@@ -34,13 +34,14 @@ pub struct ListedDevice {
     pub device: MachineId,
     /// The name that its owner gave it.
     pub label: Option<Label>,
-    /// Its last sign-in; for a device that was only linked, its person's.
+    /// Its last sign-in. For a device that was approved by another device and never signed in, its
+    /// person's last sign-in.
     pub signed_in_at: Ms,
-    /// Whether the account service has cut it off.
+    /// Whether the account service has suspended it.
     pub is_cut_off: bool,
 }
 
-/// Lists the people of a directory's store, by address.
+/// Lists the people in a directory's database, ordered by email address.
 pub fn people(rows: &View<'_>) -> Result<Vec<ListedPerson>, StoreError> {
     let mut people = Vec::new();
     for person in persons::all(rows)? {

@@ -1,4 +1,5 @@
-//! Mail between hosted persons: paced before it is queued, and may wake a host afterwards.
+//! Mail between hosted persons. It is rate-limited (paced) before it is queued, and may wake the
+//! recipient's host afterwards.
 //! Spec: §15.10 "Routing in a directory realm", §7
 
 use messaging_core::code::Code;
@@ -15,7 +16,7 @@ use crate::prepare::{Mail, Ready};
 use crate::staged::Staged;
 use crate::store::Party;
 
-/// Both persons of an envelope.
+/// Returns an envelope's sender and recipient persons.
 fn ends(env: &Ready) -> Result<(HostedPerson, HostedPerson), Halt> {
     let Some(to) = &env.to else { return refuse(Code::InvalidRequest, "to") };
     Ok((HostedPerson::parse(env.from.person.as_str())?, HostedPerson::parse(to.person.as_str())?))
@@ -30,14 +31,16 @@ fn kind(mail: &Mail) -> LetterKind {
 }
 
 impl RelayEngine {
-    /// Sets whether a directory paces two persons of one organisation like strangers. By default it does not. Spec: §15.10
+    /// Sets whether the limits on mail between strangers also apply within an organisation. By
+    /// default they do not. Spec: §15.10
     pub fn pace_same_org(&mut self, on: bool) {
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.pacing.same_org = on;
         }
     }
 
-    /// Sets how many devices may bind from one address in an hour. The default is 20. Spec: §15.10
+    /// Sets how many devices may bind from one IP address in an hour. The default is 20. Spec:
+    /// §15.10
     pub fn limit_sign_ins(&mut self, per_hour: u64) {
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.budgets.sign_ins_per_hour = Some(per_hour);

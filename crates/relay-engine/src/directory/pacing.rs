@@ -1,4 +1,4 @@
-//! Pacing: how much one person may send another who did not write to them.
+//! Pacing: limits on how much mail a person may send to someone who has not written to them.
 //! Spec: §15.10 "Pacing"
 //!
 //! | envelope | from a colleague, or a person whom the target wrote to within 30 days | from anybody else |
@@ -28,7 +28,8 @@ use crate::store::persons;
 pub(crate) const MEMORY_MS: u64 = 30 * DAY_MS;
 /// The window within which copies to a target's devices count as one request, in ms.
 const COPIES_MS: u64 = 60_000;
-/// A pair stored less than this long ago is not rewritten just to update its times, in ms.
+/// The row for a sender and target is not rewritten just to update its times if it was stored less
+/// than this many ms ago.
 const COARSE_MS: u64 = 60_000;
 const DAY_MS: u64 = 86_400_000;
 
@@ -57,7 +58,7 @@ pub(crate) enum LetterKind {
 pub(crate) struct Pacing {
     /// Whether two persons of one organisation are paced like strangers.
     pub(crate) same_org: bool,
-    /// Days since the epoch, UTC.
+    /// Days since the Unix epoch, UTC.
     day: u64,
     today: BTreeMap<HostedPerson, Sent>,
     /// The devices that an open request has reached, by sender and target.
@@ -293,7 +294,8 @@ fn are_colleagues(
     Ok(org.is_some() && org == persons::org(rows, other)?)
 }
 
-/// Returns the pair row after one more envelope, or `None` if the stored row is close enough.
+/// Returns the row for this sender and target after one more envelope, or `None` if the stored row
+/// is close enough.
 fn next_pair(
     (held, theirs): (Option<Pair>, Option<Pair>),
     kind: LetterKind,

@@ -69,7 +69,8 @@ impl Persons {
         self.verified
     }
 
-    /// Discards all verification results, because the window of a key used for them has changed.
+    /// Discards all verification results, because the validity window of a key used for them has
+    /// changed.
     pub(super) fn doubt(&mut self) {
         *self = Self { verified: self.verified, refusals: self.refusals, ..Self::default() };
     }
@@ -148,8 +149,8 @@ impl Directory {
             }
         }
         self.persons.refused.remove(person);
-        // Do not cache persons without a log: they are free to read again, and there are unlimited
-        // names.
+        // Do not cache persons without a log: they cost nothing to read again, and clients can ask
+        // for any number of such IDs.
         if log.head().is_some() {
             self.persons.sound.insert(short(person));
             self.persons.remember(log.clone());
@@ -191,7 +192,7 @@ impl Directory {
 
     /// Whether a person's log verifies. Cost: none after the first time.
     ///
-    /// Errors: `jelly_unavailable` while a key of it is missing.
+    /// Errors: `jelly_unavailable` while an account service key that the log needs is missing.
     pub(crate) fn is_sound(
         &mut self,
         rows: &View<'_>,

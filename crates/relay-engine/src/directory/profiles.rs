@@ -1,4 +1,5 @@
-//! Finds persons by handle, by address and by search, within the limits of their organisation.
+//! Finds persons by handle, by email address and by search, within the limits of their
+//! organisation.
 //! Spec: §15.8, §15.10 "Resolution"
 
 use std::collections::BTreeSet;
@@ -31,8 +32,8 @@ pub(crate) fn keep(
     persons::put(tx, person, &named, &terms(&named))
 }
 
-/// Returns the persons with a handle in the asker's organisation. An asker without an organisation
-/// finds no one.
+/// Returns the persons in the asker's organisation who have this handle. An asker without an
+/// organisation finds no one.
 pub(crate) fn of_handle(
     rows: &View<'_>,
     asker: &HostedPerson,
@@ -44,8 +45,8 @@ pub(crate) fn of_handle(
     }
 }
 
-/// Returns the persons with a verified address: always within the asker's organisation, and
-/// elsewhere only if they are discoverable.
+/// Returns the persons who have this verified email address: always within the asker's
+/// organisation, and elsewhere only if they are discoverable.
 pub(crate) fn of_email(
     rows: &View<'_>,
     asker: &HostedPerson,
@@ -55,7 +56,8 @@ pub(crate) fn of_email(
     persons::by_email(rows, org.as_deref(), email, DIR_SEARCH_RESULTS)
 }
 
-/// At most `limit` persons of the asker's organisation whose handle, name, a word of it, or address begins with `query`.
+/// Returns up to `limit` persons in the asker's organisation for whom `query` is a prefix of the
+/// handle, the name, any word of the name, or the email address.
 pub(crate) fn search(
     rows: &View<'_>,
     asker: &HostedPerson,

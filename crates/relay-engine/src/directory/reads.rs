@@ -1,7 +1,8 @@
 //! Reads: tree heads of any size, and persons at the epochs that are kept.
 //! Spec: §7 "Directory frames", §15.7, §15.10
 //!
-//! What is served at a tree head is what its epoch committed, never an entry or a statement that waits for the next one.
+//! A read at a tree head returns only what that head's epoch committed, never an entry or keys
+//! statement that is waiting for the next epoch.
 
 use std::collections::BTreeMap;
 
@@ -25,8 +26,8 @@ use crate::store::{devices, epochs, logs, statements};
 /// names.
 const FRAME_REST: usize = 8_192;
 
-/// The number of entries verified for one request after which it gets a partial answer: about 30 ms
-/// of work.
+/// Once a request has caused this many entries to be verified (about 30 ms of work), it gets a
+/// partial answer.
 const VERIFIED: u64 = 256;
 
 impl Directory {
@@ -69,9 +70,10 @@ impl Directory {
         Ok(text::sth_is(req, text::At { sth: &sth, head: &head }, &proofs))
     }
 
-    /// `dir.heads`: returns the value that the map commits for each person.
+    /// `dir.heads`: returns the value that the Merkle map commits to for each person.
     ///
-    /// Errors: `invalid_request` for a size that includes a person who has since been erased.
+    /// Errors: `invalid_request` if a requested person existed at that tree size but has since been
+    /// erased.
     pub(crate) fn heads(&self, rows: &View<'_>, req: &Req, ask: &HeadsAsk) -> Result<String, Halt> {
         let served = self.served(ask.size)?;
         let mut heads = Vec::with_capacity(ask.persons.len());
@@ -144,8 +146,8 @@ impl Directory {
         Ok(text::persons(req, self.served(ask.size)?.at(), &views))
     }
 
-    /// Checks that the device that signed a proof for this connection may read these persons. It
-    /// may read only its current or former person.
+    /// Checks that the device that signed the request's proof for this connection may read these
+    /// persons. A device may read only the person that it belongs or belonged to.
     ///
     /// Errors: `bad_signature`, `forbidden`.
     pub(crate) fn may_read(
@@ -240,7 +242,8 @@ impl Directory {
     }
 }
 
-/// The statements that an epoch commits to for the devices that are bound at an entry.
+/// Returns the keys statements, as of epoch `at`, of the devices that are bound as of log entry
+/// `head`.
 fn stated(
     rows: &View<'_>,
     person: &HostedPerson,

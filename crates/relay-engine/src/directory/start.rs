@@ -33,7 +33,8 @@ pub struct Documents {
     pub keys: String,
 }
 
-/// Returns the records that define a new directory's realm, to store alongside the layout's own.
+/// Returns the metadata records that define a new directory's realm, to store alongside those that
+/// the database layout writes itself.
 ///
 /// Errors: `invalid_request` for an origin that is not allowed for a relay.
 pub fn directory_records(
@@ -52,7 +53,8 @@ pub fn directory_records(
     ])
 }
 
-/// Returns the witness lines of a directory's stored heads that follow the first `after`, at most `most`.
+/// Returns up to `most` witness lines for a directory's stored tree heads, skipping the first
+/// `after` heads.
 pub fn witness_lines(
     rows: &View<'_>,
     after: u64,
@@ -72,9 +74,8 @@ impl RelayEngine {
     /// and all must be on disk before any client is served. `witnessed` is the line of the largest
     /// head in the file.
     ///
-    /// Creates the first epoch of a new directory. Cost: about one hash per person, if the map's
-    /// stored edge hashes are valid.
-    /// Errors: [`DirectoryRefused`].
+    /// Creates the first epoch of a new directory. Cost: about one hash per person, if the hashes
+    /// cached with the map's leaves are valid. Errors: [`DirectoryRefused`].
     pub fn load_directory(
         config: Config,
         directory: DirectoryConfig,
@@ -276,7 +277,7 @@ fn latest(
     let leaves = epochs::map(rows)?;
     let map = match PersonMap::resume(&leaves, &leaf.map_root) {
         Some(map) => map,
-        // A stored edge is wrong, so rebuild the map from the values alone.
+        // A cached hash is wrong, so rebuild the map from the values alone.
         None => PersonMap::new().update(leaves.iter().map(|leaf| (leaf.key, leaf.value))).map,
     };
     if map.root() != leaf.map_root {

@@ -1,5 +1,5 @@
-//! Wake tickets: a device registers one before its host sleeps, and the relay presents it when
-//! qualifying mail arrives.
+//! Wake tickets: a device registers one before its host sleeps. When qualifying mail arrives, the
+//! relay presents (sends) it to the account service, which wakes the host.
 //! Spec: §7 "Wake tickets"
 //!
 //! The relay checks who may register a ticket and which mail triggers it; the account service
@@ -28,7 +28,7 @@ pub(crate) struct Armed<'a> {
     pub(crate) awaiting: &'a [Ulid],
 }
 
-/// An envelope that was just queued, as far as waking sees it.
+/// The fields of a newly queued envelope that decide whether it wakes a host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrived<'a> {
     pub(crate) kind: SealedType,
@@ -41,7 +41,7 @@ pub(crate) struct Arrived<'a> {
 /// Why a ticket was presented, as shown in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// The person's own mail.
+    /// Mail from the device's own person.
     Own,
     /// An update that the device awaits.
     Awaited,
@@ -207,7 +207,8 @@ pub(crate) fn answered(
         WakeAnswer::Status { status: 400..=499, .. } => WakeOutcome::Refused,
         WakeAnswer::Status { .. } | WakeAnswer::Silence => WakeOutcome::Failed,
     };
-    // A ticket armed since the call has no attempt in flight, so the answer does not apply to it.
+    // A ticket registered after the call was made has no attempt in flight, so the answer does not
+    // apply to it.
     let Some(mut wake) = wakes::get(tx, device)?.filter(|wake| wake.retry_at.is_some()) else {
         return Ok(outcome);
     };

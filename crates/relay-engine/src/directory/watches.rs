@@ -21,7 +21,7 @@ pub(crate) struct Watches {
 type Watched = Box<[Arc<HostedPerson>]>;
 
 impl Watches {
-    /// Replaces the list of a connection, which is `owner`'s. An empty one clears it.
+    /// Replaces the watch list of a connection that belongs to `owner`. An empty list clears it.
     pub(crate) fn set(
         &mut self,
         conn: ConnId,

@@ -120,7 +120,7 @@ pub(crate) fn truncate(
     Ok(freed)
 }
 
-/// The devices that are bound at an entry of the log, in the order of their ids.
+/// Returns the devices that are bound as of log entry `seq`, ordered by ID.
 pub(crate) fn at(
     view: &View<'_>,
     person: &HostedPerson,

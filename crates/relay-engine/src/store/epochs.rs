@@ -61,8 +61,9 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// XORs a leaf's edge with its value for storage, so that a damaged value also corrupts the edge
-/// and the map's root reveals either. Applying it twice restores the edge.
+/// XORs a leaf's cached hash (its edge) with its value for storage. A damaged value then also
+/// corrupts the edge, so checking the map's root reveals damage to either. Applying it twice
+/// restores the edge.
 fn mixed(edge: &NodeHash, value: &NodeHash) -> NodeHash {
     let mut mixed = *edge;
     for (byte, value) in mixed.iter_mut().zip(value) {

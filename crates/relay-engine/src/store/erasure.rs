@@ -1,4 +1,5 @@
-//! What is left of an erased person: their id, the hashes that the trees commit to, and those of their devices.
+//! Erases a person. Only their ID, the hashes that the Merkle trees commit to, and the hashes of
+//! their device IDs remain.
 //! Spec: §15.10 "Erasure"
 
 use messaging_core::ids::HostedPerson;

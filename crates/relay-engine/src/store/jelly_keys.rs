@@ -1,4 +1,5 @@
-//! The table `dir_jelly_keys`: the account service's keys that were found once, so that a restart needs no network.
+//! The table `dir_jelly_keys`: the account service keys fetched so far, stored so that a restart
+//! needs no network.
 //! Spec: §15.10 "Admission", §7
 
 use messaging_core::directory::{ArchivedKey, JellyKey, KeyWindow};

@@ -1,4 +1,5 @@
-//! The table `dir_log`: the device log of every person, entry by entry, and where each entry was committed first.
+//! The table `dir_log`: the device log of every person, entry by entry, and the epoch that first
+//! committed each entry.
 //! Spec: §15.10 "Epochs", "Erasure", §7
 //!
 //! An entry without a `first_epoch` waits for the next epoch. An entry without text belongs to an
@@ -112,7 +113,7 @@ pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreEr
     })
 }
 
-/// Records the epoch that commits an entry first. An erased one gets no witness.
+/// Records the epoch that first commits an entry. No witness is stored for an erased entry.
 pub(crate) fn commit(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
@@ -130,7 +131,8 @@ pub(crate) fn commit(
     Ok(())
 }
 
-/// Calls `see` for each entry after number `known` that the epoch `at` commits, oldest first.
+/// Calls `see` for each entry that has a sequence number above `known` and is committed as of epoch
+/// `at`, oldest first.
 pub(crate) fn committed(
     view: &View<'_>,
     person: &HostedPerson,

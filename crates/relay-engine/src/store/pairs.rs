@@ -57,7 +57,8 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// Deletes at most `most` pairs inactive since `before`. Returns how many were deleted.
+/// Deletes up to `most` pairs that have been inactive since `before`. Returns how many were
+/// deleted.
 pub(crate) fn purge(tx: &mut Tx<'_>, before: Ms, most: usize) -> Result<usize, StoreError> {
     let any =
         tx.row("SELECT 1 FROM dir_pairs WHERE last_at <= ?1 LIMIT 1", [before.as_i64()], |_| {

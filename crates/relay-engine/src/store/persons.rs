@@ -17,7 +17,7 @@ pub(crate) struct Named {
     pub(crate) name: Option<Str<1, 200>>,
     /// Verified by the account service, in lower case.
     pub(crate) email: Option<Email>,
-    /// Made from the address.
+    /// Derived from the email address.
     pub(crate) handle: Option<RosterPerson>,
     pub(crate) org: Option<String>,
 }
@@ -115,7 +115,7 @@ pub(crate) fn set_discoverable(
     Ok(())
 }
 
-/// Persons of an organisation with a handle.
+/// Returns the persons in an organisation who have this handle.
 pub(crate) fn by_handle(
     view: &View<'_>,
     org: &str,
@@ -132,7 +132,7 @@ pub(crate) fn by_handle(
     )
 }
 
-/// Returns the persons with an address who are in `org` or are discoverable.
+/// Returns the persons who have this email address and are in `org` or are discoverable.
 pub(crate) fn by_email(
     view: &View<'_>,
     org: Option<&str>,
@@ -193,7 +193,8 @@ pub(crate) fn set_domains(tx: &mut Tx<'_>, domains: &str) -> Result<bool, StoreE
     Ok(true)
 }
 
-/// Returns at most `most` persons after `after` who have an address, in order.
+/// Returns up to `most` persons who have an email address, in ID order, starting after the ID
+/// `after`.
 pub(crate) fn with_email(
     view: &View<'_>,
     after: &str,
@@ -252,7 +253,8 @@ pub(crate) fn erased(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows(erased, (), |row| Ok(row.get::<_, Id<_>>(0)?.0))
 }
 
-/// Returns at most `most` persons after `after` who have been inactive since `before`, in order.
+/// Returns up to `most` persons who have been inactive since `before`, in ID order, starting after
+/// the ID `after`.
 pub(crate) fn dormant(
     view: &View<'_>,
     before: Ms,

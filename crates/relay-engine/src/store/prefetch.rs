@@ -10,7 +10,8 @@ use messaging_store::{StoreError, View};
 use super::Id;
 use super::queue::Pos;
 
-/// Facts about rows. Code that changes a row removes its fact; without one, the row is read or written as usual.
+/// Prefetched lookup results. Code that changes a row removes its result here; a row without one is
+/// read or written as usual.
 #[derive(Debug, Default)]
 pub(crate) struct Prefetched {
     /// IDs that are not in `seen` for any sender.

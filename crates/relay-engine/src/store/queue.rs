@@ -127,7 +127,8 @@ pub(crate) fn find(
     )
 }
 
-/// Calls `see` for at most `most` rows from `sender` to `recipient` after `after`, in queue order.
+/// Calls `see` for up to `most` rows from `sender` to `recipient`, in queue order, starting after
+/// the position `after`.
 pub(crate) fn after(
     view: &View<'_>,
     recipient: &Party,
@@ -200,7 +201,7 @@ pub(crate) fn oldest(view: &View<'_>) -> Result<Option<Ms>, StoreError> {
     Ok(oldest.map(Ms::from_i64))
 }
 
-/// Returns at most `most` expired rows, with their recipients.
+/// Returns up to `most` expired rows, with their recipients.
 pub(crate) fn expired(
     view: &View<'_>,
     now: Ms,

@@ -90,7 +90,7 @@ pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(Party, u64)>, StoreError
     })
 }
 
-/// Returns at most `most` expired IDs.
+/// Returns up to `most` expired IDs.
 pub(crate) fn expired(
     view: &View<'_>,
     now: Ms,

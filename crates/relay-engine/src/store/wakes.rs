@@ -10,7 +10,7 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 
 use super::Id;
 
-/// An armed ticket.
+/// A registered wake ticket.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Wake {
     pub(crate) url: String,

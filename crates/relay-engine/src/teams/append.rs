@@ -44,9 +44,9 @@ impl RelayEngine {
     /// Restores an entry that the chain lacks, regardless of its signer or age. Any member may
     /// submit it.
     ///
-    /// The chain only grows: hashes tie an entry to one position, and its signature to an author
-    /// who was authorized there. The time-based rules of a normal append are applied selectively
-    /// here.
+    /// This is safe because the chain only grows: an entry's hashes tie it to one position, and its
+    /// signature ties it to an author who was authorized there. Only some of the time-based rules
+    /// of a normal append apply here.
     pub(crate) fn take_back(
         &mut self,
         turn: &mut Turn<'_>,
@@ -65,8 +65,8 @@ impl RelayEngine {
         if let Some(head) = roster.head()
             && roster.relation(&entry.head()) == HeadRelation::Consistent
         {
-            // Another member was faster. The answer has the current head, so that members share the
-            // work.
+            // Another member already restored this entry. The answer has the current head, so that
+            // members share the work.
             self.send(conn, "roster.ok", text::roster_ok(req, &head), out);
             return Ok(());
         }
@@ -99,7 +99,8 @@ impl RelayEngine {
         }
     }
 
-    /// Creates a team from a genesis of any age: a personal team gets its first relay, or a team moves here.
+    /// Creates a team from a genesis entry of any age. Used when a personal team gets its first
+    /// relay, or when a team moves to this relay.
     ///
     /// The rules for a new team apply. Until the rest of the chain is submitted, only the founder
     /// can connect.
@@ -283,9 +284,9 @@ impl RelayEngine {
 
 /// Checks the time-based rules for a restored entry.
 ///
-/// Errors: `expired` for an entry dated in the future, because until then every append would be
-/// refused as older. `invite_invalid` for redeeming an invite that has since expired, unless an
-/// admin submits it: otherwise the ticket's holder could backdate the redemption with the help of
+/// Errors: `expired` for an entry dated in the future, because until that date every append would
+/// be refused as older. `invite_invalid` for redeeming an invite that has since expired, unless an
+/// admin submits it: otherwise the invite's holder could backdate the redemption with the help of
 /// any member.
 fn check_restored_entry_time(
     roster: &Roster,

@@ -35,7 +35,8 @@ impl RelayEngine {
     /// Sends one page of the roster entries after `join.after` to a client that proves that it
     /// holds an open invite.
     ///
-    /// One code for an unknown team, a closed invite and a bad proof: a stranger learns nothing of the team.
+    /// An unknown team, a closed invite and a bad proof all get the same error code, so that a
+    /// stranger learns nothing about the team.
     pub(crate) fn join(
         &mut self,
         turn: &Turn<'_>,

@@ -1,11 +1,11 @@
-//! Windows, redelivery, acks, the pump.
+//! Tests of delivery: windows, redelivery, acks and backpressure.
 //! Spec: §7
 
 use super::*;
 
 const WINDOW: usize = 64;
 
-/// Bob is connected; Alice and Carol have sent.
+/// Connects `from` and sends `n` envelopes to Bob. Returns the envelopes.
 fn backlog(rig: &mut Rig, team: &Team, from: &Peer, n: usize) -> Vec<Value> {
     let bob = team.bob.clone();
     let conn = rig.connect(from, &team.id);

@@ -137,7 +137,7 @@ impl Rig {
         started.map_err(|(refused, _)| refused).unwrap()
     }
 
-    /// A directory over a store, as its shell starts it.
+    /// Starts a directory on a database, as the relay process does.
     #[expect(clippy::result_large_err, reason = "a refusal gives the store back")]
     pub(super) fn serve(
         store: Store,
@@ -224,7 +224,7 @@ impl Rig {
         Some(LogHead { seq: LogSeq(u64::try_from(seq).unwrap()), hash: hash.parse().unwrap() })
     }
 
-    /// The entry that does `op` to a device after the account's head.
+    /// Signs the next entry of an account's log, which applies `op` to a device.
     fn entry(&self, account: &str, op: &LogOp, about: u8, authority: Authority, by: u8) -> Value {
         let head = self.log_head(account);
         let act = (op, &device(about), authority);

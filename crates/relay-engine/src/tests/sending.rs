@@ -119,7 +119,7 @@ fn the_checks_and_their_codes() {
 #[test]
 fn bounds_are_inclusive() {
     let mut s = Sender::new();
-    // An older head is routed: peers lag.
+    // An envelope anchored at an older roster head is still routed, because peers may lag behind.
     let genesis = s.team.roster.entries()[0].hash().to_string();
     let (env, replies) =
         s.send(|env| env["anchor"] = json!({"kind": "roster", "seq": 0, "hash": genesis}));
@@ -343,7 +343,8 @@ fn presence_is_kept_fanned_out_and_an_older_one_dropped_silently() {
     assert_eq!(s.rig.queued(), 0);
     assert_eq!(s.rig.count("SELECT seq FROM presence"), 2);
 
-    // With several in one turn, the highest is kept and each increase is forwarded.
+    // With several presences in one turn, the one with the highest sequence number is stored, and
+    // each increase is forwarded.
     let three = s.rig.presence(&s.team, &alice, 3);
     let four = s.rig.presence(&s.team, &alice, 4);
     let frame = |env: &Value| (conn, json!({"t": "presence", "env": env}));

@@ -268,7 +268,7 @@ fn an_append_is_judged_told_and_kept() {
     );
     nacked(&rig.append(a, "8", &entry), &json!("8"), "roster_conflict");
 
-    // The new admin's right is known at once, and after a restart.
+    // The new admin's role takes effect at once, and survives a restart.
     let op = Op::MemberRole { machine: alice.machine(), role: Role::Member };
     let entry = team.entry(&op, rig.now, &bob);
     let mut rig = rig.restart();

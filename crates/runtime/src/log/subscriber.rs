@@ -13,7 +13,8 @@ use tracing::{Event, Metadata, Subscriber};
 use super::{Level, format_line};
 use crate::clock;
 
-/// The target of [`super::Logger::write`], and the start of the name of each of our crates. Events with any other target are dropped.
+/// The `tracing` target that [`super::Logger::write`] uses. It is also the prefix of all our crate
+/// names. Events with any other target are dropped.
 pub(super) const TARGET: &str = "messaging";
 
 /// The destination of lines.
@@ -31,7 +32,8 @@ static INSTALLED: Mutex<Option<Output>> = Mutex::new(None);
 /// Sends the process's events to `output`.
 pub(super) fn install(output: Output) {
     *INSTALLED.lock().unwrap_or_else(PoisonError::into_inner) = Some(output);
-    // This fails from the second call on, and the first subscriber then finds the new output.
+    // This fails on every call but the first, which is harmless: the subscriber that is already set
+    // picks up the new output.
     let _ = tracing::subscriber::set_global_default(JsonLines::Global);
 }
 

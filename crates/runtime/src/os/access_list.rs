@@ -16,7 +16,7 @@ const INHERIT_ONLY: u8 = 0x8;
 /// The four kinds of deny entry. They are ignored, because they never add a right.
 const DENIES: [u8; 4] = [1, 6, 10, 12];
 
-/// One entry: its type, its flags, and its rights and identifier if it could be read.
+/// One entry: its type, its flags, and, if the entry could be read, its rights and SID.
 pub(super) type Entry<'a> = (u8, u8, Option<(u32, &'a str)>);
 
 /// The access that untrusted users have, from the most to the least.
@@ -26,7 +26,8 @@ pub(super) enum Privacy {
     Open,
     /// No other user may write, but the owner may change the list and could be another user.
     Loose,
-    /// Private as §8.1 defines it, but another user may read it or inherits a right below it.
+    /// Private as §8.1 defines it, but another user may read it, or has a right that its children
+    /// inherit.
     Readable,
     /// No other user may read or write.
     Closed,
@@ -54,7 +55,8 @@ pub(super) fn judge(entries: Option<&[Entry<'_>]>, trusted: &[&str]) -> Privacy 
     if binds_owner { worst } else { worst.min(Privacy::Loose) }
 }
 
-/// Returns the list of a private folder, as SDDL: all rights for the user, read-control for the owner, and both inherited.
+/// Returns the access list of a private folder, as SDDL: all rights for the user and read-control
+/// for the owner. Children inherit both entries.
 pub(super) fn private(user: &str) -> String {
     format!("D:P(A;OICI;FA;;;{user})(A;OICI;RC;;;{OWNER_RIGHTS})")
 }

@@ -6,7 +6,7 @@ use messaging_core::random::{self, Random};
 use serde::{Deserialize, Serialize};
 
 const PREFIX: &str = r"\\.\pipe\messaging-";
-/// The maximum size of a pointer file.
+/// The maximum size of a pointer file, in bytes.
 pub(super) const BYTES: usize = 256;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ impl Pointer {
     }
 
     /// Parses a pointer. Accepts only names that [`fresh`](Self::fresh) could produce, so that a
-    /// pointer cannot lead to another computer, file or tier.
+    /// pointer cannot lead to another computer, a file, or the pipe of another permission tier.
     pub(super) fn parse(bytes: &[u8], tier: &str) -> Option<Self> {
         let value = json::parse(bytes, BYTES).ok().filter(serde_json::Value::is_object)?;
         let pointer: Self = serde_json::from_value(value).ok()?;

@@ -11,8 +11,8 @@ use super::{Entry, System, Table, Usage};
 use crate::family::Process;
 
 impl Table for System {
-    /// Combines the boot id and the pid namespace, because start times count from the boot and each
-    /// container has its own ids.
+    /// Combines the boot id and the pid namespace, because start times count from boot and each
+    /// container has its own process ids.
     fn world(&self) -> Option<String> {
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
         let container = fs::read_link("/proc/self/ns/pid").ok()?;

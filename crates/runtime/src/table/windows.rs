@@ -67,8 +67,8 @@ impl Table for System {
         None
     }
 
-    /// Always true, because Windows does not report it. Only a harness's arguments show that it
-    /// runs without a terminal.
+    /// Always true, because Windows does not report this. There, only the arguments of a harness
+    /// (the program that runs an agent) show that it runs without a terminal.
     fn reads_terminal(&self, _: u32) -> bool {
         true
     }

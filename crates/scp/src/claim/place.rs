@@ -1,4 +1,4 @@
-//! Finds a handle for a new endpoint, or the offline endpoint that a claim restarts.
+//! Finds a free handle for a new endpoint, or an offline endpoint for the claim to take over.
 
 use std::rc::Rc;
 
@@ -25,7 +25,8 @@ pub(super) struct Wanted<'a> {
     pub(super) is_exact: bool,
 }
 
-/// Takes the first handle that is free, or whose offline endpoint this claim restarts in place. Returns the endpoint's id.
+/// Takes the first handle that is free, or that belongs to an offline endpoint that this claim can
+/// take over. Returns the endpoint's id.
 pub(super) async fn place(
     broker: &Rc<Broker>,
     origin: &Origin<'_>,
@@ -82,7 +83,7 @@ fn is_vacant(broker: &Broker, row: &Endpoint) -> bool {
         })
 }
 
-/// Gives an offline endpoint, with its mail and the caps on it, to a new claim.
+/// Gives an offline endpoint to a new claim, together with its mail and its caps (scope limits).
 async fn take_over(broker: &Broker, old: Endpoint, wish: Endpoint) -> Result<()> {
     let is_incarnation = old.process != wish.process;
     let mut row = Endpoint {
@@ -103,7 +104,8 @@ async fn take_over(broker: &Broker, old: Endpoint, wish: Endpoint) -> Result<()>
     if wish.scope != row.scope || (is_incarnation && row.scope.is_some()) {
         let id = &row.id;
         let recap = |row: &mut Endpoint| {
-            // The endpoint's own rules come with each claim.
+            // Drop the rules that the endpoint set for itself, because each claim supplies them
+            // again.
             row.remove_cap(id);
             for cap in wish.caps {
                 row.set_cap(if cap.by == wish.id { Cap { by: id.clone(), ..cap } } else { cap });

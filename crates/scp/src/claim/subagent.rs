@@ -1,4 +1,4 @@
-//! Gives an endpoint to a subagent that runs in its root's process.
+//! Creates the endpoint for a subagent that runs in its root agent's process.
 
 use std::rc::Rc;
 
@@ -63,7 +63,8 @@ pub(super) async fn claim(
 ) -> Result<Claimed> {
     let handle = subagent.handle(&root.handle)?;
     let session = Some(session_key(root, &subagent.id));
-    // It shares the root's process, but the seat is the root's.
+    // The subagent shares the root's process, but the seat (the file that maps that process to a
+    // session) stays with the root.
     let wish = Endpoint { seat: None, client: root.verified_process(), ..wish };
     let Some(row) = broker.endpoints(|row| row.session == session).pop() else {
         if subagent.stop {

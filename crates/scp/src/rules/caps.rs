@@ -1,4 +1,5 @@
-//! Caps: who has limited an endpoint to which scope. Keeps the daemon's scope at the narrowest of them.
+//! Caps, which record who has limited an endpoint to which scope. This module keeps the endpoint's
+//! scope in the daemon equal to its narrowest cap.
 
 use messaging_core::ids::SessionName;
 use messaging_ipc::call as ipc;
@@ -24,7 +25,8 @@ pub(crate) enum Preset {
 }
 
 impl Preset {
-    /// Returns the daemon's scope. Its `parent` is SCP's `tree`: the parent and the descendants.
+    /// Returns the daemon's equivalent scope. The daemon's `parent` scope matches SCP's `tree`
+    /// preset: the parent and the descendants.
     pub(crate) fn scope(self) -> Option<WorkerScope> {
         match self {
             Self::None => Some(WorkerScope::None),
@@ -66,7 +68,8 @@ impl Selectors {
 /// A limit on an endpoint, in both directions.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cap {
-    /// The id of the endpoint that set it, which is the endpoint's own for its rules; or `inherited`.
+    /// The id of the endpoint that set the cap, or `inherited`. For the rules that an endpoint set
+    /// for itself, this is its own id.
     pub(crate) by: String,
     pub(crate) scope: WorkerScope,
     /// `None` for a scope that was set in the daemon.
@@ -113,7 +116,8 @@ impl Endpoint {
         }
     }
 
-    /// Takes the daemon's scope as a cap by the person, if no cap here explains it. Returns whether it did.
+    /// If the scope that the daemon enforces does not match the caps stored here, records it as a
+    /// cap set by the person. Returns whether it did.
     fn adopt(&mut self, enforced: Option<WorkerScope>) -> bool {
         if enforced == self.narrowest() {
             return false;

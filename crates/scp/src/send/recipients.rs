@@ -32,7 +32,8 @@ pub(super) fn check_list(broker: &Broker, to: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the recipients, sorted and each once. The sender of `parent` may always be answered.
+/// Returns the recipients, sorted and without duplicates. A reply to the sender of `parent` is
+/// always allowed.
 pub(super) async fn resolve(
     broker: &Broker,
     me: &Endpoint,
@@ -51,7 +52,8 @@ pub(super) async fn resolve(
     let sender = fleet.node(&me.handle)?;
     let reach = |address: Address| {
         let peer = fleet.at(&address);
-        // An agent of another device may be unknown here; its daemon answers for it.
+        // An agent on another device may be unknown here. That device's daemon accepts or refuses
+        // the message.
         let unlisted = (!address.is_local()).then(|| Node::at(address.clone()));
         let node = peer.map(|peer| peer.node.clone()).or(unlisted).ok_or_else(Error::not_found)?;
         let shown = broker.show(&address);

@@ -1,4 +1,4 @@
-//! The documents of the database. Their member names are a stored format.
+//! The JSON documents stored in the database. Their field names are part of the stored format.
 
 use messaging_core::ids::{ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::time::Ms;
@@ -37,9 +37,10 @@ pub(crate) struct Endpoint {
     pub(crate) harness_session: Option<String>,
     /// The process key that its client asserts.
     pub(crate) process: Option<String>,
-    /// That process, if it is an ancestor of the client. The server holds a seat for it.
+    /// The process that `process` names, if it is an ancestor of the client. The server keeps a
+    /// seat for it: a file that makes `messaging` commands below that process act as this endpoint.
     pub(crate) seat: Option<Process>,
-    /// That process, if it is the client itself or a subagent's root.
+    /// The process that `process` names, if it is the client itself or a subagent's root.
     pub(crate) client: Option<Process>,
     pub(crate) parent: Option<String>,
     /// The scope that its session is registered with: the narrowest of `caps`.
@@ -50,7 +51,7 @@ pub(crate) struct Endpoint {
     pub(crate) token: Option<String>,
     /// The hash of the grant that it spent.
     pub(crate) grant: Option<String>,
-    /// The keeper's secret, if it is a worker.
+    /// If the endpoint is a worker, the secret key with which this server supervises it.
     pub(crate) keeper: Option<SessionKey>,
     /// The hash of the last title that was inferred for it.
     pub(crate) inferred_title: Option<String>,
@@ -132,7 +133,8 @@ impl Endpoint {
     }
 }
 
-/// What hooks have shown since the session or the prompt began.
+/// What hooks have shown the agent since its session or its current prompt began. The counts are
+/// checked against limits.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Budgets {
@@ -144,7 +146,7 @@ pub(crate) struct Budgets {
     pub(crate) is_introduced: bool,
 }
 
-/// A token that places a new endpoint.
+/// A token that gives a new endpoint its place in the tree of agents.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Grant {
@@ -162,7 +164,7 @@ pub(crate) struct Grant {
     pub(crate) groups: Vec<GroupName>,
     pub(crate) expires: Ms,
     pub(crate) bind_process: Option<String>,
-    /// Set for a spawn.
+    /// The secret that marks the parent's messages to a worker. Set only for a spawn grant.
     pub(crate) steer_key: Option<String>,
     pub(crate) no_push: bool,
     pub(crate) peek: bool,
@@ -194,10 +196,11 @@ pub(crate) struct OwnedGroup {
 pub(crate) struct Delivery {
     pub(crate) seq: i64,
     pub(crate) endpoint: String,
-    /// The daemon's id of the mail, or of the task that a hand-back ends.
+    /// The daemon's id of the mail. For a hand-back (a worker's final result), the id of the
+    /// worker's task.
     pub(crate) envelope: Ulid,
     pub(crate) head: Envelope,
-    /// The server's own words: a notice, or the first line of a hand-back.
+    /// Text written by the server itself: a notice, or the first line of a hand-back.
     pub(crate) notice: Option<String>,
     pub(crate) is_handback: bool,
     /// The task that the first reply completes.
@@ -245,7 +248,7 @@ pub(crate) struct Sent {
     /// The recipient, as SCP writes it.
     pub(crate) address: String,
     pub(crate) hop: u64,
-    /// A hash of what a repeat under the same `client_id` has to agree with.
+    /// A hash of the message's content, which a repeated send with the same `client_id` must match.
     pub(crate) digest: String,
     pub(crate) expires: Ms,
     /// Whether another device may still refuse it.

@@ -49,7 +49,7 @@ impl Fixture {
         fixture
     }
 
-    /// Records an envelope in Bob's name. Its id follows from its content.
+    /// Records an envelope that claims to be from Bob. Its ID is derived from its content.
     fn record(&self, signer: &Identity, content: &Content, card: Option<Card>) -> Outcome {
         let (own, address) = self.node.own().unwrap();
         let plaintext = json!(content).to_string();

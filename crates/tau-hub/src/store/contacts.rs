@@ -1,4 +1,4 @@
-//! Contacts, and the names of their guests in the daemon.
+//! Contacts, and the names of the guest sessions that represent them in the daemon.
 
 use data_encoding::BASE32_NOPAD;
 use messaging_core::peer_text::PeerText;

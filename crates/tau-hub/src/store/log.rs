@@ -46,7 +46,7 @@ pub struct Entry {
     pub id: Id,
     /// The id of its conversation's first envelope.
     pub thread: Id,
-    /// How many replies came before it.
+    /// How many replies lead from the start of its conversation to this envelope.
     pub hops: u64,
     /// Its text.
     pub text: PeerText,
@@ -169,7 +169,7 @@ pub(crate) fn set_stage(
 }
 
 /// Lists the texts exchanged between the sender of message `seq` and the tau or sub-tau that
-/// answers it. Later incoming messages are omitted, because each gets its own turn.
+/// answers it. Later incoming messages are omitted, because each gets its own automatic reply.
 pub(crate) fn history(
     view: &View<'_>,
     message: &Entry,

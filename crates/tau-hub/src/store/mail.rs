@@ -13,7 +13,7 @@ use super::{decode, encode};
 /// How long a link is kept. Older mail cannot be answered and is no longer processed.
 pub(crate) const KEPT_MS: u64 = 30 * 86_400_000;
 
-/// The outcome of a taken mail.
+/// What became of a mail that was read from a guest's inbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// The first envelope of a thread.

@@ -40,7 +40,8 @@ pub(crate) fn oldest(
 
 /// Lists each contact that has envelopes, with the time of its next try.
 pub(crate) fn schedule(view: &View<'_>) -> Result<Vec<(Address, Ms)>, StoreError> {
-    // SQLite takes `next_at` from the row of the minimum.
+    // SQLite takes `next_at` from the row that has `min(seq)`, which is the contact's oldest
+    // envelope.
     let sql = "SELECT address, next_at, min(seq) FROM outbox GROUP BY address ORDER BY next_at";
     let rows: Vec<(String, i64, i64)> = view.rows(sql, (), |row| row.try_into())?;
     rows.into_iter()

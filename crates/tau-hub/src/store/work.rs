@@ -1,5 +1,5 @@
-//! The queue of work caused by received envelopes: mail to deliver, turns to run and requests to
-//! check. Each kind runs in order per contact.
+//! The queue of work caused by received envelopes: mail to deliver, automatic replies (turns) to
+//! run and contact requests to check. Each kind runs in order per contact.
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
@@ -129,7 +129,7 @@ pub(crate) fn count<W: Work>(view: &View<'_>) -> Result<u32, StoreError> {
         .unwrap_or(0))
 }
 
-/// Whether a message of the contact has not been recorded as filed yet.
+/// Whether any of the contact's messages is still queued, and so not yet recorded as delivered.
 pub(crate) fn has_mail(view: &View<'_>, address: &Address) -> Result<bool, StoreError> {
     Ok(view
         .row(

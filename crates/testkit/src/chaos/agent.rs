@@ -57,7 +57,7 @@ pub(super) struct Agent {
     ledger: Ledger,
     /// Incoming messages that are not handled yet.
     fresh: Vec<String>,
-    /// The IDs that the next messages reply to.
+    /// The IDs of received messages that the agent's next messages will reply to.
     answers: Vec<String>,
     /// A message that is not yet known to be accepted. It is resent unchanged.
     draft: Option<Draft>,

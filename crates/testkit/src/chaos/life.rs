@@ -114,8 +114,8 @@ pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
     let mut house = None;
     let mut span = act.span_us();
     for round in 0..plan.rounds {
-        // Start afresh periodically: a device keeps only sixteen replaced keys, the test is too
-        // short for their week to expire, and the team should stay small.
+        // Start over with a new team periodically. A device keeps only sixteen replaced keys, each
+        // for a week, so none expires during the test. The team should also stay small.
         if round % ROUNDS_A_HOUSE == 0 {
             drop(house.take());
         }
@@ -134,8 +134,8 @@ pub fn run(plan: &Plan, act: Act) -> Result<Report, Problem> {
         })?;
         report.kills += 1;
         report.done += u32::from(done);
-        // The duration depends on the host, so adapt the span until half of the kills land during
-        // the operation and half after it.
+        // The operation's duration depends on the host, so adapt the maximum kill delay until half
+        // of the kills land during the operation and half after it.
         span = if done { span * 4 / 5 } else { span * 5 / 4 }.clamp(1_000, 5_000_000);
     }
     report.took = began.elapsed();
@@ -235,7 +235,8 @@ impl House {
             if call(&daemon, "daemon.status", &json!({}))?.get("identity").is_some() {
                 return Ok(Some(()));
             }
-            // An attempt in progress refuses a second one and finishes on its own.
+            // If an earlier attempt is still in progress, the daemon refuses this one and finishes
+            // the earlier one on its own.
             began_again |= daemon.ipc()?.call(method, &params)?.is_ok();
             Ok(None)
         })?;
@@ -305,7 +306,8 @@ impl House {
         kill_locked(&home)?;
         check_store_integrity(&home)?;
         until("the home for itself", PATIENCE, || {
-            // A daemon that the command was just starting may take the home first. Kill it too.
+            // The restart command may have been starting a daemon, which can lock the home before
+            // ours does. Kill that one too.
             let started = self.victim.start_again().is_ok();
             let own = self.victim.process().map(|process| process.pid()).ok();
             if started && own.is_some() && own == locked(&home) {
@@ -422,7 +424,7 @@ fn check_store_integrity(home: &Path) -> Result<(), Problem> {
     }
 }
 
-/// Checks that a backup under its final name is complete.
+/// Checks that a backup is complete. Once it has its final name, it must be.
 fn check_backup_complete(folder: &Path) -> Result<(), Problem> {
     let manifest: Value = serde_json::from_slice(&std::fs::read(folder.join("manifest.json"))?)?;
     let files = manifest["files"].as_array().ok_or("a manifest without files")?;

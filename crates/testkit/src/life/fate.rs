@@ -61,7 +61,8 @@ impl Fate {
 }
 
 impl Life {
-    /// Returns the device whose home a seat runs from. A duplicate instance uses the victim's.
+    /// Returns the index of the device whose home the device at `seat` uses. A duplicate instance
+    /// uses the victim's home.
     pub(super) fn home_of(&self, seat: usize) -> usize {
         if self.fate.twin == Some(seat) { self.fate.victim } else { seat }
     }

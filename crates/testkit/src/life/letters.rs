@@ -37,7 +37,7 @@ impl Letters {
         self.sittings.push(Sitting { end, here: here.to_vec() });
     }
 
-    /// Whether a letter arrived.
+    /// Whether the message with this token arrived.
     pub(super) fn has(&self, token: &str) -> bool {
         self.arrived.contains(token)
     }
@@ -60,8 +60,9 @@ impl Letters {
         }
     }
 
-    /// Returns the messages that should have arrived but did not. Both ends were online twice
-    /// before expiry, and the recipient was online after the sender's second time.
+    /// Returns the messages that should have arrived but did not. A message should arrive if both
+    /// ends were online in two sittings before it expired, and the recipient was online after the
+    /// sender's second sitting.
     fn lost(&self) -> Vec<&Letter> {
         let is_lost = |letter: &&Letter| {
             if letter.excused || self.arrived.contains(&letter.token) {
@@ -200,7 +201,8 @@ impl Life {
 mod tests {
     use super::*;
 
-    /// One letter from machine 0 to 1 at the beginning, and sittings a day apart.
+    /// Builds a record of one message, sent from machine 0 to machine 1 at the start, and of
+    /// sittings that are a day apart.
     fn letters(sittings: &[&[usize]]) -> Letters {
         let mut letters = Letters::default();
         letters.all.push(Letter {

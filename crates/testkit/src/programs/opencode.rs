@@ -1,5 +1,5 @@
-//! A mock OpenCode service for the wake bridge. It registers in a file, listens locally and accepts
-//! any request.
+//! A mock OpenCode service, which the daemon calls to wake an agent. It registers in a file,
+//! listens locally and accepts any request.
 //! Spec: §8.6
 
 use std::collections::VecDeque;

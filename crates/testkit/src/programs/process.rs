@@ -191,5 +191,5 @@ fn listen(stderr: impl Read, words: &Mutex<Vec<String>>) {
 /// The environment variable that sets a debug build's clock ahead, in ms.
 const AHEAD: &str = "MESSAGING_DEBUG_AHEAD_MS";
 
-/// The environment variable that makes a program exit when the process with this PID does.
+/// The environment variable that holds a PID. The program exits when that process does.
 const FOLLOW: &str = "MESSAGING_FOLLOW";

@@ -1,4 +1,5 @@
-//! A tau spine as a process, a client for it, and a tau that exists only as a card on a local port.
+//! A tau spine (mailbox server) run as a process, an HTTP client for it, and a mock tau peer that
+//! only serves its identity card on a local port.
 
 use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -37,17 +38,18 @@ pub struct Response {
     pub body: Value,
 }
 
-/// Keys, and a thread that serves their card for the address and for every handle below it.
+/// A mock peer: its keys, and a thread that serves their identity card for the peer's address and
+/// for every handle under that address.
 #[derive(Debug)]
 pub struct TauPeer {
     /// The address at which the card is served.
     pub address: Address,
-    /// The keys that sign. Replacing them leaves the card as it was.
+    /// The peer's signing keys. Replacing them does not change the card that is served.
     pub identity: Identity,
 }
 
 impl Spine {
-    /// The hub's token.
+    /// The bearer token with which the hub authenticates to the spine.
     pub const TOKEN: &str = "the-token-of-the-tests-hub";
 
     /// Starts a spine that allows local peers, and waits until it listens. Errors: the spine's
@@ -201,8 +203,8 @@ impl TauPeer {
         Ok(Self { address, identity })
     }
 
-    /// Returns an envelope that starts a thread, with `change` applied to its header. Errors: the
-    /// key is unusable.
+    /// Returns an envelope that starts a conversation thread, with `change` applied to its header.
+    /// Errors: the key is unusable.
     pub fn envelope(
         &self,
         (to, box_key): (&str, &Key),

@@ -15,7 +15,8 @@ pub(super) enum Recovery {
 
 impl Scenario {
     pub(super) fn misfortune(&mut self) {
-        // Inject no faults during the idle days of an absence, which are slow enough to simulate.
+        // Inject no faults during the idle days while a device is offline. Simulating those days is
+        // already slow.
         if self.healed || (self.acts_left == 0 && self.absence.lasts()) {
             return;
         }
@@ -96,7 +97,8 @@ impl Scenario {
         let was_up = self.world.is_up(party);
         self.world.crash(party, crash);
         if was_up && !self.world.is_up(party) {
-            // The process died immediately, so the world will not report it.
+            // The process died immediately, so the simulation emits no event for its death. Handle
+            // it here.
             self.hear(crate::world::Happened::Down(party));
         }
     }
@@ -123,9 +125,9 @@ impl Scenario {
     /// Makes a clock jump, usually within the tolerated skew, where everything must still work.
     fn clock_jumps(&mut self) {
         let party = self.party();
-        // Limit the relay's offset. Its clock orders roster entries, so one accepted with a future
-        // time would block all others until then. A directory also rejects tokens issued more than
-        // a minute ahead of its clock.
+        // Limit the relay's clock offset. Its clock orders roster entries, so an entry accepted
+        // with a future timestamp would block all others until that time. A directory also rejects
+        // tokens issued more than a minute ahead of its clock.
         let reach = match party {
             Party::Relay if self.profile.directory => self.profile.clock_reach.min(50_000),
             Party::Relay => self.profile.clock_reach.min(120_000),

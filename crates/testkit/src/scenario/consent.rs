@@ -18,7 +18,7 @@ impl Scenario {
         let left: Vec<String> = self
             .persons
             .iter()
-            // A circle sets random grants instead.
+            // The circle scenario sets random grants instead.
             .filter(|_| !self.profile.circle)
             .filter(|person| **person != own && !held.welcomed.contains(*person))
             .cloned()
@@ -37,7 +37,8 @@ impl Scenario {
         }
     }
 
-    /// Approves the pending requests, singly or all at once. In a circle, some are declined.
+    /// Approves the pending requests, singly or all at once. In the circle scenario, some are
+    /// declined.
     pub(super) fn requests_listed(&mut self, seat: usize, result: &Value) {
         let Some(client) = self.seats.get(seat).and_then(|held| held.client) else { return };
         let requests = result["requests"].as_array().cloned().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Device management in a key directory: signing in, linking, renewing the account service's
-//! vouching, replacing keys and removing devices.
+//! Device management in a key directory: signing in, linking, having the account service vouch for
+//! a device again, replacing keys and removing devices.
 //! Spec: §15.3, §15.9
 
 use super::end::knows_its_removal;

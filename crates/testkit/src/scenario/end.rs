@@ -70,9 +70,9 @@ impl Scenario {
         }
     }
 
-    /// Whether mail is delayed by a directory's rate limit. The limits for strangers are daily, so
-    /// the settling time starts after the delay. The mail must still arrive. Spec: §15.10 "Pacing",
-    /// §7
+    /// Whether mail is delayed by a directory's rate limit. The limits on mail to strangers apply
+    /// per day, so the time allowed for settling starts only after the delay. The mail must still
+    /// arrive. Spec: §15.10 "Pacing", §7
     fn is_paced(&self) -> bool {
         let sql =
             "SELECT max(next_at) FROM outbox WHERE code = 'rate_limited' AND class = 'contact'";
@@ -255,7 +255,8 @@ impl Scenario {
                 .position(|seat| seat.machine.as_deref() == Some(sent.to_device.as_str()));
             let item = to.and_then(|to| self.rows(to)).and_then(|rows| item_stage(&rows, id));
             arrived += usize::from(item.is_some());
-            // A wrong clock is no excuse: it has been corrected by now. Spec: §5
+            // A wrong clock does not excuse a lost message, because the clock has been corrected by
+            // now. Spec: §5
             let excused = self.parted(chain, from) || to.is_none_or(|to| self.parted(chain, to));
             if !in_order(&sent.history) {
                 found.push(format!("{} ({id}): its stages are {}", message.token, sent.history));

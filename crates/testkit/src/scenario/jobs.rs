@@ -149,7 +149,7 @@ impl Job {
         is_narrow && bound <= max_depth && depth < bound && !passed
     }
 
-    /// Returns the violation in the results stored on the executor's device, if any.
+    /// Checks the results stored on the executor's device, and returns a violation if there is one.
     pub(super) fn check_results(&self, kept: &[(String, String)]) -> Option<String> {
         let sent = |text: &str| self.pieces.iter().position(|piece| piece.text == text);
         for (artifact, text) in kept {

@@ -57,7 +57,8 @@ pub(super) struct Ledger {
     by_envelope: BTreeMap<String, usize>,
     /// Items that a client was shown by an event.
     shown: BTreeSet<(usize, String)>,
-    /// Items that a client may have taken, has taken, and may have read.
+    /// Inbox items that a client may have taken. The next two fields hold those that it has taken
+    /// and those that it may have read.
     may_take: BTreeSet<String>,
     took: BTreeSet<String>,
     may_read: BTreeSet<String>,
@@ -70,8 +71,8 @@ pub(super) struct Ledger {
     /// The devices for which a removal was attempted.
     may_be_removed: BTreeSet<usize>,
     arrived: usize,
-    /// Messages that their own daemon accepted and immediately rejected, because of a widening
-    /// chain or the guard of a local session.
+    /// Messages that the sender's own daemon accepted and immediately rejected, because they
+    /// widened a delegation chain or hit a local session's guard.
     refused: BTreeSet<String>,
 }
 
@@ -134,8 +135,8 @@ impl Ledger {
         let Some(message) = self.messages.get_mut(index) else { return };
         let id = result["results"][0]["envelopeId"].as_str().unwrap_or_default().to_owned();
         if message.to.is_none() && result["results"][0]["stage"] != "rejected" {
-            // An unknown address may be accepted if it names a device. That device's daemon then
-            // responds.
+            // An unknown address may be accepted if it names a device, because it is then up to
+            // that device's daemon to reject the message.
             if !message.address.contains('@') {
                 watch.violation(format!("{} was accepted for nobody", message.token));
             }

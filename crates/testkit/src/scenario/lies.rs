@@ -32,8 +32,8 @@ impl Scenario {
         if self.lies.old.is_none() && self.acts_left <= actions / 2 {
             self.lies.old = self.world.copy_directory();
         }
-        // A removal must be hidden from the start. A fork starts later, because devices must first
-        // accept the real history.
+        // A directory that hides a removal must start lying before the removal. A fork starts
+        // later, because devices must first accept the real history.
         let begins = if lie == Lie::Removal { actions / 2 } else { actions / 3 };
         if self.acts_left <= begins {
             self.lies.begun = true;

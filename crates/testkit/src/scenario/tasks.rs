@@ -43,8 +43,8 @@ impl Scenario {
         }
     }
 
-    /// Checks the response to a task request: it must be refused for widening a chain if and only
-    /// if it widens one.
+    /// Checks the response to a task request: it must be refused for widening a delegation chain if
+    /// and only if it widens one.
     pub(super) fn asked_for_task(&mut self, request: usize, result: &Value) {
         let Some((by, About::Request(number))) =
             self.ledger.message(request).map(|sent| (sent.by, sent.about))

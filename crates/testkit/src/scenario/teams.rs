@@ -96,7 +96,7 @@ impl Scenario {
 
     fn look(&mut self, seat: usize) {
         let Some(held) = self.seats.get_mut(seat) else { return };
-        // Without a connection, `pursue` asks when there is one again.
+        // If the client is disconnected, `pursue` sends the query after it reconnects.
         if let Some(client) = held.client {
             held.busy = true;
             self.request(client, "daemon.status", json!({}), Asked::Look(seat));
@@ -111,7 +111,7 @@ impl Scenario {
             held.standing = Standing::Member;
             held.machine = status["identity"]["device"].as_str().map(str::to_owned);
         }
-        // In a directory, both the directory and the person need more time.
+        // Joining a key directory takes longer, both for the directory and for the person.
         let delay = if self.profile.directory { self.dice.between(5_000, 40_000) } else { 1_000 };
         self.remind(delay, Reminder::Pursue(seat));
     }

@@ -47,10 +47,10 @@ pub struct Plan {
 pub struct Report {
     /// The number of clients.
     pub clients: usize,
-    /// The time until the last client was welcomed.
+    /// The time until the relay had welcomed the last client.
     pub connected_in: Duration,
-    /// The time between the first quartile of the welcomes and the last. Clients in lockstep have
-    /// no spread.
+    /// The time from when a quarter of the clients were welcomed until the last one was. It is zero
+    /// if clients reconnect in lockstep.
     pub spread: Duration,
     /// The number of connection attempts, including refused ones.
     pub dials: usize,
@@ -232,7 +232,8 @@ async fn come_back(
     }
 }
 
-/// Receives all queued mail, and checks that each sender's first deliveries are in order.
+/// Receives all queued mail, and checks that each sender's envelopes arrive in order, ignoring
+/// redeliveries.
 async fn take(
     mut socket: Socket,
     mut expected: BTreeMap<MachineId, VecDeque<Ulid>>,

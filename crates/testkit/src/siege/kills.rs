@@ -2,8 +2,9 @@
 //! Spec: §7 "Group commit", "Dedupe", "Delivery"
 //!
 //! After every kill, the senders resend unacknowledged envelopes, as real clients do. At the end,
-//! every acknowledged envelope must have been delivered, with each sender's first deliveries in
-//! order. No envelope may be redelivered after the recipient's acknowledgement reached the disk.
+//! every acknowledged envelope must have been delivered, and each sender's envelopes must be in
+//! order, ignoring redeliveries. No envelope may be redelivered after the recipient's
+//! acknowledgement reached the disk.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -121,7 +122,8 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     Ok(report)
 }
 
-/// Sends mail through the externally disrupted relay at `url` until `wait` returns.
+/// Sends mail through the relay at `url` until `wait` returns. Something outside this process
+/// disrupts the relay meanwhile.
 ///
 /// Each device reconnects independently, as a daemon does, because a load balancer may route one to
 /// a relay that has lost its lease.
@@ -180,7 +182,7 @@ async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, 
     };
     let _ = timeout(REST, rest).await;
     judge(&writers, inbox, &mut report);
-    // A relay whose database fails has to refuse.
+    // Ignore `internal` refusals: they are the correct response when the relay's database fails.
     report.violations.retain(|violation| violation != "refused: internal");
     report.took = began.elapsed();
     Ok(report)
@@ -387,7 +389,8 @@ impl Inbox {
                     socket.feed(Message::text(ack)).await?;
                     unproven.push(head.id);
                     if unproven.len() >= PROOF {
-                        // A pong follows the commit of everything before it.
+                        // The relay sends a pong only after it has committed everything received
+                        // before the ping.
                         socket.feed(Message::text(r#"{"t":"ping"}"#)).await?;
                         asked.push_back(std::mem::take(&mut unproven));
                     }

@@ -49,8 +49,8 @@ pub struct Plan {
     pub time: Duration,
     /// The seed for the mutations.
     pub seed: u64,
-    /// Pins each attacker to one kind of frame, starting with this zero-based index. With `None`,
-    /// all kinds rotate.
+    /// Restricts each attacker to one kind of frame, starting with the kind at this zero-based
+    /// index. With `None`, attackers cycle through all kinds.
     pub kind: Option<usize>,
 }
 
@@ -90,7 +90,7 @@ const MEMBERS: usize = 4;
 /// The limit on the honest members' delivery time.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A realm whose relay is attacked. Members are identified by index.
+/// A team or key directory whose relay is attacked. Members are identified by index.
 trait Realm: Send + Sync + 'static {
     /// The `hello` of a member.
     fn hello(&self, who: usize, challenge: &Challenge) -> Result<String, Problem>;

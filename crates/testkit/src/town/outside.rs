@@ -16,7 +16,7 @@ pub(super) struct Outside {
     pub(super) down: bool,
     /// Whether writes to the witness file fail.
     pub(super) witness_fails: bool,
-    /// Whether the deletion feed behaves, sending each deletion once.
+    /// Whether the deletion feed works correctly and sends each deletion only once.
     pub(super) calm: bool,
     pub(super) witness: Vec<WitnessLine>,
     /// The accounts that were deleted, in order.
@@ -51,7 +51,7 @@ impl Outside {
         json!({"keys": keys.collect::<Vec<_>>()})
     }
 
-    /// Runs an errand.
+    /// Runs a job that the directory's engine requested, and returns its result.
     pub(super) fn run(&mut self, errand: Errand, dice: &mut Dice) -> Answer {
         match errand {
             Errand::Keys(document) => {

@@ -1,4 +1,4 @@
-//! The simulated directory process: its event loop, disk, errands and crashes.
+//! The simulated directory process: its event loop, disk, external jobs (errands) and crashes.
 
 use super::{MINUTE, SECOND, Town, outside};
 use crate::dice::Dice;
@@ -76,7 +76,7 @@ impl Process {
         }
     }
 
-    /// Makes the write that is `step` writes from now fail, in a random way.
+    /// Makes one store write fail in a random way, after `step` more writes.
     pub(super) fn fail_a_write(&mut self, step: u64, dice: &mut Dice) {
         let ways = [How::Lost, How::AppliedButReportedLost, How::EndsTransaction];
         let how = dice.pick(&ways).copied().unwrap_or(How::Lost);
@@ -255,7 +255,8 @@ impl Town {
             Out::Log(event) => {
                 self.note(&format!("{event:?}"));
                 if matches!(event, Event::TailDropped { .. } | Event::PersonRefused { .. }) {
-                    // Unexpected, because no downtime here lasts as long as a token is valid.
+                    // This event is unexpected, because no simulated outage lasts long enough for a
+                    // token to expire.
                     self.violation(&format!("{event:?}"));
                 }
             }

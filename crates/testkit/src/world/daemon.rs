@@ -201,7 +201,8 @@ impl World {
                 self.daemon_goes_on(machine);
             }
             Err(error) => {
-                // The failed start consumed the disk, so this device cannot be checked any further.
+                // The failed start took ownership of the store and dropped it, so this device
+                // cannot be checked any further.
                 self.watch.violation(format!("machine {machine} does not start: {error}"));
             }
         }
@@ -386,7 +387,8 @@ impl World {
                 let config = Config::with_names(daemon.files.config_map(), &person, &label);
                 self.save(machine, token, Write::Config(config));
             }
-            // A daemon reads this only after losing its database, which no scenario simulates.
+            // A daemon reads the saved team only after losing its database, which no scenario
+            // simulates.
             Out::SaveTeam { .. } => {}
             Out::SaveRealm { token, realm } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
@@ -394,7 +396,7 @@ impl World {
                 self.save(machine, token, Write::Config(config));
             }
             Out::Web { id, ask } => self.daemon_asks_web(machine, id, &ask),
-            // No scenario copies a home.
+            // No scenario asks a daemon to take a snapshot of its home.
             Out::TakeSnapshot { token, .. } => {
                 self.daemon_input(machine, In::Snapshotted { token, copied: None });
             }
@@ -405,7 +407,7 @@ impl World {
                 self.note(|| format!("machine {machine} logs {event:?}"));
                 self.watch.daemon_logs(machine, &event);
             }
-            // No session of the World names a host.
+            // No simulated session runs a worker, so this output is a violation.
             Out::CheckKeeper { .. } => {
                 self.watch.violation(format!("machine {machine} has a worker"))
             }

@@ -2,8 +2,8 @@
 //! file.
 //! Spec: §15.8, §15.10
 //!
-//! Both survive restarts. The account service is the real one, without a socket, and its faults are
-//! set on it directly.
+//! Both survive restarts of the relay. The account service is the real implementation, called
+//! without a socket, and faults are injected into it directly.
 
 use messaging_core::directory::testing::{ISSUER, RESOURCE};
 use messaging_core::directory::{InOrder, KeyDocument, WitnessLine};
@@ -121,7 +121,8 @@ impl World {
         world
     }
 
-    /// Returns the pins for a home in the directory, or `None` in a team world.
+    /// Returns the directory's identifying details that a home pins in its configuration, or `None`
+    /// if the world has a team relay.
     #[must_use]
     pub fn pins(&self) -> Option<Pins> {
         self.outside.as_ref()?;

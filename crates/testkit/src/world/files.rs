@@ -42,7 +42,7 @@ impl Files {
         self.identity.as_ref().and_then(|value| IdentityFile::read(value).ok())
     }
 
-    /// Returns the keys that are waiting to join a team, if any.
+    /// Returns the keys that the device has prepared for joining a team, if any.
     #[must_use]
     pub fn pairing(&self) -> Option<PairingFile> {
         self.pairing.as_ref().and_then(|value| PairingFile::read(value).ok())

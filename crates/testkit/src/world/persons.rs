@@ -1,5 +1,6 @@
-//! Per-turn invariants for grants and the transcript. Only a later grant lifts a restriction,
-//! permissions from a removed device lapse, sequence numbers are unique, and cursors only advance.
+//! Per-turn invariants for grants and the chat transcript. Only a later grant lifts a restriction,
+//! permissions granted by a removed device lapse, sequence numbers are unique, and cursors only
+//! advance.
 //! Spec: §6.8 "Order and read state", §6.9 "Merging", "Signers"
 
 use messaging_store::{View, params};

@@ -1,5 +1,5 @@
-//! Per-turn invariants for a daemon's records: tasks end once, pieces arrive once and in order, and
-//! nothing is accepted from a removed device.
+//! Per-turn invariants for a daemon's records: a task ends only once, the pieces of its results
+//! arrive once and in order, and nothing is accepted from a removed device.
 //! Spec: §4 "Removal", §6.2, §6.3, §5
 
 use messaging_core::task::TaskState;
@@ -18,13 +18,13 @@ pub(super) struct Records {
 #[derive(Debug, Default)]
 struct Kept {
     tasks: BTreeMap<(String, String), Task>,
-    /// The newest item.
+    /// The position of the newest inbox item seen so far.
     item: i64,
-    /// The devices that its roster has removed.
+    /// The devices that are removed according to this device's roster.
     removed: Removals,
 }
 
-/// One side's record.
+/// The requester's or the executor's record of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Task {
     state: String,
@@ -147,7 +147,8 @@ pub(crate) fn pieces(text: &str) -> Vec<(String, String)> {
     found
 }
 
-/// Returns the violation in the order of pieces, if any. Each piece's text is its send number.
+/// Checks the order of the pieces, and returns a violation if there is one. Each piece's text is
+/// its position in send order.
 fn in_order(pieces: &[(String, String)]) -> Option<String> {
     let mut last: BTreeMap<&str, &str> = BTreeMap::new();
     for (artifact, text) in pieces {
@@ -160,7 +161,7 @@ fn in_order(pieces: &[(String, String)]) -> Option<String> {
     None
 }
 
-/// Returns the violation in a state transition, if any.
+/// Checks a state transition, and returns a violation if it is invalid.
 fn became(before: &Task, after: &Task, role: &str) -> Option<String> {
     let (Some(old), Some(new)) = (TaskState::parse(&before.state), TaskState::parse(&after.state))
     else {

@@ -260,7 +260,8 @@ impl World {
     }
 }
 
-/// The number of drained bytes after which the shell reports them.
+/// The number of sent bytes after which the simulated I/O layer reports them to the engine as
+/// drained.
 const REPORT_BYTES: usize = 16_384;
 
 /// The beginning of a line, for a trace.

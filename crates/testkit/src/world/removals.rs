@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The removals read so far from a device's roster.
 #[derive(Debug, Default)]
 pub(super) struct Removals {
-    /// The entry after the last one that was read.
+    /// The sequence number of the next entry to read.
     next: i64,
     machines: BTreeSet<String>,
     /// The devices that were already removed at the previous read.
     before: BTreeSet<String>,
-    /// How long each person's device log was when it was last read, bytes.
+    /// The length in bytes of each person's device log when it was last read.
     logs: BTreeMap<String, i64>,
 }
 

@@ -135,8 +135,8 @@ impl Watch {
                 }
                 // A removal in the same turn empties the outbox.
                 let removal = format!("%\"machine\":\"{device}\",\"op\":\"member.remove\"%");
-                // So does the recipient's response to an envelope that is being resent because its
-                // ack was lost.
+                // The recipient's response also removes an envelope from the outbox, while it is
+                // being resent because its ack was lost.
                 let answered = "SELECT 1 FROM sent WHERE id = ?1 AND stage NOT IN ('accepted', 'relayed', 'expired')
                     UNION SELECT 1 FROM line_copies WHERE envelope_id = ?1 AND state NOT IN ('sent', 'expired')";
                 if !has(rows, "SELECT 1 FROM outbox WHERE id = ?1", &[id])

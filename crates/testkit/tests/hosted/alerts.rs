@@ -29,7 +29,8 @@ fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
     bench.decide(&start, Some("alice"));
     bench.until_identity(second);
     bench.pass(10_000);
-    // Link it from a device other than the first, which would not alert about its own action.
+    // Link the third device from the second. A device raises no alert about its own action, so the
+    // first must not be the approver.
     let third = linked(&mut bench, second);
     bench.pass(10_000);
     bench.bind(third, "alice");

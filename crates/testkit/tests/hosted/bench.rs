@@ -8,7 +8,7 @@ use messaging_daemon_engine::Tier;
 use messaging_testkit::world::{ClientId, Crash, Happened, Party, World};
 use serde_json::{Value, json};
 
-/// A world and the person's own client at each of its homes.
+/// A simulated world, with a client connected as the person to each of its homes.
 pub(crate) struct Bench {
     pub(crate) world: World,
     clients: BTreeMap<usize, ClientId>,
@@ -64,7 +64,7 @@ impl Bench {
         home
     }
 
-    /// Binds a home's device as its host would.
+    /// Binds a home's device with a token, as its supervising host would.
     pub(crate) fn bind(&mut self, home: usize, account: &str) {
         let token = self.token(account, home);
         self.call(home, "device.bind", json!({"token": token})).unwrap();
@@ -77,7 +77,7 @@ impl Bench {
         status["person"].as_str().unwrap().to_owned()
     }
 
-    /// Replaces the keys of a home that has a host.
+    /// Replaces the keys of a home that runs under a supervising host.
     pub(crate) fn replace_hosted(&mut self, home: usize, account: &str) {
         assert_eq!(self.ask(home, "identity.replace", json!({}))["state"], "token");
         let token = self.token(account, home);

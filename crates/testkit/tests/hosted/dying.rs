@@ -108,8 +108,8 @@ fn a_link_that_is_disturbed_at_the_new_device_is_taken_or_made_again() {
         let link = bench.ask(new, "device.link", json!({}));
         bench.ask(old, "device.approve", json!({"link": link["link"], "sas": link["sas"]}));
         blow.strike(&mut bench, new, "device.status", json!({}));
-        // A link exists only in memory. A device that lost it was still approved, and finds that
-        // out by signing in.
+        // A pending link exists only in memory. A device that lost it in the crash was still
+        // approved, and finds that out by signing in.
         if bench.binding(new) != "bound" {
             bench.bind(new, "alice");
         }

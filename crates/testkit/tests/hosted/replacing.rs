@@ -18,7 +18,7 @@ fn preview(bench: &mut Bench, home: usize) -> Value {
     bench.ask(home, "identity.replace.preview", json!({"token": "is not read"}))
 }
 
-/// Completes the sign-in that a replacement requires.
+/// Completes the sign-in that a key replacement requires.
 fn sign_in(bench: &mut Bench, home: usize, start: &Value) {
     bench.decide(start, Some("alice"));
     let state = bench.ask(home, "device.login.status", json!({"waitMs": 120_000}));

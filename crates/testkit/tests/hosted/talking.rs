@@ -129,7 +129,8 @@ fn a_task_goes_to_another_person_and_on_to_whoever_takes_their_devices_place() {
     assert_eq!(ada.fate(&mut bench, &sent).0, "delivered");
 }
 
-/// One of the two sign-ins by which a home's keys are replaced, and the epochs after it.
+/// Completes one of the two sign-ins that replace a home's keys, and waits for the following
+/// epochs.
 fn sign_in_to_replace(bench: &mut Bench, home: usize, account: &str) {
     let start = bench.ask(home, "identity.replace", json!({}));
     bench.decide(&start, Some(account));
@@ -156,7 +157,8 @@ fn what_new_keys_say_of_a_task_before_the_old_ones_are_removed_arrives_afterward
         bench.restart(ben.home);
         bench.pass(70_000);
         if reads_late {
-            // The updates come while the requester still fetches the key that vouches for the removal.
+            // Make the task updates arrive while the requester is still fetching the account
+            // service's key, which it needs to verify the removal.
             let now = bench.world.true_time();
             let accounts = &mut bench.world.outside_mut().unwrap().accounts;
             accounts.replace_key(false, now);
@@ -319,7 +321,7 @@ fn whoever_was_away_while_the_directory_went_on_takes_what_newer_ones_seal() {
     ben.send(&mut bench, &ada.address, "early", json!({}));
     bench.pass(10_000);
     bench.kill(ben.home);
-    // New persons make new epochs, which the sender has seen and the receiver has not.
+    // Adding a person creates new epochs, which the sender has seen and the receiver has not.
     let carol = bench.settled("carol");
     let cat = Agent::new(&mut bench, carol, "cat");
     bench.pass(10_000);
@@ -384,7 +386,7 @@ fn a_key_is_rotated_at_the_directory_and_mail_goes_on() {
     let status = bench.ask(ben.home, "daemon.status", json!({}));
     assert_ne!(rotated["enc"], before);
     assert_eq!((&status["identity"]["enc"], status.get("alarm")), (&rotated["enc"], None));
-    // One that was sealed to the old key, and one to the new.
+    // The first message is sealed to the old key, and the second to the new one.
     for text in ["soon after", "later"] {
         let sent = ada.send(&mut bench, &ben.address, text, json!({}));
         bench.pass(30_000);

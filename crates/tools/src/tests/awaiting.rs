@@ -135,7 +135,7 @@ fn who_is_away_is_seen_as_it_is_now_and_it_may_be_ones_own_machine() {
         ("offline", "offline", 0, "Your device is offline. The message will be sent"),
     ] {
         let tools = tools(move |method, _| match method {
-            // A repeated send returns the original expectation.
+            // A repeated send returns the first send's `expect` value.
             "msg.send" => Ok(json!({"results": [{
                 "to": "bob/api@desk", "envelopeId": SENT, "messageId": "m", "contextId": "c",
                 "stage": "accepted", "expect": "offline"

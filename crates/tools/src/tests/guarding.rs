@@ -4,8 +4,9 @@
 use super::*;
 use messaging_core::ids::PersonId;
 
-/// Even numbers belong to Bob and odd numbers to Carol. Numbers below 1,000 are received mail,
-/// those from 1,000 are tasks, and those from 2,000 are sent mail.
+/// Sets an item's id and owner from `n`. Even numbers belong to Bob and odd numbers to Carol.
+/// Numbers below 1,000 are received mail, those from 1,000 are tasks, and those from 2,000 are sent
+/// mail.
 fn owned(mut value: Value, member: &str, n: usize) -> Value {
     value["id"] = json!(ulid(n));
     if member == "peer" {

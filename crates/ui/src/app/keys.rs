@@ -78,7 +78,8 @@ impl App {
                 let Some(binding) = self.bindings().into_iter().find(|it| it.key == typed) else {
                     return;
                 };
-                // An input box names its recipient, and ignoring its key would turn the words that follow into keys.
+                // Never ignore a key that opens an input box. The box shows its recipient anyway,
+                // and without the box the words typed next would act as shortcuts.
                 let is_input = matches!(binding.intent, Intent::Type(..));
                 if !is_input && self.moved_at.is_some_and(|at| now.mono.since(at) < SETTLE_MS) {
                     let text =
@@ -98,7 +99,7 @@ impl App {
         }
         let before = self.lists().selected;
         self.lists_mut().step(rows);
-        // Home and End choose a row even if it is already selected.
+        // Home and End count as a deliberate selection even if the row is already selected.
         if self.lists().selected != before || rows.unsigned_abs() > 1 {
             self.moved_at = None;
         }

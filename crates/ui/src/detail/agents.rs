@@ -8,7 +8,7 @@ use crate::actions::{open_tasks, parties};
 use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 use crate::{lists, words};
 
-/// The lines of a worker's output that are shown below its facts.
+/// The number of lines of a worker's output that are shown below its details.
 const LAST_LINES: usize = 12;
 
 impl Writer<'_> {
@@ -91,7 +91,8 @@ impl Writer<'_> {
         format!("Unmerged work of {}", worker.name)
     }
 
-    /// Writes a worker's output. Alone in the pane it is written whole, and its end stays in view.
+    /// Writes a worker's output. If it is alone in the pane, all of it is written and its end stays
+    /// in view.
     pub(super) fn output(&mut self, task: Ulid, text: &str, is_alone: bool) {
         self.heading("Output");
         let start = self.document.lines.len();

@@ -10,7 +10,7 @@ use crate::lists::{Lists, Section};
 use crate::text::{cut, width};
 use crate::theme::{ACCENT, DIM, PLAIN, SELECTED, STRONG};
 
-/// The columns between two cells.
+/// The gap between two cells, in terminal columns.
 const GAP: usize = 2;
 /// A column is dropped before it gets narrower than this, unless it is among the first [`KEPT`].
 const LEAST: usize = 11;

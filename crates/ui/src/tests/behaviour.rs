@@ -54,7 +54,8 @@ fn an_arriving_request_never_takes_a_key() {
     rig.update(Update::Preview(id(1), Answer::Once, "Deliver it.".to_owned()));
     rig.show(with_requests(&[2]));
     assert_eq!(rig.press("y"), []);
-    // A new request inherits the selection, from another request or from an empty list.
+    // A new request becomes selected by itself, because the selected request disappeared or the
+    // list was empty.
     let calm = Overview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
     for before in [with_requests(&[1]), calm] {
         let mut rig = Rig::new(80, 24);

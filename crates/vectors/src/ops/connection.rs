@@ -1,4 +1,5 @@
-//! Connections: relay URLs, `hello` of both forms, and the proof for a read of the directory.
+//! Connections: relay URLs, the team and directory forms of `hello`, and the proof that authorizes
+//! a read of the directory.
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::domain::Domain;

@@ -22,7 +22,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-/// The members that a caller chooses.
+/// The fields of a grant that its creator chooses.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Fields {

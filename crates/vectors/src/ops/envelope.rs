@@ -29,7 +29,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
     })
 }
 
-/// The header members that a caller chooses.
+/// The header fields that the sender chooses.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Fields {

@@ -1,4 +1,5 @@
-//! A supervising host: action grants, host-scope grants, session tickets and the action key.
+//! Operations for a supervising host: action grants, host-scope grants, session tickets and the
+//! action key.
 
 use messaging_core::host_grant::{ActionKey, Call, GrantLedger, params_digest};
 use messaging_core::ids::MachineId;

@@ -1,4 +1,5 @@
-//! Keys and signatures: usable keys, derivation, signing and verifying under a prefix.
+//! Keys and signatures: checking that a key is usable, deriving keys, and signing and verifying
+//! with a domain prefix.
 
 use messaging_core::b64;
 use messaging_core::code::{Code, Failure};

@@ -45,7 +45,7 @@ fn value(args: &Args<'_>) -> Outcome {
 fn map(args: &Args<'_>) -> Result<PersonMap, Refusal> {
     let values = args.value("values")?.as_object().ok_or(Refusal::Case("values"))?;
     let mut map = PersonMap::new();
-    // Insert one at a time, because the order must not matter.
+    // Insert the persons one at a time, to check that the insertion order does not affect the map.
     for (person, value) in values {
         let person = HostedPerson::parse(person).map_err(|_| Refusal::Case("values"))?;
         map = map.update([(MapKey::of(&person), digest(value)?)]).map;

@@ -41,7 +41,8 @@ fn roster_apply(args: &Args<'_>) -> Outcome {
     }
 }
 
-/// Reads the clock for a live entry: `now` and an optional `skewMs`.
+/// Reads the arguments for checking a newly received entry's timestamp: `now` and an optional
+/// `skewMs`.
 fn live(args: &Args<'_>) -> Result<Option<Live>, Refusal> {
     let integer = |name: &'static str| match args.opt(name) {
         None => Ok(None),

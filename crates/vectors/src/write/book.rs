@@ -74,7 +74,7 @@ impl Book {
         reference
     }
 
-    /// Adds a case that must succeed, and pins its result.
+    /// Adds a case that must succeed, and records its actual result as the expected one.
     pub(super) fn pins(&mut self, name: impl Into<String>, op: &str, input: Value) -> Writing {
         let name = name.into();
         match self.run(&name, op, &input)? {
@@ -164,7 +164,7 @@ impl Book {
     }
 }
 
-/// Writes an object, one member a line; nothing when it has none.
+/// Writes a JSON object with one member per line. Writes nothing if it has no members.
 fn members<'a>(
     out: &mut String,
     title: &str,
@@ -191,7 +191,7 @@ pub(super) fn text(bytes: &[u8]) -> String {
     messaging_core::b64::encode(bytes)
 }
 
-/// Converts an error from core, while building a value, to a failure of the writer.
+/// Converts an error that the core crate returned while building a value to a `WriteError`.
 pub(super) fn made<T, E: std::fmt::Display>(
     what: &str,
     result: Result<T, E>,

@@ -1,4 +1,4 @@
-//! Contact cards: signing, verifying, and what a card says of a grant.
+//! Contact cards: signing, verifying, and what a card reveals about a grant.
 
 use messaging_core::code::Code::{BadSignature, InvalidRequest, TooLarge};
 use messaging_core::domain::Domain;

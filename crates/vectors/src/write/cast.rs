@@ -1,4 +1,5 @@
-//! The persons of the envelope files: a team and a directory realm that know the same devices.
+//! The persons used in the envelope vector files: a team and a key directory that contain the same
+//! devices.
 
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, MachineId, Ulid};
@@ -110,7 +111,8 @@ impl Cast {
         random::ulid(NOW, &mut self.rng)
     }
 
-    /// The header members that a sender chooses, from Ben to Ada unless changed.
+    /// Returns the header fields that a sender chooses. By default, the envelope is from Ben to
+    /// Ada.
     pub(super) fn fields(
         &mut self,
         kind: &str,
@@ -225,7 +227,7 @@ pub(super) fn edited(value: &Value, edits: &[Edit<'_>]) -> Result<Value, WriteEr
     Ok(value)
 }
 
-/// One end of an envelope.
+/// Builds an envelope's `from` or `to` field.
 pub(super) fn end(person: &str, device: &MachineId, agent: Option<&str>) -> Value {
     let mut end = json!({"person": person, "device": device});
     if let Some(agent) = agent {
@@ -242,7 +244,7 @@ pub(super) fn mail(parts: Value) -> Value {
     json!({"kind": "message", "message": {"messageId": MESSAGE, "role": "ROLE_USER", "parts": parts}})
 }
 
-/// A message of these parts with a `conv`.
+/// Builds a message with these parts and a `conv` (conversation) field.
 pub(super) fn conv(parts: Value, conv: Value) -> Value {
     let mut payload = mail(parts);
     payload["conv"] = conv;

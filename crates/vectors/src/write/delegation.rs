@@ -282,7 +282,8 @@ fn directory(book: &mut Book, story: &Story<'_>) -> Writing {
     let hop = json!({"device": cast.ada.machine(), "from": from, "to": to, "task": story.task(0)});
     let input = |chain: Value, hop: &Value| json!({"chain": chain, "view": cast.directory, "now": NOW, "hop": hop});
     book.pins("in a directory realm", op, input(json!([root]), &hop))?;
-    // A stranger is `not_member` there too, unlike the sender of an envelope.
+    // An unknown signer gives `not_member` in a directory realm too, although an unknown sender of
+    // an envelope does not.
     let other = story.forged(0, &root, &[("/by", Some(json!(cast.phone.machine())))])?;
     let other = signed(other, &cast.phone)?;
     let name = "in a directory realm: a device that it does not list";

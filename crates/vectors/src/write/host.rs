@@ -1,4 +1,4 @@
-//! A supervising host: grants for calls, grants of its own scope, session tickets, key files.
+//! Vectors for a supervising host: action grants, host-scope grants, session tickets and key files.
 
 use ed25519_dalek::Signer as _;
 use messaging_core::code::Code::{

@@ -59,7 +59,7 @@ fn derivation(book: &mut Book, parties: &[Identity]) -> Writing {
 
 fn usable(book: &mut Book) -> Writing {
     const KIND: &str = "usable_key";
-    // The y of the points of small order, little-endian, smallest first.
+    // The y coordinates of the small-order points, little-endian, smallest first.
     let small = [
         ("0", [0; 32]),
         ("1", with(0x00, 0x01, 0x00)),
@@ -123,7 +123,7 @@ fn usable(book: &mut Book) -> Writing {
     Ok(())
 }
 
-/// 32 bytes `fill`, the first one `low` and the last one `top`.
+/// Returns 32 bytes set to `fill`, except that the first is `low` and the last is `top`.
 fn with(fill: u8, low: u8, top: u8) -> [u8; 32] {
     let mut bytes = [fill; 32];
     bytes[0] = low;

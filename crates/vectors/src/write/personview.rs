@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use super::binding::{context, entries};
 use super::book::{Book, WriteError, Writing, made};
 
-/// Ada's three tokens were witnessed in three epochs; Ben was erased; nobody knows Cyn.
+/// Builds the example directory. Ada's three tokens were witnessed in three epochs, Ben was erased,
+/// and Cyn is unknown.
 fn story() -> Realm {
     let mut realm = Realm::new();
     realm.epoch();
@@ -59,7 +60,7 @@ impl At {
     }
 }
 
-/// The view of an account after the first `known` entries.
+/// Returns an account's view for a client that already has the first `known` log entries.
 fn view(realm: &Realm, account: &str, known: u64) -> Result<Value, WriteError> {
     made("a view", realm.view(account, known.checked_sub(1).map(LogSeq)).to_value())
 }

@@ -52,7 +52,7 @@ struct Story {
     dan: Identity,
     eve: Identity,
     roster: Roster,
-    /// The references to the entries, in order.
+    /// The `$shared` references to the roster entries, in order.
     entries: Vec<Value>,
     /// The ticket that Ben used.
     ticket: InviteTicket,
@@ -111,7 +111,7 @@ impl Story {
         Self::at(self.entries.len())
     }
 
-    /// The next entry of the story, signed by `who`.
+    /// Builds the next entry of the example roster, signed by `who`.
     fn next(&self, who: &Identity, op: &Op) -> Result<Value, WriteError> {
         made("entry", self.roster.sign_next(op, self.now(), &who.signing))
     }
@@ -134,7 +134,7 @@ impl Story {
         ticket(&self.roster, person, now, &mut self.rng)
     }
 
-    /// Returns a ticket that is valid for a minute, with an ID that the story never used.
+    /// Returns a ticket that is valid for a minute, with an ID that the example roster never used.
     fn unused(&self) -> Result<InviteTicket, WriteError> {
         let invite_id = made("id", "01KZZZZZZZZZZZZZZZZZZZZZZZ".parse())?;
         let expires = self.now().plus(60_000);
@@ -164,13 +164,13 @@ impl Story {
         book.pins("signing an entry", "roster_sign", input)
     }
 
-    /// Adds a case for an entry that applies after the whole story.
+    /// Adds a case for an entry that can be appended to the complete example roster.
     fn applies(&self, book: &mut Book, name: &str, who: &Identity, op: &Op) -> Writing {
         let entry = self.next(who, op)?;
         book.pins(name, "roster_apply", self.on(self.entries.len(), &entry))
     }
 
-    /// Adds a case for an entry that is refused after the whole story.
+    /// Adds a case for an entry that is refused when appended to the complete example roster.
     fn fails(&self, book: &mut Book, name: &str, who: &Identity, op: &Op, code: Code) -> Writing {
         let entry = self.next(who, op)?;
         self.fails_raw(book, name, &entry, code)

@@ -103,7 +103,8 @@ fn tampering(book: &mut Book, key: &SigningKey, other: &SigningKey) -> Writing {
     ] {
         refuse(book, name, verify(key.machine(), prefix, &value(), sig.as_str()))?;
     }
-    // Every bit counts: one in the first and one in the last byte of both halves.
+    // Flipping any bit must invalidate the signature. Try one in the first and one in the last byte
+    // of both R and S.
     let bytes = sig.to_bytes();
     for (name, at, bit) in [
         ("R, first bit", 0, 0),
@@ -153,8 +154,8 @@ fn unused_bits(sig: &Sig) -> String {
     text
 }
 
-/// Signatures that satisfy a weaker check. They were computed once, with big integers, from the
-/// seed of `key` and the text that [`value`] gives under the roster's prefix.
+/// Adds signatures that only a lax verifier accepts. They were precomputed with big integers, from
+/// the seed of `key` and the signed text of [`value`] with the roster's domain prefix.
 fn forgeries(book: &mut Book, key: &SigningKey) -> Writing {
     let prefix = Domain::Roster.prefix();
     let sig = made("sig", key.sign_value(Domain::Roster, &value()))?;

@@ -19,9 +19,9 @@ pub enum DirReply {
     Welcome(TreeHead),
     /// `dir.sthIs`.
     SthIs(Box<SthIs>),
-    /// `dir.persons`: views, raw.
+    /// `dir.persons`: persons' views (logs, keys and proofs), unparsed.
     Persons(PersonsAt),
-    /// `dir.headsAre`: heads, raw.
+    /// `dir.headsAre`: persons' committed map values, unparsed.
     HeadsAre(PersonsAt),
     /// `dir.resolved`.
     Resolved {
@@ -127,12 +127,12 @@ pub struct Done {
     /// The number of the entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seq: Option<u64>,
-    /// The tree head of that moment, which does not commit the change.
+    /// The current tree head, which does not commit the change yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sth: Option<TreeHead>,
 }
 
-/// Watched persons whose value an epoch changed.
+/// The watched persons who changed in an epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangedPersons {
     /// The persons, at least one.

@@ -37,11 +37,11 @@ pub enum DirAsk {
     Sth(SthAsk),
     /// `dir.lookup`: persons with their logs.
     Lookup(Lookup),
-    /// `dir.heads`: the values that the map commits for persons.
+    /// `dir.heads`: the values that the directory's Merkle map commits to for persons.
     Heads(HeadsAsk),
     /// `dir.device`: the owner of a device, before `hello`.
     Device(MachineId),
-    /// `dir.resolve`: persons with a given name or address.
+    /// `dir.resolve`: persons with a given handle or email address.
     Resolve(Resolve),
     /// `dir.search`: persons in the requester's organisation.
     Search(Search),
@@ -97,7 +97,7 @@ pub struct Lookup {
 pub struct Asked {
     /// The person.
     pub person: HostedPerson,
-    /// The number of the last entry that is known.
+    /// The sequence number of the last log entry that the client already has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub known_seq: Option<u64>,
 }

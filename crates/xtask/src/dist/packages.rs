@@ -192,8 +192,9 @@ fn from_first_section(unit: &str) -> &str {
 fn npm(release: &Release, work: &Path) -> Result<String, String> {
     let Release { platform, executable, .. } = release;
     let root = work.join("npm");
-    // `messaging setup` looks beside itself when PATH has no `messaging-mcp`, and npm drops links.
-    // On Windows npm starts a file by its own name, so each program needs one.
+    // `messaging-mcp` must be a real copy: `messaging setup` looks for it beside its own executable
+    // when it is not on PATH, and npm drops symbolic links. On Windows, npm starts a file under the
+    // file's own name, so every program needs its own copy.
     let mut bin = serde_json::Map::new();
     for name in LINKS.into_iter().chain(["messaging"]) {
         let own = if platform.is_windows() || name == "messaging-mcp" { name } else { "messaging" };

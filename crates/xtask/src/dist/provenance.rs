@@ -23,7 +23,8 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn read() -> Self {
-        // Otherwise Git would describe a repository above an unpacked source archive.
+        // Without this check, Git would describe an unrelated repository that contains the unpacked
+        // source archive.
         let is_checkout = tree::root().join(".git").exists();
         let git = |args: &[&str]| is_checkout.then(|| in_checkout("git", args)).flatten();
         Self {

@@ -75,8 +75,8 @@ pub(crate) fn tokens(text: &str) -> Vec<String> {
     tokens
 }
 
-/// Whether a word looks like a section reference. A letter and a number also count, so that a
-/// citation of another document is reported.
+/// Whether a word looks like a section reference. A capital letter followed by a digit also counts,
+/// so that a citation of another document is reported.
 fn looks_like_a_section(word: &str) -> bool {
     let mut letters = word.chars();
     match letters.next() {

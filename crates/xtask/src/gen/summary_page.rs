@@ -13,7 +13,8 @@ const HEAD: &str = "\
 [Introduction](README.md)
 ";
 
-/// Lists each page that the first column of a table links to, and below it the pages of its folder. Any other page is a fault.
+/// Lists each page that is linked from the first column of a table in `docs/README.md`, and below
+/// it the pages in its folder. Any page that is not listed this way is reported as a fault.
 pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
     let in_docs = files
         .iter()

@@ -1,4 +1,5 @@
-//! A statement binds one value: `let (a, b) = (x, y);` hides which name gets which.
+//! Checks that each statement binds one value, because `let (a, b) = (x, y);` hides which name gets
+//! which value.
 
 use crate::tree::TextFile;
 

@@ -1,4 +1,5 @@
-//! Keeps the daemon engine's modules in the layers of `layers.toml`: none uses a higher one.
+//! Checks the daemon engine's modules against the layers in `layers.toml`: no module may use one
+//! from a higher layer.
 //!
 //! It reads `crate::…` paths, paths through imported modules, and `engine.<field>`. Tests are exempt.
 
@@ -17,7 +18,7 @@ const SOURCES: &str = "crates/daemon-engine/src/";
 struct Rules {
     /// The layers, lowest first.
     layer: Vec<Layer>,
-    /// Maps a reason to the items that lower layers may use for it.
+    /// Maps each reason for an exception to the items that lower layers may use for that reason.
     exceptions: BTreeMap<String, Vec<String>>,
 }
 

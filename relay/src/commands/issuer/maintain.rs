@@ -123,7 +123,8 @@ fn list(records: &Records, is_json: bool) -> Result<String, Refusal> {
     })
 }
 
-/// Finds an account. A whole id counts even if it is unknown, because a restored database lacks the newest accounts.
+/// Finds an account by id or email address. A complete, well-formed id is accepted even if it is
+/// unknown, because a database restored from a backup lacks the newest accounts.
 fn find(records: &Records, given: &str) -> Result<AccountId, Refusal> {
     let given = input::value(given);
     let mut accounts = records.accounts().map_err(unusable_database)?;

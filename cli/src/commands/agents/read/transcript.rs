@@ -25,7 +25,8 @@ pub(super) struct Entry {
     results: Vec<A2aObject>,
 }
 
-/// Fetches the texts one by one, since a page of whole messages could exceed the limit of an IPC line.
+/// Fetches each entry's full text separately, because a page of whole messages could exceed the IPC
+/// protocol's line length limit.
 pub(super) async fn whole(link: &Link<'_>, entries: &[ConvEntry]) -> Result<Vec<Entry>, Fault> {
     let mut whole = Vec::new();
     for listed in entries {

@@ -42,7 +42,8 @@ pub(super) struct Follow<'a> {
 struct Shown {
     at: Ms,
     status: TaskStatus,
-    /// Whether the state came from a list, which may be ahead of the events.
+    /// Whether the state came from a list call, which may be newer than events that have not been
+    /// handled yet.
     listed: bool,
 }
 

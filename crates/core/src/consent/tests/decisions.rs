@@ -12,7 +12,7 @@ use crate::consent::{
 const RELATIONS: [Relation; 4] =
     [Relation::Own, Relation::Org, Relation::Contact, Relation::Stranger];
 
-/// Returns every kind of incoming envelope, with every form of chain.
+/// Returns every kind of incoming envelope, with every form of delegation chain.
 fn everything() -> Vec<Arrived<'static>> {
     let chains: [&[&str]; 5] = [
         &[],

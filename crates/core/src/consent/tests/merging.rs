@@ -18,8 +18,8 @@ fn machines() -> [MachineId; 4] {
     [1, 2, 3, 4].map(|seed| *device(seed).machine())
 }
 
-/// Generates copies for one subject, some re-signed. Uses few times, ids and signers, so that every
-/// kind of tie occurs.
+/// Generates copies of the grant for one subject, some re-signed. Draws from only a few timestamps,
+/// ids and signers, so that every kind of tie occurs.
 fn any_copies() -> impl Strategy<Value = Vec<VerifiedGrant>> {
     let copy = (0u64..3, 0u8..3, 0u8..4, any_levels(), prop::option::of((0u8..4, any::<bool>())));
     let copy =

@@ -120,7 +120,7 @@ proptest! {
 
     #[test]
     fn unknown_members_are_kept_and_covered(grants in 1..4_usize, name in "[a-z]{1,8}x", number in any::<u32>()) {
-        // A later version signs a field that this version does not know, and this version extends
+        // Simulate a later protocol version that signs a field unknown to this version, then extend
         // the chain.
         let mut held = forged(&chain(grants), grants - 1, &name, Some(json!({"n": number})));
         held = pass(Some(&held), grants, grants + 1, &Bounds::default()).unwrap();

@@ -42,7 +42,7 @@ pub struct LogHead {
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum DeviceKind {
-    /// A host of the account service.
+    /// A machine that the account service hosts.
     JellyHost,
     /// A person's own computer.
     Laptop,
@@ -73,7 +73,7 @@ pub enum UnbindReason {
 #[derive(Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum Authority {
-    /// The account service, by a token bound to the device that signs.
+    /// The account service, through a token that is bound to the signing device.
     Jelly {
         /// The token.
         token: String,

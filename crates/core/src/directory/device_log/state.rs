@@ -86,8 +86,8 @@ impl State {
         self.devices.bound(device).is_some_and(|bound| bound.vouch == Vouch::Jelly)
     }
 
-    /// Step 5: checks that the signer is authorized to make this entry, which must be signed and
-    /// extend the chain.
+    /// Step 5 of log verification: checks that the signer is authorized to make this entry. The
+    /// caller must already have checked its signature and that it extends the chain.
     pub(super) fn judge(&self, entry: &LogEntry, epoch_keys: &[MachineId]) -> Result<(), Failure> {
         let device = entry.device();
         let by = entry.by();
@@ -149,7 +149,7 @@ impl State {
         }
     }
 
-    /// Step 7: checks that a sign-in token is not being reused.
+    /// Step 7 of log verification: checks that a sign-in token is not being reused.
     pub(super) fn judge_use(&self, entry: &LogEntry, claims: &Claims) -> Result<(), Failure> {
         if claims.minted_by() != Some(MintedBy::SignIn) {
             return Ok(());
@@ -206,8 +206,8 @@ impl State {
 
     pub(super) fn successor(&self, device: &MachineId) -> Option<&BoundDevice> {
         let mut last = None;
-        // A device is removed only once, and after any device that it replaced, so one pass in
-        // order is enough.
+        // A device is removed only once, and only after any device that it replaced. The pairs are
+        // therefore already in chain order, and one pass is enough.
         for (old, new) in &self.replaced {
             if old == last.unwrap_or(device) {
                 last = Some(new);
@@ -217,7 +217,7 @@ impl State {
     }
 }
 
-/// Step 6: verifies the token of an entry that the account service authorizes.
+/// Step 6 of log verification: verifies the token of an entry that the account service authorizes.
 pub(super) fn judge_token(
     entry: &LogEntry,
     rules: &LogRules<'_>,

@@ -2,8 +2,8 @@
 //! Spec: §15.2
 //!
 //! Unknown fields and other key types are ignored. A malformed Ed25519 key or a duplicate key id
-//! invalidates the whole document, because using part of it would turn a service fault into the
-//! rejection of a person.
+//! invalidates the whole document. If only part of it were used, a person's valid token could be
+//! rejected because of a fault in the service.
 
 use alloc::borrow::ToOwned as _;
 use alloc::collections::BTreeMap;

@@ -30,7 +30,7 @@ impl MapKey {
         Self(bytes)
     }
 
-    /// Its 32 bytes.
+    /// Returns the key's 32 bytes.
     #[must_use]
     pub fn to_bytes(self) -> NodeHash {
         self.0

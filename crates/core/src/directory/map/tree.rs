@@ -26,11 +26,12 @@ pub struct PersonMap {
 pub struct Changed {
     /// The map.
     pub map: PersonMap,
-    /// The edges of the leaves that the batch wrote or moved, in no particular order.
+    /// The `LeafEdge` of each leaf that the batch wrote or moved, in no particular order.
     pub edges: Vec<LeafEdge>,
 }
 
-/// The hash of the compressed path above a leaf. These paths account for 95% of a map's hashing.
+/// A leaf with the hash of its edge: the compressed path from the leaf up to the nearest branch.
+/// These paths account for 95% of a map's hashing.
 ///
 /// Storing them avoids recomputing them at startup: see [`PersonMap::resume`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,7 +166,8 @@ impl PersonMap {
     /// Returns a new map with these changes. The last change for a person wins. Persons are never
     /// removed.
     ///
-    /// Cost: about 256 hashes per change, minus one for each level that changes share.
+    /// Cost: about 256 hashes per change. Where the paths of several changes overlap, each shared
+    /// level is hashed only once.
     #[must_use]
     pub fn update(&self, changes: impl IntoIterator<Item = (MapKey, NodeHash)>) -> Changed {
         self.update_split(changes, &InOrder)
@@ -219,8 +221,9 @@ impl PersonMap {
 
     /// Rebuilds a map from stored leaf edges, which must be sorted by key.
     ///
-    /// Returns `None` unless the result has this root, which is the only check on the stored edges.
-    /// Cost: about one hash per person, compared with 245 for building the map from scratch.
+    /// Returns `None` unless the rebuilt map has the given `root`; this is the only check on the
+    /// stored edges. Cost: about one hash per person, compared with 245 per person for building the
+    /// map from scratch.
     #[must_use]
     pub fn resume(leaves: &[LeafEdge], root: &Hash) -> Option<Self> {
         if !leaves.is_sorted_by(|a, b| a.key < b.key) {
@@ -385,10 +388,10 @@ type Put = (Link, NodeHash, usize);
 const SPLIT_FROM: usize = 512;
 
 /// Applies `changes` to the subtree `old`. All keys share their first `depth` bits, and the
-/// returned hash is the one at that depth.
+/// returned hash is the subtree's hash at that depth.
 ///
-/// Returns `None` if both are empty. `changes` must be sorted, with one per key. The recursion is
-/// at most 256 deep.
+/// Returns `None` if `old` and `changes` are both empty. `changes` must be sorted, with one per
+/// key. The recursion is at most 256 deep.
 fn put(
     old: Option<Below<'_>>,
     changes: &[Change],

@@ -14,7 +14,7 @@ use crate::code::Failure;
 use crate::ids::Hash;
 use crate::limits::DEVICES_PER_PERSON;
 
-/// What a live person's value commits to.
+/// The data that the map value of a non-erased person commits to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MapValue {
@@ -70,7 +70,7 @@ impl MapLeaf {
         }
     }
 
-    /// A live person's value.
+    /// Returns the leaf for the value of a person who has not been erased.
     ///
     /// Errors: as [`MapValue::digest`].
     pub fn of(value: &MapValue) -> Result<Self, Failure> {

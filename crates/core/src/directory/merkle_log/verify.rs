@@ -87,7 +87,8 @@ pub fn verify_consistency(
     if first == second {
         return proof.is_empty() && first_root == second_root;
     }
-    // If the first tree is full, it is a subtree of the second, so the proof omits its root.
+    // If the first tree's size is a power of two, it is a subtree of the second, so the proof omits
+    // its root.
     let (start, rest) = match proof.split_first() {
         None => return false,
         Some(_) if first.is_power_of_two() => (first_root, proof),

@@ -116,8 +116,8 @@ impl ViewFailure {
 /// Sizes and times of the tree heads that a client adopted.
 ///
 /// With a stolen, retired key of the account service, a directory could sign a backdated token and
-/// backdate an epoch to match. These records stop it from dating the epoch before a head that the
-/// client saw, or inserting it under one.
+/// backdate an epoch to match. These records prevent that: an epoch added after a head that the
+/// client saw cannot be dated before that head, nor inserted among the epochs that the head covers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeptHeads(BTreeMap<u64, Ms>);
 

@@ -35,7 +35,7 @@ pub enum CommittedPerson {
     },
     /// They were erased.
     Erased {
-        /// Always true.
+        /// Always true; this field marks the variant in JSON.
         tombstone: bool,
     },
     /// The map never contained the person.
@@ -67,7 +67,7 @@ impl PersonHead {
     }
 }
 
-/// Verifies a head at an adopted tree head. Cost: 257 hashes.
+/// Verifies a person's head against an adopted tree head. Cost: 257 hashes.
 ///
 /// Errors: `directory_inconsistent`.
 pub fn verify_person_head(head: &PersonHead, at: At<'_>) -> Result<(), Failure> {

@@ -3,8 +3,8 @@
 
 use super::{Evidence, PersonState, ViewFailure, inconsistent};
 
-/// Checks a later state against an earlier one, ordered by tree head size. Erased states are not
-/// compared.
+/// Checks a person's `later` state against their `earlier` one, where later means verified at a
+/// larger tree head. Erased states are not compared.
 ///
 /// Cost: linear in the shorter log. Errors: `directory_inconsistent`, with the evidence of a fork or a rollback.
 pub fn check_succession(earlier: &PersonState, later: &PersonState) -> Result<(), ViewFailure> {

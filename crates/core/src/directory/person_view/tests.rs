@@ -13,7 +13,8 @@ use crate::directory::testing::{Realm, device};
 use crate::json;
 use crate::time::Ms;
 
-/// Alice has two devices, one approved by link, and a key each; three epochs.
+/// Builds a realm with three epochs, in which Alice has two devices (one approved by link), each
+/// with an encryption key.
 fn realm() -> Realm {
     let mut realm = Realm::new();
     realm.epoch();
@@ -123,14 +124,14 @@ fn a_fork_is_told_with_both_entries_and_a_gap_is_refused() {
     forked.link("alice", 3, 1);
     forked.attest("alice", 1);
     forked.epoch();
-    // The whole log: it differs from the second entry on.
+    // Serve the whole forked log, which differs from the stored one from the second entry on.
     let evidence =
         refused(judge(&forked, &forked.view("alice", None), Some(&held)), INCONSISTENT, "view.log");
     let Some(Evidence::Fork { held: ours, served }) = evidence else { panic!("no evidence") };
     assert_eq!((ours.seq(), served.seq()), (LogSeq(1), LogSeq(1)));
     assert!(ours.is_signed() && served.is_signed());
 
-    // Only the tail: it does not extend the stored log.
+    // Serve only the tail of the forked log, which does not extend the stored log.
     other.attest("alice", 1);
     other.epoch();
     forked.attest("alice", 1);
@@ -340,7 +341,7 @@ fn every_changed_byte_of_a_view_is_refused() {
     assert!(judged > 500, "most changes read, and are judged: {judged}");
 }
 
-/// Replaces the value at index `at` inside `within` with `value`.
+/// Replaces the nested value at traversal position `at` in the JSON value `within` with `value`.
 fn put(within: &mut Value, at: &mut usize, value: &Value) -> bool {
     if *at == 0 {
         *within = value.clone();

@@ -1,4 +1,4 @@
-//! An issuer double: signs tokens with a fixed key, for tests, vectors and simulations.
+//! A mock token issuer that signs with a fixed key, for tests, vectors and simulations.
 //! Spec: §9 `signJellyToken`, §15.2
 
 use alloc::format;

@@ -41,7 +41,7 @@ pub fn device(number: u8) -> MachineId {
     *key(number).machine()
 }
 
-/// A mock directory. Accounts are named without their prefix.
+/// A mock directory. Its methods take account names without the `acc_` prefix.
 #[derive(Clone, Debug)]
 pub struct Realm {
     /// Its account service.
@@ -61,7 +61,8 @@ pub struct Realm {
 struct Kept {
     state: VerifiedPerson,
     erased: bool,
-    /// The epoch that first committed each entry, and what it committed.
+    /// For each log entry, the epoch that first committed it and the person's map value in that
+    /// epoch.
     witnesses: Vec<(usize, MapValue)>,
 }
 
@@ -221,7 +222,7 @@ impl Realm {
         self.append(account, &LogOp::Attest { label: None, kind: None }, about, token, about);
     }
 
-    /// Replaces a device by another one that is bound.
+    /// Removes device `old`, recording that the already bound device `by` replaces it.
     pub fn replace(&mut self, account: &str, old: u8, by: u8) {
         let token = self.token(account, by);
         let op = LogOp::Unbind { reason: UnbindReason::Replaced };

@@ -20,7 +20,7 @@ use super::{Path, TreeHead, raw_path};
 use crate::code::{Code, Failure};
 use crate::ids::{Hash, MachineId};
 
-/// What a client trusts after it adopted a tree head.
+/// What a client trusts after it has adopted a tree head.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adopted {
     /// The tree head.

@@ -16,8 +16,8 @@ use crate::time::Ms;
 
 /// One published tree head, as a line of the witness file.
 ///
-/// A realm's lines contain the hash of every leaf in order, so they are enough to rebuild the epoch
-/// log.
+/// Together, a realm's witness lines contain the hash of every leaf in order, so they are enough to
+/// rebuild the epoch log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WitnessLine {
@@ -36,7 +36,7 @@ pub struct WitnessLine {
 impl WitnessLine {
     /// Creates the line for a tree head and its last leaf.
     ///
-    /// Errors: none for a leaf that was read or made here.
+    /// Errors: none for a leaf that this crate parsed or created.
     pub fn of(sth: &TreeHead, last: &EpochLeaf) -> Result<Self, Failure> {
         let leaf = Hash::from_bytes(&last.hash()?);
         Ok(Self { realm: sth.realm, size: sth.size, root: sth.root, ts: sth.ts, leaf })

@@ -69,7 +69,8 @@ fn time_may_go_back_by_the_skew_and_no_further() {
     assert_eq!(team.attempt_raw(&early).unwrap_err().code, InvalidRequest);
     let edge = at(&team, START.minus(CLOCK_SKEW_MS));
     assert_eq!(team.attempt_raw(&edge), Ok(()));
-    // The earliest allowed time follows the head, even backwards.
+    // The earliest allowed time is relative to the head's time, so it moves backwards if the head's
+    // time does.
     let edge = at(&team, START.minus(2 * CLOCK_SKEW_MS));
     assert_eq!(team.attempt_raw(&edge), Ok(()));
     let far_ahead = at(&team, START.plus(1 << 40));

@@ -1,4 +1,4 @@
-//! The chain that the specification gives as check values.
+//! Tests against the example chain and expected values that the specification gives.
 //! Spec: §2
 
 use crate::ids::{Secret32Text, Ulid};

@@ -132,7 +132,8 @@ fn a_redeem_must_be_dated_before_the_invite_ends_and_live_it_must_be_true() {
     team.refuses(BOB, &op, InviteInvalid);
     team.now = ticket.expires.minus(1);
     assert_eq!(team.clone().attempt(BOB, &op), Ok(()));
-    // A backdated entry is valid in the chain, but a relay rejects it by its clock.
+    // A backdated entry passes the chain's own rules, but a relay rejects it after comparing it
+    // with its clock.
     let backdated = team.entry(BOB, &op);
     let live = Live::append(ticket.expires.plus(crate::limits::CLOCK_SKEW_MS));
     assert_eq!(team.roster.apply(&backdated, Some(live)).unwrap_err().code, Expired);

@@ -38,7 +38,8 @@ impl Rule {
     }
 }
 
-/// The rules as specified, with `L` and `BR` expanded.
+/// The specification's regular expressions, with their macros `L` (left boundary) and `BR` (line
+/// break) expanded.
 static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
     let rule = |kind, pattern: &str, mix, example| {
         let pattern = pattern
@@ -213,7 +214,7 @@ fn piece() -> impl Strategy<Value = String> {
     prop::sample::select(pieces())
 }
 
-/// A credential of the table, or one of its placeholders.
+/// Generates an example from the table: either a credential or a placeholder that resembles one.
 fn example() -> impl Strategy<Value = String> {
     let rows = table().into_iter();
     prop::sample::select(

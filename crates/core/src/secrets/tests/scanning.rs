@@ -50,7 +50,7 @@ fn the_session_key_is_not_read_and_numbers_are_not_text() {
     assert_eq!(field(json!({"key": t, "text": "x", "n": [1, 2.5, null, true]})), None);
     tells(json!({"key": t, "text": t}), "text");
     assert_eq!(scan(&json!({"key": t}), &[]).unwrap().unwrap().field, "key");
-    // Only the top-level parameter of that name is skipped, not a nested field.
+    // The skip list applies only to top-level parameters, not to a nested field of the same name.
     tells(json!({"metadata": {"key": t}}), "metadata");
     assert_eq!(field(json!({})), None);
     assert_eq!(field(json!(null)), None);
@@ -80,7 +80,7 @@ fn a_part_whose_raw_is_no_base64_is_refused() {
         assert_eq!(scan(&json!({"parts": [{"raw": raw}]}), &[]), bad);
         assert_eq!(scan(&json!({"artifact": {"parts": [{"raw": raw}]}}), &[]), bad);
         assert_eq!(scan(&json!({"raw": raw}), &[]), bad);
-        // A sender-defined field of that name may contain anything.
+        // A field named `raw` inside sender-defined data may contain anything.
         assert_eq!(scan(&json!({"parts": [{"data": {"raw": raw}}]}), &[]), Ok(None));
         assert_eq!(scan(&json!({"metadata": {"x": [{"raw": raw}]}}), &[]), Ok(None));
     }

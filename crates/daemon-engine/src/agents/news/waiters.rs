@@ -1,7 +1,9 @@
-//! Answers `news.wait` when an idle session has news from its own person or a trusted one, or an approved request.
+//! Answers `news.wait` when an idle session has an approved request, or news from its own person or
+//! a trusted person.
 //! Spec: §11 "Clients", "Peer turns"
 //!
-//! A session has at most one waiter. Waiters and the wake budget are in memory only.
+//! A waiter is an open `news.wait` call, and a session has at most one. Waiters and the limit on
+//! wakes (the wake budget) are in memory only.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +32,8 @@ pub(crate) struct Waiters {
     /// The sessions for which a waiter is starting a turn, each with the deadline for that start.
     /// The turn's prompt shows all the session's mail.
     waking: BTreeMap<SessionId, Mono>,
-    /// Peer turns (`true`) have their own budget, so a guarded person cannot use up the other.
+    /// Recent wakes per session. Wakes for peer turns (`true` in the key) are counted separately,
+    /// so that a guarded person cannot use up the budget for normal wakes.
     budget: Windows<(SessionId, bool)>,
 }
 
@@ -84,7 +87,8 @@ impl Waiters {
         old.inspect(|old| old.reply.result(cx, &Waited::Replaced)).is_some()
     }
 
-    /// Resets a session's wake budget. Returns whether its reach changed.
+    /// Resets a session's wake budget. Returns whether that changed which senders can wake the
+    /// session.
     pub(crate) fn renew(&mut self, session: SessionId, now: Mono) -> bool {
         self.budget.reset(&(session, false));
         self.refresh(session, now)
@@ -118,7 +122,7 @@ impl Waiters {
         self.by_session.len() < before
     }
 
-    /// Drops a call that was answered `internal`.
+    /// Drops the waiter of a call that was already answered with an `internal` error.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.by_session.retain(|_, waiter| !waiter.reply.is_for(call));
     }
@@ -133,7 +137,8 @@ impl Waiters {
             .min()
     }
 
-    /// Recomputes a waiter's reach from its budget. Returns whether the reach changed.
+    /// Recomputes which senders can wake the session, given its remaining wake budget. Returns
+    /// whether that changed.
     fn refresh(&mut self, session: SessionId, now: Mono) -> bool {
         let Some(waiter) = self.by_session.get_mut(&session) else { return false };
         let own = self.budget.wait(&(session, false), now);

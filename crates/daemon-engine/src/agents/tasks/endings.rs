@@ -15,7 +15,7 @@ use crate::store::{news, outbox as queue};
 use crate::transport::outbox;
 use crate::turn::ctx::{Ctx, split_refusal};
 
-/// Fails tasks that timed out: after a day without input, or a week unseen by their agent.
+/// Fails tasks that have waited a day for input, or that their agent has not seen within a week.
 pub(crate) fn time_out(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for row in tasks::abandoned(cx.tx, cx.wall().minus(TASK_INPUT_TIMEOUT_MS))? {
         end(engine, cx, row, TaskState::Failed, TIMED_OUT)?;

@@ -190,14 +190,15 @@ pub(crate) fn never_began(
     Ok(())
 }
 
-/// Sends the full state of tasks again after one of their updates expired, so that a requester who
-/// was offline for long still learns the result.
+/// Resends a task's full state after one of its updates expired, so that a requester who was
+/// offline for a long time still learns the result.
 ///
-/// Updates expire one by one, but one resend covers them all.
+/// A task's updates expire one by one, but a single resend replaces them all.
 pub(crate) fn repeat(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for task in sent::unheard(cx.tx, cx.wall())? {
         let Some(row) = of(cx, &task)? else { continue };
-        // Only a resend is dated later than the record. An old resend may itself be expiring.
+        // Skip a task that was resent recently. Only a resend is dated later than the task's
+        // record. An old resend does not count, because it may itself be expiring.
         let since = row.updated_at.max(cx.wall().minus(TTL_MS / 2));
         if !sent::has_update_since(cx.tx, &task, since)? {
             split_refusal(say_again(engine, cx, &row))?.ok();
@@ -224,7 +225,8 @@ pub(super) fn say_again(
     let row = &row;
     for piece in pieces {
         let id = piece.artifact.get("artifactId").cloned().unwrap_or_default().to_string();
-        // The first piece replaces whatever had arrived.
+        // An artifact's first piece replaces whatever the requester has already received of that
+        // artifact.
         let append = !known.insert(id);
         let artifact = Artifact { value: piece.artifact, append, last_chunk: None };
         changes.push(artifact_change(row, artifact, None)?);
@@ -240,8 +242,8 @@ pub(super) fn say_again(
         }
         at = at.plus(1);
     }
-    // After the final state a requester accepts only earlier artifacts, so the state goes first,
-    // with the latest date.
+    // Once a requester has the final state, it accepts only artifacts dated before that state. So
+    // the state is sent first, but carries the latest timestamp.
     if row.state.is_terminal() && sent::is_status_alive(cx.tx, &row.id, row.touched_at)? {
         letters.rotate_right(1);
     }
@@ -253,9 +255,9 @@ pub(super) fn say_again(
     Ok(())
 }
 
-/// Ends a task on the daemon's initiative. The text is omitted if the record is full, so the size
-/// limit cannot cause a failure. A running worker is stopped instead: its task ends when its
-/// processes have exited.
+/// Ends a task on the daemon's initiative. The status text is omitted if the record is full, so the
+/// size limit cannot cause a failure. If the task belongs to a running worker, the worker is
+/// stopped instead, and the task ends when its processes have exited.
 pub(crate) fn end(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

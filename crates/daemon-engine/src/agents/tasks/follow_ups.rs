@@ -14,7 +14,7 @@ use crate::turn::ctx::{CallResult, Ctx};
 
 /// Returns a task's follow-ups with `message` appended, and updates the record's size.
 ///
-/// Errors: `too_large` if the record would exceed the message limit or `most` bytes.
+/// Errors: `too_large` if the record would hold too many messages, or be larger than `most` bytes.
 fn with(cx: &Ctx<'_, '_>, row: &mut TaskRow, message: &Value, most: u64) -> CallResult<Vec<Value>> {
     let mut messages = tasks::contents(cx.tx, row)?.follow_ups;
     messages.push(message.clone());

@@ -90,7 +90,8 @@ fn has_arrived(row: &TaskRow) -> bool {
     })
 }
 
-/// Ends a task whose cancel was refused or expired: the executor's status will never come. Spec: §6.3
+/// Ends a task whose cancel request was refused or expired, because the executor's status will then
+/// never arrive. Spec: §6.3
 pub(crate) fn cancel_failed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -106,7 +107,8 @@ pub(crate) fn cancel_failed(
     end_here(engine, cx, row, TaskState::Canceled, &format!("the cancel was not confirmed: {why}"))
 }
 
-/// Ends a task without an update from the executor. Later updates are stored as late. Spec: §6.3
+/// Ends a task locally, without an update from the executor. A status that arrives afterwards is
+/// stored separately, as the late status. Spec: §6.3
 pub(super) fn end_here(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -142,8 +144,8 @@ pub(crate) fn status(
     let Some(state) = state_of(&status) else { return Ok(Err(Code::InvalidRequest)) };
     let is_older = ts < row.touched_at && !state.is_terminal();
     if is_older || !standing(&row).may_become(state) {
-        // The final state was resent. Artifacts dated before it are resends of ones that expired in
-        // transit.
+        // The executor resent the final state. Record its new timestamp, so that the artifacts
+        // dated before it are accepted: they are resends of ones that expired in transit.
         if state.is_terminal() && state == standing(&row) && ts > row.touched_at {
             row.touched_at = ts;
             tasks::update(cx.tx, &row)?;

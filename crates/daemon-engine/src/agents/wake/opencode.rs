@@ -11,8 +11,8 @@ use super::WakeEnd;
 /// The maximum size of a registration file, in bytes.
 pub const REGISTRATION_BYTES: usize = 4_096;
 
-/// An OpenCode service's process id and loopback address. It cannot be printed, because it may
-/// contain a password.
+/// An OpenCode service's process id and loopback address. This type cannot be printed, because it
+/// may contain a password.
 pub struct Registration {
     pid: i64,
     host: &'static str,

@@ -72,7 +72,7 @@ impl Waits {
         }
     }
 
-    /// Drops a call that was answered `internal`.
+    /// Drops the wait of a call that was already answered with an `internal` error.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.open.retain(|wait| !wait.reply.is_for(call));
     }

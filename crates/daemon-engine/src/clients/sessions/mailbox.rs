@@ -12,7 +12,8 @@ pub(crate) const NAME: &str = "cli";
 /// The prefix of the reserved session's key hash. No real key has such a hash.
 const RESERVED: &str = "reserved ";
 
-/// Adds a session that the first terminal of this name takes over. Returns false if the name is in use.
+/// Adds a placeholder session for the default mailbox, which the first terminal with that name
+/// takes over. Returns false if the name is in use.
 pub(crate) fn reserve(cx: &mut Ctx<'_, '_>) -> CallResult<bool> {
     let name = SessionName::parse(NAME)?;
     if sessions::by_name(cx.tx, &name)?.is_some() {

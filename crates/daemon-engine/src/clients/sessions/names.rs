@@ -10,13 +10,15 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Returns a new session's name, and the session that it replaces.
 ///
-/// A kept session with a folder is replaced only from that folder, by an agent of any harness.
+/// A kept session that has a working folder can be replaced only by an agent in that same folder,
+/// whatever its harness.
 pub(super) fn name_for(
     cx: &mut Ctx<'_, '_>,
     wish: &Wish,
 ) -> CallResult<(SessionName, Option<SessionRow>)> {
     let Wish { name: wished, agent, folder, .. } = wish;
-    // A harness below a worker must not inherit the mail of one of the person's own agents.
+    // A harness that runs under a worker must not inherit the mail of one of the person's own
+    // agents.
     let may_take_over = wish.tree.parent.is_none();
     if let Some(folder) = folder.as_ref().filter(|_| may_take_over)
         && let Some(kept) = sessions::kept_in(cx.tx, folder, wished)?
@@ -63,9 +65,10 @@ fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
     Ok(SessionName::parse(&format!("{cut}{suffix}"))?)
 }
 
-/// Ends the oldest finished session if the device is full.
+/// Ends the oldest finished session if the device has reached its session limit.
 ///
-/// If none is finished, ends the oldest kept subagent, which will not return to read its mail.
+/// If no session is finished, ends the oldest disconnected subagent session, because a subagent
+/// will not return to read its mail.
 ///
 /// Errors: `rate_limited` if every other session is running, or has unread mail or open tasks.
 pub(super) fn make_room(cx: &mut Ctx<'_, '_>) -> CallResult<()> {

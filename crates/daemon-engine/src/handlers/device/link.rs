@@ -38,8 +38,8 @@ pub(in crate::handlers) fn link(
     }))
 }
 
-/// Returns the device that a link asks to add, and the values that this device also shows. Ignores
-/// the call's digits.
+/// Returns the device that a link asks to add, and the verification values that the new device also
+/// shows. Ignores any verification digits in the call.
 pub(in crate::handlers) fn approve_preview(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,4 @@
-//! Sends the reply that the daemon writes for an agent that wrote none.
+//! Sends an automatic reply on behalf of an agent that did not reply itself.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::code::Code;

@@ -1,4 +1,5 @@
-//! `msg.check`: applies the guards of `msg.send` to several recipients, so that a client can send to all or to none.
+//! `msg.check`: runs the checks of `msg.send` for several recipients, so that a client can send to
+//! all or to none.
 //! Spec: §11 "Groups, notes and peek"
 
 use messaging_core::code::Code;

@@ -27,7 +27,7 @@ pub(super) struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    /// `answered` is the context of the message that this one answers.
+    /// `answered` is the context id of the message that this one answers.
     pub(super) fn new(
         cx: &mut Ctx<'_, '_>,
         session: &'a SessionRow,

@@ -1,5 +1,5 @@
-//! Sends a session's chat message to a person or a channel, optionally suggesting that its own
-//! person contact someone.
+//! Sends a session's chat message to a person or a channel. A message to the session's own person
+//! may also suggest someone for them to contact.
 //! Spec: §8.2 "msg.send", §6.8, §6.9
 
 use messaging_core::code::Code;

@@ -1,4 +1,4 @@
-//! Sessions: names, takeover, keeping, terminals, hosts.
+//! Tests sessions: naming, takeover, staying addressable after a disconnect, terminals and hosts.
 
 use serde_json::json;
 
@@ -77,7 +77,7 @@ fn a_key_registers_again_as_itself() {
     assert_eq!(name(&mut bench, second, "a", json!({"name": "ignored"})), "api");
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions"), 1);
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE repo IS NULL"), 1);
-    // The session becomes kept only when its last connection closes.
+    // The session counts as disconnected only when its last connection closes.
     bench.input(0, In::IpcClosed { conn: ConnId(conn) });
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE kept_at IS NULL"), 1);
     bench.input(0, In::IpcClosed { conn: ConnId(second) });

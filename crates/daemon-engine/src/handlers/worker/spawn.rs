@@ -1,4 +1,4 @@
-//! `worker.spawn`: creates a worker's session, and sends it its task as its parent would.
+//! `worker.spawn`: creates a worker's session, and sends the worker its task in the parent's name.
 //! Spec: §11 "Workers"
 
 use messaging_core::code::Code;
@@ -120,7 +120,8 @@ fn base36(byte: u8) -> Option<char> {
     char::from_digit(u32::from(byte) % 36, 36)
 }
 
-/// Finds the worker that a session is, or runs below.
+/// Returns the session's worker record if it is a worker, or else that of its nearest ancestor that
+/// is one.
 fn nearest_worker(view: &View<'_>, session: &SessionRow) -> Result<Option<WorkerRow>, StoreError> {
     let candidates = [session.id].into_iter().chain(lineage::ancestors(view, session.id)?);
     candidates.filter_map(|id| workers::get(view, id).transpose()).next().transpose()
@@ -129,7 +130,7 @@ fn nearest_worker(view: &View<'_>, session: &SessionRow) -> Result<Option<Worker
 /// Returns the new worker's depth.
 ///
 /// Errors: `forbidden` if workers are off or nested too deeply, `rate_limited` if too many run,
-/// `invalid_state` below a worker that is stopping.
+/// `invalid_state` if the caller is, or runs under, a worker that is stopping.
 fn check_limits(max: u64, view: &View<'_>, above: Option<&WorkerRow>) -> CallResult<u64> {
     let depth = above.map_or(1, |row| row.depth + 1);
     let (code, words) = if max == 0 {
@@ -146,7 +147,8 @@ fn check_limits(max: u64, view: &View<'_>, above: Option<&WorkerRow>) -> CallRes
     Err(Refusal::new(code, words).into())
 }
 
-/// Sends the task through `msg.send`, so that its chain and every budget apply as to any task.
+/// Sends the task through `msg.send`, so that it gets a delegation chain and is subject to every
+/// limit, like any other task.
 fn request(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

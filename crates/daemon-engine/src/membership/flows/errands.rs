@@ -78,12 +78,12 @@ impl Default for Errands {
 }
 
 impl Errands {
-    /// Forgets the errand of a call.
+    /// Forgets the entry that a call is waiting for.
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.waiting.retain(|_, errand| !errand.is_for(call));
     }
 
-    /// Keeps only the errands whose entries are still queued.
+    /// Keeps only the purposes of the entries that are still queued.
     pub(super) fn keep(&mut self, waits: impl Fn(AppendTicket) -> bool) {
         self.waiting.retain(|ticket, errand| {
             let kept = waits(*ticket);
@@ -103,7 +103,7 @@ impl Errands {
     }
 }
 
-/// Appends an entry. Its purpose determines who gets the outcome.
+/// Appends a roster entry. `errand` is its purpose, which determines who gets the outcome.
 pub(crate) fn append(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -64,8 +64,8 @@ pub(super) struct Guest {
     step: Step,
     /// Whether an entry was sent and its outcome is unknown.
     unsettled: bool,
-    /// An entry was sent on a lost connection. The relay may have it, or still get it, even after a
-    /// later hello.
+    /// Whether an entry was sent on a connection that was then lost. The relay may have the entry,
+    /// or may still receive it even after a later hello.
     under_way: bool,
     /// Why the invite is unusable. Once this is set, the guest checks whether this device itself
     /// used the invite.
@@ -185,8 +185,8 @@ impl Guest {
     }
 }
 
-/// Stores a new guest's intent, saves its keys, and then connects. It replaces a guest that has no
-/// caller.
+/// Stores a new guest's intent, saves its keys, and then connects. Any earlier guest that has no
+/// waiting caller is replaced.
 pub(super) fn begin(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -292,7 +292,8 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         if !guest.must_settle() {
             return fail(engine, cx, guest, Refusal::new(Code::RelayUnavailable, words));
         }
-        // No caller waits: settle what was sent, and start nothing new.
+        // The caller is about to get an error. From now on, only find out what became of the sent
+        // entry, and start nothing new.
         guest.goal = Goal::Settle;
         if let Some(reply) = guest.reply.take() {
             reply.refuse(cx, Refusal::new(Code::RelayUnavailable, words));
@@ -367,8 +368,9 @@ fn lost(
                     // members.
                     engine.link.report(cx, TURNED_AWAY);
                 } else if cx.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
-                    // The relay accepts an entry only within the clock skew of its timestamp, which
-                    // may itself have been ahead. After twice the skew it can no longer arrive.
+                    // The relay accepts an entry only within the allowed clock skew of the entry's
+                    // timestamp, and that timestamp may itself have been ahead. So after twice the
+                    // skew, the entry can no longer be accepted.
                     return end(&mut engine.flows, cx, guest);
                 }
                 guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
@@ -432,7 +434,8 @@ fn fail(
 /// Drops a guest that did not become a member.
 fn end(flows: &mut Flows, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), StoreError> {
     if let Goal::Claim { .. } = guest.goal {
-        // A claim sends no entry, but it may have interrupted the settling of an earlier attempt.
+        // A claim sends no entry, but it may have interrupted the check of an earlier attempt's
+        // outcome, so resume that check.
         flows.look = true;
         return Ok(());
     }

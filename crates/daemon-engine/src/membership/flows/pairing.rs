@@ -56,8 +56,8 @@ pub(crate) fn prepare(
     Ok(None)
 }
 
-/// Returns the admit card of pending keys for these names, or creates keys and answers once they
-/// are saved.
+/// Returns the admit card for the pending keys, if they were made for the same relay, team and
+/// names. If no keys are pending, creates them and answers once they are saved.
 pub(crate) fn pair(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -109,8 +109,8 @@ pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         return;
     };
     if !ok {
-        // After a failed erase the old keys remain known. After a failed write no caller has seen
-        // the new ones.
+        // Nothing needs undoing: after a failed erase the old keys are still pending, and after a
+        // failed write no caller has seen the new ones.
         return reply.refuse(cx, Refusal::code(Code::Internal));
     }
     match act {

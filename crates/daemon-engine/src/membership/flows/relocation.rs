@@ -8,8 +8,8 @@
 //! Dialing ──▶ Offering (the founder hands in the genesis) ──▶ Greeting ──▶ Saving ──▶ answer
 //! ```
 //!
-//! The member's connection then uploads the rest of the roster, as for any relay that lacks
-//! entries. Each step can be repeated, so nothing is stored before the last one.
+//! The normal member connection then uploads the rest of the roster, as it does for any relay that
+//! lacks entries. Each step is safe to repeat, so nothing is stored before the last one.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl, Req};
@@ -84,7 +84,8 @@ impl Relocation {
         (!matches!(self.stage, Stage::Saving(_))).then_some(self.answer_by)
     }
 
-    /// Offers the genesis if this device signed it: no other device is a member of a team that has only that entry.
+    /// Sends the genesis entry to the relay if this device signed it. Other devices do not, because
+    /// they are not members of a team that has only that entry.
     pub(super) fn challenged(
         mut self,
         engine: &mut DaemonEngine,

@@ -44,7 +44,7 @@ pub(crate) enum Purpose {
     Replace(Replacer),
     /// Erases this device's person.
     Erase(Reply),
-    /// Searches for a parked call, which has waited since the given time.
+    /// Runs a search on behalf of a parked call, which has waited since the given time.
     Find(ParkedCall, Mono),
     /// Updates the host's wake ticket at the relay.
     Wake(waking::Word),
@@ -153,7 +153,7 @@ pub(super) fn ended(
     outcome: Result<Done, Refused>,
 ) -> Result<(), StoreError> {
     let Some(purpose) = engine.key_directory.acts.0.remove(&job) else {
-        // A failed write has already answered the caller.
+        // The caller was already answered with an error after a failed write.
         return outcome.map_or(Ok(()), |done| replacing::note(cx.tx, &done, cx.now.wall));
     };
     if let Purpose::Wake(word) = purpose {
@@ -207,7 +207,7 @@ fn done(
         }
         // No caller to answer. A rotation continues when it sees its key in the realm.
         (Purpose::Rotate | Purpose::Link | Purpose::Wake(_), _) => {}
-        // The new keys have no token yet. This token was for other keys.
+        // The replacement keys have no token yet, and the caller's token was for other keys.
         (Purpose::Bind(reply), None) => {
             let words =
                 "this device's keys are being replaced, and the token is not for the new keys";

@@ -116,7 +116,8 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
 /// Tells the directory whether this person's grant lets others find them by email address. Spec:
 /// §6.9, §15.9
 ///
-/// A restricting grant also applies between its signer's removal and its next signature.
+/// A grant that turns discoverability off still applies after its signer is removed, while it waits
+/// to be signed again.
 pub(crate) fn say_discoverable(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

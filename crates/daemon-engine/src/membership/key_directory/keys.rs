@@ -1,8 +1,8 @@
 //! Creates the keys of a directory home, at its first start and on replacement.
 //! Spec: §8.9, §15.9, §3
 //!
-//! Keys take effect once their file is written. Their predecessor is recorded before that, so a
-//! process that finds unknown keys treats them as the new ones.
+//! Keys take effect once their file is written. The device that they replace is recorded before
+//! that, so a process that finds unknown keys in the file treats them as the replacement keys.
 
 use messaging_core::code::Code;
 use messaging_core::time::Mono;

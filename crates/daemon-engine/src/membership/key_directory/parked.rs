@@ -1,7 +1,8 @@
 //! Parks calls that need a directory lookup, and retries them afterwards.
 //! Spec: §15.9 "Freshness", §11
 //!
-//! A handler calls [`check`] before it writes anything, so it needs no continuation.
+//! A handler calls [`check`] before it writes anything, so it can simply be run again from the
+//! start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -47,8 +48,8 @@ pub(super) struct Learned {
     pub(super) read: BTreeMap<PersonId, Result<(), Failure>>,
     /// The unverified search results.
     pub(super) found: Option<Vec<PersonId>>,
-    /// Persons whose lookup failed but who have a cached record, with the freshness needed before
-    /// mail to them is sent.
+    /// Persons who have a cached record but whose lookup failed, each with the freshness that their
+    /// record must reach before mail to them is sent.
     late: BTreeMap<PersonId, Freshness>,
 }
 
@@ -130,8 +131,8 @@ pub(crate) fn check<'p>(
     Ok(())
 }
 
-/// Returns the freshness that this call's mail to a person must wait for; `None` if the record is
-/// fresh. Spec: §15.9
+/// Returns the freshness that a person's record must reach before this call's mail to them is sent;
+/// `None` if the record is already fresh. Spec: §15.9
 pub(crate) fn is_late(key_directory: &KeyDirectory, person: &PersonId) -> Option<Freshness> {
     key_directory.parked.learned.late.get(person).copied()
 }
@@ -248,7 +249,7 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
         .min()
 }
 
-/// Returns when a call that has waited for the directory from `since` continues without it.
+/// Returns the time at which a call that began waiting at `since` stops waiting for the directory.
 pub(super) fn given_up_at(link: &Link, since: Mono) -> Mono {
     let down = link.silent_since().map(|at| at.plus(RECONNECT_MS).max(since));
     let late = since.plus(WAIT_MS);

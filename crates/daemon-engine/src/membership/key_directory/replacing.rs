@@ -1,8 +1,8 @@
 //! Replaces this device's keys, and tells the caller the next step.
 //! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device"
 //!
-//! The client tracks the progress, and [`keys`](super::keys) creates the keys. An unobserved result
-//! is kept for an hour, so that the next call does not start another replacement.
+//! The client tracks the progress, and [`keys`](super::keys) creates the keys. A result that no
+//! caller has seen is kept for an hour, so that the next call does not start another replacement.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{HostedPerson, Label, MachineId};

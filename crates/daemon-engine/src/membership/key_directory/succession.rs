@@ -1,7 +1,9 @@
-//! Delays updates of a predecessor's tasks until its removal is in an epoch.
+//! Delays updates to the tasks inherited from a replaced device, until a directory epoch includes
+//! that device's removal.
 //! Spec: §5 "The successor rule", §15.9
 //!
-//! Before that, the task's peer must refuse this device, and refused envelopes are not resent.
+//! Until then, a task's peer would refuse updates from this device, and refused envelopes are not
+//! resent.
 
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::time::Ms;
@@ -12,15 +14,16 @@ use crate::realm::Realm;
 use crate::store::{kv, outbox};
 use crate::turn::ctx::Ctx;
 
-/// The device that this one replaced, and when. The client forgets this one epoch too early.
+/// The device that this one replaced, and when. It is stored here because the directory client
+/// forgets it one epoch too early.
 #[derive(Serialize, Deserialize)]
 struct Predecessor {
     device: MachineId,
     until: Ms,
 }
 
-/// Records that new keys replace a device. Keys that were never reachable have no tasks, so their
-/// own predecessor still counts.
+/// Records that new keys replace `device`. If that device was never reachable, it has no tasks, so
+/// the record of its own predecessor is kept instead.
 pub(super) fn begin(
     realm: &Realm,
     cx: &mut Ctx<'_, '_>,
@@ -34,8 +37,8 @@ pub(super) fn begin(
     kv::set(cx.tx, kv::PREDECESSOR, &text)
 }
 
-/// Whether mail to a person must wait for the old device's removal. If any must, all of it waits,
-/// to keep its order.
+/// Whether mail to a person must wait for the replaced device's removal. If any message must wait,
+/// all mail to that person waits, to keep its order.
 pub(super) fn holds_back(
     realm: &Realm,
     view: &View<'_>,

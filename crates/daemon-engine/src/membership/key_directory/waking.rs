@@ -1,4 +1,5 @@
-//! Stores a wake ticket at the relay, with which it can wake the sleeping host for mail.
+//! Stores a wake ticket at the relay. With it, the relay can wake the sleeping host when mail
+//! arrives.
 //! Spec: §8.11 "Wake tickets"
 //!
 //! A pending request is stored until the relay answers, so it survives a lost link or a restart.
@@ -34,7 +35,7 @@ pub(crate) struct Word {
     wish: u64,
     /// Whether it stores a ticket; otherwise it revokes one.
     arms: bool,
-    /// The waiting caller, and how many requests the ticket names.
+    /// The waiting caller, and the number of task requests whose answers may wake the host.
     asker: Option<(Reply, u64)>,
 }
 

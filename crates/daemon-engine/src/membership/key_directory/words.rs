@@ -76,7 +76,8 @@ pub(crate) const NOT_VOUCHED: &str = "this device was approved by another device
 mod tests {
     use super::*;
 
-    /// Every failure location that the realm's client reports, plus one that has no message.
+    /// Every value of a failure's `at` field that the directory client reports, plus one that has
+    /// no message.
     const NAMED: [&str; 31] = [
         "",
         "alarm",

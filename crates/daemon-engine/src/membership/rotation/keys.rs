@@ -14,8 +14,8 @@ pub(super) fn with_pending(keys: &IdentityFile, secret: EncSecret, now: Ms) -> I
     IdentityFile { pending: Some(PendingKey { secret, at: now }), ..keys.clone() }
 }
 
-/// Returns the keys with `named`, a pending or retired key that the realm lists, made current. The
-/// previous current key is retired.
+/// Returns the keys with `named` as the current key. `named` is the pending or retired key that the
+/// realm lists. The previous current key is retired.
 pub(super) fn promoted(keys: &IdentityFile, named: &EncKey, now: Ms) -> Option<IdentityFile> {
     let mut next = keys.clone();
     let secret = match next.pending.take_if(|pending| pending.secret.public() == named) {

@@ -178,12 +178,12 @@ pub(crate) fn leave(
     Ok(())
 }
 
-/// Sends a new device the channels of its person. Otherwise it would refuse their messages, and a
-/// member cannot be invited again.
+/// Sends a new device the channels that its person is in. Otherwise the device would refuse their
+/// messages, and an invitation cannot fix that because its person is already a member.
 ///
-/// The person's other devices send them, and so do those of each channel's first other member, in
-/// case the former are gone. Duplicates are refused silently. Beyond the specification: see
-/// `docs/decisions/0040-channels-for-a-new-machine.md`.
+/// The person's other devices send the channels. In case those devices are gone, so do the devices
+/// of the first other member in each channel's list. Duplicates are refused silently. Beyond the
+/// specification: see `docs/decisions/0040-channels-for-a-new-machine.md`.
 pub(crate) fn introduce(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -206,8 +206,9 @@ pub(crate) fn introduce(
     Ok(())
 }
 
-/// Sends a channel's record to a member's device that refused a message for an unknown channel. The
-/// introduction was missed, because of an old version or a rate limit.
+/// Sends a channel's record to a member's device that refused a message because it does not know
+/// the channel. The device missed the record when it joined, because of an old version or a rate
+/// limit.
 pub(super) fn resend_record(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -380,7 +381,8 @@ pub(crate) fn apply(
             return Ok(Ok(Applied::Done));
         }
         Verdict::Created { record, local } => {
-            // A sender who adds a person to another's channel has invited them.
+            // If the sender did not create the channel, then sending its record to this person
+            // amounts to an invitation.
             let text = if record.creator == by {
                 format!("{who} created #{local}")
             } else if by == own {
@@ -416,8 +418,8 @@ pub(crate) fn apply(
     Ok(Ok(Applied::Done))
 }
 
-/// Deletes a channel that this person has left, with its messages, and records the departure.
-/// [`forget_rest`] deletes a long history in steps; it is hidden meanwhile.
+/// Deletes a channel that this person has left, with its messages, and records the departure. A
+/// long history is deleted in steps by [`forget_rest`], and is hidden meanwhile.
 fn forget(
     ipc: &Ipc,
     cx: &mut Ctx<'_, '_>,

@@ -1,5 +1,5 @@
-//! Tracks the copies of a chat message. Each settles once, and together they give its delivery
-//! state.
+//! Tracks the copies of a chat message, one for each recipient device. Each copy reaches a final
+//! state once, and together they give the message's delivery state.
 //! Spec: §6.8 "Delivery"
 
 use messaging_core::code::Code;
@@ -84,7 +84,8 @@ pub(crate) fn receipt(
         // Chat messages are never handed to an agent.
         ReceiptStage::HandedToAgent | ReceiptStage::Read => return Ok(true),
     };
-    // A copy settles once, but `held` can repeat. A repeat must not make this device send again.
+    // A copy reaches a final state only once, but a `held` receipt can repeat. A repeat must not
+    // make this device send the channel's record again.
     let settles = !copy.state.is_settled() && state.is_settled();
     let line = copy.line;
     let envelope = copy.envelope;
@@ -95,8 +96,9 @@ pub(crate) fn receipt(
     Ok(true)
 }
 
-/// Sends the channel's record, once per message, to devices that refused a copy as unknown. Another
-/// device must have accepted the message, which proves that their person is still a member.
+/// Sends the channel's record, once per message, to devices that refused their copy because they do
+/// not know the channel. Some other device must have accepted the message first, which proves that
+/// the refusing device's person is still a member.
 fn repair_channel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -122,7 +124,8 @@ fn repair_channel(
         let is_due = if copy.envelope == *settled {
             is_alone || first.is_some()
         } else {
-            // This device refused the message before the first confirmation arrived.
+            // This copy was refused before the first confirmation arrived, so the record is due
+            // when that confirmation does.
             !is_alone && second.is_none() && first.is_some_and(|word| word.envelope == *settled)
         };
         if is_due {
@@ -227,8 +230,8 @@ fn state(
     changed(ipc, cx, &row)
 }
 
-/// Whether a person will not get the message: all their devices refused it, or they declined the
-/// request on one.
+/// Whether a person will not get the message: all their devices refused it, or the person declined
+/// it on one of them.
 fn has_refused(copies: &[&CopyRow]) -> bool {
     copies.iter().all(|copy| copy.state.failed())
         || copies.iter().any(|copy| copy.code == Some(Code::Declined))
@@ -240,7 +243,8 @@ fn is_held(copies: &[&CopyRow]) -> bool {
     open.peek().is_some() && open.all(|copy| copy.state == CopyState::Held)
 }
 
-/// Posts a note in the channel that a change reached none of a person's devices.
+/// If a channel change reached none of a person's devices, posts a note in the channel that says
+/// so.
 fn refused_change(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

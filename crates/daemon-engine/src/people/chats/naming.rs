@@ -1,8 +1,8 @@
-//! Replaces a person's id in channel notes by their name, once they are looked up.
+//! Replaces a person's id in channel notes with their name, once that person has been looked up.
 //! Spec: §6.8 "Receiver rules", §8.2
 //!
-//! A channel change is applied before its persons are looked up, so its note cannot wait for the
-//! name.
+//! A channel change is applied before the persons in it are looked up, so its note is first written
+//! with their ids.
 
 use messaging_core::ids::{HostedPerson, PersonId};
 use messaging_store::StoreError;

@@ -2,8 +2,8 @@
 //! grant.
 //! Spec: §6.9 "Holds", §8.2
 //!
-//! The grant, its sync, the item or task, the receipt and the notification change in one turn. A
-//! crash leaves a request either held or answered.
+//! One transaction stores the grant, its sync to other devices, the item or task, the receipt and
+//! the notification. So a crash leaves a request either held or fully answered.
 
 use messaging_core::code::Code;
 use messaging_core::consent::{
@@ -181,8 +181,9 @@ fn settle(
     }
 }
 
-/// Returns the class in which a request is delivered: guarded for "once", the current level for
-/// "always". A sender blocked meanwhile is declined.
+/// Returns the consent class for delivering a request: guarded for "once", and the class that the
+/// current grants give for "always". The request is declined if its sender has been blocked
+/// meanwhile.
 fn class(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,

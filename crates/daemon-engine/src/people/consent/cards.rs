@@ -1,7 +1,8 @@
 //! Exchanges contact cards, which tell others what they may send.
 //! Spec: §6.9 "Contact cards", "Cards on the daemon"
 //!
-//! A card is advice, shown in `contacts.list`. The grants of its sender decide.
+//! A card is only advisory, and is shown in `contacts.list`. What is really accepted is decided by
+//! the grants of the card's sender.
 
 use messaging_core::code::Code;
 use messaging_core::consent::{
@@ -26,7 +27,8 @@ use crate::turn::ctx::{Ctx, split_refusal};
 
 /// Sends a contact card to each of a person's devices, after a grant changed here or they asked.
 ///
-/// A block is not announced, and a stranger would drop the card, so neither gets one.
+/// Blocked persons get no card, so that the block is not revealed. Nor do strangers, who would drop
+/// it.
 pub(crate) fn tell(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -150,7 +152,8 @@ pub(crate) fn ask(
     Ok(true)
 }
 
-/// Whether a day has passed. A time recorded while the clock was ahead does not count.
+/// Whether a day has passed since the last card request in this direction. A request time in the
+/// future, recorded while the clock was ahead, is ignored.
 fn may_ask(cx: &Ctx<'_, '_>, person: &PersonId, asks: Asks) -> Result<bool, StoreError> {
     let now = cx.wall();
     let last = cards::asked_at(cx.tx, person, asks)?;
@@ -229,7 +232,7 @@ pub(crate) fn rejected(
     ask(engine, cx, &person).map(drop)
 }
 
-/// Returns the permissions on a person's card and its date, without expired trust.
+/// Returns the permissions and the date on a person's card. Expired trust is left out.
 pub(crate) fn says(
     realm: &Realm,
     view: &View<'_>,

@@ -73,9 +73,9 @@ pub(super) fn keep_untold(
     requests::said(engine, cx, grant)
 }
 
-/// Resends this device's future-dated grants once their time has come, because the other devices
-/// rejected them until then. This affects grants signed while the clock was ahead, or just after
-/// (§6.9).
+/// Resends this device's future-dated grants once their timestamp has passed, because the other
+/// devices rejected them until then. This affects grants signed while the clock was ahead, or just
+/// after it was corrected (§6.9).
 pub(crate) fn tell_again(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -112,8 +112,8 @@ pub(crate) fn warn(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), St
 /// How long before trust expires the person is warned, in ms (7 days).
 const TRUST_WARNING_MS: u64 = 7 * 86_400_000;
 
-/// Returns the current levels for a person, without expired trust: a new grant must expire in the
-/// future.
+/// Returns the current permission levels for a subject. Expired trust is left out, because trust in
+/// a new grant must expire in the future.
 pub(super) fn current(cx: &Ctx<'_, '_>, subject: &Subject) -> Result<Levels, StoreError> {
     let held = grants::get(cx.tx, subject)?.map(|held| held.levels()).unwrap_or_default();
     let trusted_until = held.trusted_until.filter(|until| *until > cx.wall());

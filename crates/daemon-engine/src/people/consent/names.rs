@@ -1,7 +1,9 @@
-//! Permissions belong to the holder of a name's keys: they lapse when the name's last device leaves the team.
+//! Makes the permissions granted to a name lapse when its last device leaves the team, because they
+//! were meant for the holder of those keys.
 //! Spec: §6.9
 //!
-//! An admin can admit any keys under any name. Each of the person's devices applies this rule by itself, from the roster.
+//! This is needed because an admin can admit any keys under any name. Each of the granting person's
+//! devices applies the rule independently, from the roster.
 
 use std::collections::BTreeMap;
 
@@ -32,8 +34,8 @@ pub(crate) fn left(
     }
 }
 
-/// Makes grants lapse that predate a name's last departure. Another device may have sent one late,
-/// or an older version may have kept it.
+/// Makes a grant lapse if it was made before its subject last left the team. Another device may
+/// have sent such a grant late, or an older version may have kept it.
 pub(super) fn review(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let departures = engine.realm.team().map(departures).unwrap_or_default();
     for (person, left_at) in departures {
@@ -46,7 +48,8 @@ pub(super) fn review(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), 
     Ok(())
 }
 
-/// Warns the person of new keys under a name that has left before, or that they trust.
+/// Warns the person when a device is added under a name that left the team earlier, or under a name
+/// that the person trusts.
 pub(crate) fn came(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -86,7 +89,8 @@ fn departures(roster: &Roster) -> BTreeMap<PersonId, Ms> {
     departures
 }
 
-/// Moves a grant's widening levels to the review list. Its blocks stay.
+/// Moves the levels of a grant that widen permissions to the review list. Its blocks stay in
+/// effect.
 fn lapse(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

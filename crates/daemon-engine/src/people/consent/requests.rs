@@ -80,7 +80,8 @@ pub(crate) fn receive(
     Ok(Taken::Held)
 }
 
-/// Answers a person's contact request by a grant made here or on another device.
+/// Accepts or declines a person's pending contact request according to a grant, which was made here
+/// or on another device.
 pub(crate) fn said(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

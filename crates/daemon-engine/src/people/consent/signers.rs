@@ -1,8 +1,8 @@
 //! Re-signs the grants of a removed device. Their restrictions stay, and their permissions lapse.
 //! Spec: §6.9 "Signers"
 //!
-//! This runs when the realm changes and when the link comes up. Several devices may do it at once;
-//! the merge settles that.
+//! This runs when the realm changes and when the relay connects. Several devices may re-sign the
+//! same grant at once; merging grants on sync resolves that.
 
 use messaging_core::consent::{Resigned, Subject, VerifiedGrant, resign, sign_lapse};
 use messaging_core::conv::Sync;
@@ -43,8 +43,8 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     snapshots(engine, cx)
 }
 
-/// Re-signs every level of the grants of this device's predecessor. The person's other devices get
-/// them once they are reachable.
+/// Re-signs the grants of the device that this one replaces, with all their levels. The person's
+/// other devices get them once they are reachable.
 pub(crate) fn take_over(
     home: &Home,
     cx: &mut Ctx<'_, '_>,
@@ -91,8 +91,8 @@ fn sign_anew(
         // A replaced device is not lost, so its grants do not lapse.
         let is_replaced = ready.realm.successor(&orphan.by).is_some();
         let outcome = resign(&orphan, &ready.keys.identity.signing, at, is_replaced);
-        // A verified grant only shrinks here, so signing succeeds. If not, the grant stays and has
-        // no effect.
+        // Re-signing only removes levels from a verified grant, so it succeeds. If it fails anyway,
+        // the grant stays stored but has no effect.
         let Ok(Resigned { grant, lapsed: levels }) = outcome else { continue };
         let mut gone = false;
         match grant {
@@ -112,8 +112,8 @@ fn sign_anew(
         lapsed += u64::from(!levels.is_empty());
         about.push(orphan.subject.clone());
         if gone || !levels.is_empty() {
-            // Also record a lapsed clear, although it has nothing to review: the permissions that
-            // it withdrew must not come back.
+            // Also record the lapse of a grant that cleared all levels. It has nothing to review,
+            // but the permissions that it withdrew must not come back.
             let said = LapsedLevels { ts: orphan.ts, id: orphan.id, levels };
             let subject = orphan.subject.clone();
             grants::review(cx.tx, &Lapsed { subject, said, at: cx.wall() })?;

@@ -76,7 +76,8 @@ pub(super) fn send(
 }
 
 /// Merges grants from another of the person's devices. Invalid ones are logged and skipped. No
-/// answer is sent, but restored restrictions go to all devices.
+/// answer is sent, but any restrictions that the merge restores are sent to all the person's
+/// devices.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -117,8 +118,8 @@ pub(super) fn lapses(
     Ok(lapses)
 }
 
-/// Applies another device's report that a grant lapsed. Returns the restrictions that remain of the
-/// grant it replaced.
+/// Applies another device's report that a grant lapsed. If an older grant for that subject is
+/// stored here, only its restrictions remain, and they are returned.
 fn lapse(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -153,8 +154,9 @@ fn lapse(
 
 /// Returns what remains of a grant, given the last lapsed grant for its subject.
 ///
-/// An older grant's permissions do not come back. Its restrictions do, even if a lost device lifted
-/// them, because blocks never lapse. This device signs the restrictions as a partial grant.
+/// If the grant is older than the lapsed one, its permissions do not come back. Its restrictions
+/// do, even if a lost device lifted them, because blocks never lapse. This device signs the
+/// restrictions as a partial grant.
 fn standing(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -178,8 +180,8 @@ fn standing(
     Ok(part.ok().and_then(|part| part.grant))
 }
 
-/// Stores a grant if it takes precedence over the stored one for its subject. Returns the restored
-/// grant if the grant that had replaced it has lapsed.
+/// Stores a grant if it takes precedence over the stored one for its subject. Returns the grant if
+/// it is back in effect because a later grant, which had replaced it, has lapsed.
 fn merge(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -218,6 +220,6 @@ fn merge(
     grants::put(cx.tx, &grant)?;
     grants::reviewed(cx.tx, &grant)?;
     requests::said(engine, cx, &grant)?;
-    // Devices that saw its replacement must get it again.
+    // Devices that replaced this grant with the lapsed one must be sent it again.
     Ok(Ok(Some(grant).filter(|_| is_older)))
 }

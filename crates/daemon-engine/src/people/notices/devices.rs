@@ -15,7 +15,7 @@ use crate::realm::{Change, Event};
 use crate::store::{kv, notices};
 use crate::turn::ctx::Ctx;
 
-/// Sets a new home's cursor to its own admission.
+/// Sets a new home's cursor to the history position at which this device was admitted.
 pub(crate) fn begin(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some(own) = engine.home.machine else { return Ok(()) };
     let admitted = engine.realm.admitted(&own).unwrap_or(0);
@@ -67,7 +67,8 @@ fn alert(Event { place, change }: Event, now: Ms) -> Alert {
             Change::Device(device) | Change::Replaced(_, device) => Some(device),
             Change::Role(..) => None,
         },
-        // Dated now, so that retention does not hide it. The device record has the real time.
+        // Use the current time, so that retention does not delete the alert before it is seen. The
+        // alert's device record has the real time.
         at: now,
     }
 }

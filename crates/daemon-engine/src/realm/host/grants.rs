@@ -1,4 +1,5 @@
-//! Verifies action grants, by which the host authorises one call of the person.
+//! Verifies action grants, with which the supervising host authorises one call on the person's
+//! behalf.
 //! Spec: §8.11 "Action grants", "Host-scope grants", "Refusals"
 
 use messaging_core::code::{Code, Failure};
@@ -15,7 +16,7 @@ use crate::store::spent;
 use crate::turn::ctx::{CallResult, Ctx};
 use crate::turn::input::ConnId;
 
-/// The authorisation of a call, beyond its socket.
+/// What a call is authorised to do, beyond what its socket allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     /// Full access to the method.

@@ -397,8 +397,8 @@ fn names_and_keys_stay_with_their_agent() {
     let id = rig.inbox(first, "a").unwrap()["items"][0]["id"].clone();
     rig.call(first, "item.read", &json!({"key": padded("a"), "id": id}), None).unwrap();
 
-    // Once the session is kept, the same agent's next engine can take over the name, but another
-    // agent's cannot.
+    // Once the session has disconnected, a new client of the same agent can take over the name, but
+    // a client of another agent cannot.
     rig.bench.input(0, In::IpcClosed { conn: ConnId(first) });
     assert_eq!(refused(rig.register(second, "b", &foreign)), "ticket_invalid");
     let taken = json!({"ticket": builder, "agent": "claude-code"});
@@ -437,7 +437,7 @@ fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
     let session = rig.bench.engine(0).ipc.session(ConnId(first), &hash("a")).unwrap();
     assert_eq!(rig.bench.engine(0).ipc.subscribers(session).count(), 0);
 
-    // One engine renews the ticket, and both connections work again.
+    // One of the two clients renews the ticket, and both connections work again.
     let fresh = rig.ticket("agt_1", "builder", 600);
     assert_eq!(rig.register(second, "a", &fresh).unwrap()["takenOver"], false);
     for conn in [first, second] {

@@ -62,8 +62,8 @@ pub(crate) fn check_key(
     }
 }
 
-/// Returns the same agent's kept session, whose name and mail a new key takes over. `None` if the
-/// name is free.
+/// Returns the same agent's disconnected session, whose name and mail a new key takes over. `None`
+/// if the name is free.
 ///
 /// Errors: `ticket_invalid` for another agent's name, `invalid_state` for a live session's name;
 /// both logged.
@@ -79,7 +79,8 @@ pub(crate) fn predecessor(
     }
 }
 
-/// Whether a session belongs to this agent. A session that predates the host belongs to none.
+/// Whether a session belongs to this agent. A session created before the home had a supervising
+/// host belongs to no agent.
 fn is_of(row: &SessionRow, tenure: &Tenure) -> bool {
     row.tenure.as_ref().is_some_and(|held| held.agt == tenure.agt)
 }

@@ -50,7 +50,8 @@ impl Team {
         self.roster.entries().iter().rev().find(admits).map(|entry| entry.seq())
     }
 
-    /// Lists the events after `place` about the devices and roles of the person of `own`.
+    /// Lists the device and role changes after position `place` for the person who owns the device
+    /// `own`.
     pub(in crate::realm) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
         let told: Vec<_> = self
             .roster

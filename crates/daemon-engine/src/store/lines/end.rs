@@ -1,8 +1,8 @@
 //! Deletes chat messages: in batches with their room, by age, or when one person has too many.
 //! Spec: §6.8 "Transcript", §8.5
 //!
-//! A message is removed from the search index first, because that needs its text. Its notification
-//! is deleted with it.
+//! A message is removed from the search index before its row is deleted, because the index needs
+//! the text to remove it. The message's notification is deleted too.
 
 use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
@@ -72,7 +72,8 @@ pub(crate) fn forget_old(tx: &mut Tx<'_>, before: Ms, limit: u32) -> Result<usiz
     )
 }
 
-/// Deletes a person's oldest messages, keeping at most `most` messages and `most_bytes` bytes.
+/// Deletes a person's oldest messages, until their number is within `most` and their total size
+/// within `most_bytes` bytes.
 pub(crate) fn bound(
     tx: &mut Tx<'_>,
     person: &PersonId,

@@ -274,8 +274,8 @@ fn a_change_is_not_kept_away_by_a_line_filed_under_its_id() {
     assert_eq!(persons(&mut bench, ALICE, "ops"), json!(["bob", "alice"]));
     assert_eq!(texts(&mut bench, ALICE, OPS), ["bob created #ops", "bob removed carol"]);
     assert_eq!(texts(&mut bench, ALICE, "dm:carol"), ["first"]);
-    // Nor is a change blocked by its author's message of the same id in another room. It is also
-    // not applied twice.
+    // A channel change is not blocked by a message with the same id that its author sent in another
+    // room. Nor is the change applied twice.
     arrives(&mut bench, BOB, ALICE, None, super::line(12, "of another room"));
     let invite = |n| op(n, conv("invite", 1, json!({"persons": ["carol"]})));
     for id in [12, 13, 13] {
@@ -436,8 +436,8 @@ fn a_person_with_no_machine_left_is_in_no_channel() {
 
 #[test]
 fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
-    // The new device is introduced by its person's other device, or by another member if there is
-    // none.
+    // The new device is sent its channels by its person's other device, or by another member if
+    // there is none.
     for (gone, tells) in [
         (&[ALICE, ALICE_PAD][..], "bob is in #ops"),
         (&[BOB], "alice created #ops"),
@@ -462,7 +462,8 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
         assert_eq!(persons(&mut bench, tablet, "ops"), json!(["alice", "bob"]));
         assert_eq!(room(&mut bench, tablet, "channel:board"), Value::Null);
         say(&mut bench, tablet, OPS, "from the new one").unwrap();
-        // The offline devices come back and repeat the introduction, which is refused silently.
+        // The offline devices come back and send the channel's record again, which is refused
+        // silently.
         for (at, store) in gone.iter().zip(away) {
             bench.start(*at, store);
         }
@@ -480,7 +481,8 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
 fn a_machine_that_nobody_told_of_a_channel_is_told_after_a_line_that_it_refused() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob"]);
-    // Simulates joining while every other device ran a version that sends no introductions.
+    // Simulates joining while every other device ran a version that does not send channels to new
+    // devices.
     let store = bench.kill(BOB_PHONE);
     let store = super::super::bench::write(store, |tx| {
         tx.execute("DELETE FROM channels", ())?;

@@ -1,5 +1,5 @@
-//! Tests cards: a person's permissions are sent to their subject, and accepted only from that
-//! person's own devices.
+//! Tests contact cards: a person's card is sent to the contact whose permissions it states, and is
+//! accepted only from that person's own devices.
 //! Spec: §6.9 "Contact cards", "Cards on the daemon"
 
 use messaging_core::consent::{AskLevel, CardCan, CardDraft, CardSeq};
@@ -167,7 +167,7 @@ fn every_way_of_saying_no_drops_the_card() {
         assert_eq!(about_cards(&town.bench, 1, 0), ["card", "card"], "{code}");
         assert_eq!(reach(&mut town, 0, "bob")["source"], "card", "{code}");
     }
-    // A refused chat message counts like any other refusal. Other errors do not count.
+    // A refused chat message triggers a card request like any other refusal. Other errors do not.
     let mut town = Town::new();
     town.says("alice", json!({"chat": "blocked"}));
     town.bench

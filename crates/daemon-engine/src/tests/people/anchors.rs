@@ -9,8 +9,8 @@ use super::super::bench::Bench;
 use super::super::forge::{mail, message};
 use super::{ALICE, BOB, THREE};
 
-/// Builds mail from Alice to Bob's agent, anchored at a tree head with this root that is `ahead`
-/// epochs past Bob's.
+/// Builds mail from Alice to Bob's agent. Its anchor is a tree head that has this `root` and is
+/// `ahead` epochs past Bob's.
 fn names(bench: &mut Bench, ahead: i64, root: [u8; 32]) -> Value {
     let mut env = bench.forge(ALICE, BOB, mail("web", "x"));
     let Anchor::Epoch { size, .. } = bench.engine(BOB).realm.anchor().unwrap() else {

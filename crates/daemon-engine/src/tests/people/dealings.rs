@@ -1,4 +1,5 @@
-//! Tests that with very many persons, the most recent contacts are watched.
+//! Tests that a device that knows very many persons watches its most recent contacts in the
+//! directory.
 
 use std::collections::BTreeSet;
 

@@ -47,7 +47,8 @@ fn a_stranger_who_calls_themself_like_a_colleague_stands_behind_them_as_a_strang
     let mut bench = Bench::of_directory(&THREE);
     let evil = bench.join("a.bob@home.test", "desk");
     let machine = bench.machine(evil);
-    // As many names as a device can be vouched for in a day.
+    // Each name needs a new binding, so use only as many names as the directory allows bindings of
+    // one device in a day.
     for name in ["\u{202e}boB\n\nB\u{43e}b", " \n "] {
         let directory = bench.directory.as_ref().unwrap();
         let token = directory.token_for("a.bob@home.test", name, &machine, bench.now.wall);

@@ -14,7 +14,7 @@ fn waiting(bench: &mut Bench, line: &Value) -> Value {
 fn paced_mail_says_why_it_waits_delays_nobody_else_and_goes_when_its_target_writes() {
     let mut bench = Bench::of_directory(&THREE);
     let open = json!({"subject": {"person": bench.person(ALICE)}, "chat": "open"});
-    // Setting a grant would send a card, which counts as an answer.
+    // Do not set a grant here: it would send a card, which the relay counts as an answer.
     for _ in 0..20 {
         write(&mut bench, ALICE, CAROL, "hello?").unwrap();
     }

@@ -1,4 +1,5 @@
-//! Tests delegation: chains that narrow, and chains that are refused before they are sent.
+//! Tests delegation chains: those that narrow what is allowed, and those that are refused before
+//! they are sent.
 
 use serde_json::{Value, json};
 
@@ -90,7 +91,7 @@ fn what_the_recipient_would_refuse_is_not_sent() {
         0
     );
     let third = hand_on(&mut bench, &s[2], "dave/api", &second, json!({}));
-    // The chain's narrowest grant allows only three grants.
+    // The strictest grant in the chain limits the chain to three grants.
     let fourth = hand_on(&mut bench, &s[3], "erin/api", &asked(&third), json!({}));
     assert_eq!(code(&fourth), "forbidden");
 }

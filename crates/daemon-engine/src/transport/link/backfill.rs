@@ -69,8 +69,8 @@ pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: 
     engine.link.lack = Some(Lack { after, req, again });
 }
 
-/// Retries the backfill when due. An older relay may not have answered, or another member may since
-/// have sent an entry that this device may not send.
+/// Retries the backfill when due. A retry can help because an older relay may not have answered, or
+/// because another member may since have supplied an entry that this device is not allowed to send.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let is_due = engine.link.gives_back_at().is_some_and(|at| at <= cx.mono());
     let after = engine.link.lack.as_ref().filter(|_| is_due).map(|lack| lack.after);

@@ -91,7 +91,8 @@ pub fn cause_of(words: &str) -> Option<Cause> {
 const FAR_APART: &str = "the relay's clock differs too much from this device's";
 /// The relay's database was restored from an older backup.
 pub(super) const BEHIND: &str = "the relay's roster is behind this device's";
-/// The relay claims another origin, so it could forward a hello to that relay.
+/// The relay claims to be another relay's origin, so it could forward this device's hello to that
+/// other relay.
 pub(super) const OTHER_ORIGIN: &str =
     "the relay calls itself by a different address (its --relay-id) than the one you connected to";
 

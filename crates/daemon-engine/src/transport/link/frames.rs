@@ -90,7 +90,8 @@ fn challenged(
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     let url = engine.link.guest.clone().or_else(|| place(engine));
-    // A relay that claims another origin could forward this hello to that relay.
+    // A relay that claims to be another relay's origin could forward this hello to that other
+    // relay.
     if !url.is_some_and(|url| is_same_relay(url.as_str(), &challenge.relay)) {
         return fail(engine, cx, errors::OTHER_ORIGIN, Wait::Long);
     }

@@ -39,7 +39,8 @@ impl Pace {
 }
 
 const MINUTE_MS: u64 = 60_000;
-/// Ten seconds of frames, because frames delayed by a network stall reach the relay all at once.
+/// The frames held in reserve: ten seconds' worth, because frames delayed by a network stall reach
+/// the relay all at once.
 const KEPT_FRAMES: u64 = 100;
 const KEPT_BYTES: u64 = 2 * 1_048_576;
 

@@ -91,7 +91,8 @@ pub(super) fn contradicted(
 /// progress finishes first.
 pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u64) {
     match &mut engine.link.sync {
-        // A delivery that is still waiting after the probe requests the entries again.
+        // Nothing to do during a probe: a delivery that is still waiting afterwards requests the
+        // entries again.
         Some(Sync { plan, .. }) if plan.probe => {}
         Some(Sync { plan, .. }) => plan.target = plan.target.max(target),
         None => {
@@ -186,8 +187,8 @@ fn take_page(
         }
     }
     if plan.probe && plan.after >= plan.target {
-        // The last entry matches, so what the relay sent after it does not belong to the team's
-        // chain.
+        // The probed entry matches this chain's last one, so the entry that the relay sent after it
+        // does not belong to the team's chain.
         return fail(engine, cx, JUNK, Wait::Long);
     }
     let last = page.entries.last().and_then(|raw| raw.get("seq")).and_then(Value::as_u64);

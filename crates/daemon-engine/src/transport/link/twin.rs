@@ -5,9 +5,9 @@
 //! Only another process with the same keys can replace the current link. Three replacements within
 //! ten minutes raise the alarm.
 //!
-//! Copies that run at different times are detected by a presence or envelope with this device's
-//! signature that this home never sent, dated while this process was up. Older ones may predate a
-//! restore, and are ignored.
+//! Copies that connect at different times are detected another way: a presence or envelope arrives
+//! that has this device's signature and is dated while this process was running, but this home
+//! never sent it. Older ones may predate a restore, and are ignored.
 
 use messaging_core::time::{Mono, Ms};
 
@@ -65,7 +65,7 @@ impl Twin {
 pub use messaging_ipc::error::TWIN;
 
 /// The minimum delay between two connection attempts while a duplicate instance is active. Random
-/// jitter adds up to the same again.
+/// jitter can make it up to twice as long.
 pub(super) const TWIN_WAIT_MS: u64 = 20 * 60_000;
 /// Three replacements within this time indicate a duplicate instance.
 const WINDOW_MS: u64 = 10 * 60_000;

@@ -22,7 +22,8 @@ use crate::store::tasks;
 use crate::transport::outbound::{self, Sealed, Unsealed};
 use crate::turn::ctx::Ctx;
 
-/// Seals the misdated rows again. All rows after the first are included, because updates of a task are ordered by their dates.
+/// Seals the misdated rows again, and also every row queued after the first of them, because a
+/// task's updates are ordered by their timestamps.
 pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     let rows = outbox::since_misdated(cx.tx, now.plus(CLOCK_SKEW_MS))?;
@@ -72,7 +73,8 @@ fn again(
     Ok((outbound::seal_as(engine, cx, &letter, Some(envelope.id))?, chain))
 }
 
-/// Re-signs a chain's last grant, which this device also dated.
+/// Re-signs the last grant of a delegation chain, because this device dated that grant with the
+/// wrong clock too.
 fn sign_again(engine: &DaemonEngine, chain: &mut Value, at: Ms) -> Result<(Ulid, Value), Failure> {
     let invalid = Failure::invalid("delegation");
     let mut earlier = chain.as_array().ok_or(invalid)?.clone();

@@ -20,7 +20,8 @@ const COMMIT_TIME: Duration = Duration::from_secs(300);
 pub(super) struct Snapshot {
     index: TempPath,
     pub(super) tree: String,
-    /// The changed repositories inside it, and the ignored copies that were edited.
+    /// The changes that the tree cannot hold: changed repositories inside the worktree, and ignored
+    /// files that we copied and the worker edited.
     pub(super) outside: Vec<String>,
 }
 
@@ -36,12 +37,14 @@ impl Worktree {
         let real = self.git_dir().join("index");
         let index = tempfile::NamedTempFile::new_in(self.git_dir())?;
         fs::copy(&real, &index)?;
-        // Git compares this time with a file's, to notice a write in the same instant.
+        // Keep the index's modification time. Git compares it with a file's to detect a write made
+        // in the same instant.
         index.as_file().set_modified(real.metadata()?.modified()?)?;
         let index = index.into_temp_path();
         let git = git.clone().with_variable("GIT_INDEX_FILE", &index);
 
-        // `git add` would run git in each inner repository, with the worker's settings.
+        // Exclude nested repositories, because `git add` would run git in each of them with the
+        // worker's settings.
         let mut outside = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
         outside.retain(|name| name.ends_with('/'));
         let submodules = Vec::from_iter(git.submodules()?.into_iter().map(|(name, _)| name));
@@ -212,7 +215,8 @@ impl Claimed {
             head => git.commit(&tree, head.as_deref().as_slice(), message)?,
         };
         let branch = format!("refs/heads/{}", self.branch_for(git, &tip));
-        // The worker's processes are gone, so a lock is left over from one that was killed.
+        // The worker's processes are gone, so any lock file was left by a git process that was
+        // killed.
         for locked in [
             worktree.git_dir().join("index"),
             worktree.git_dir().join("HEAD"),

@@ -51,7 +51,8 @@ impl Draft {
         let base = git.resolve("HEAD^{commit}").ok_or_else(|| invalid(&"it has no commit yet"))?;
         let outer = Worktree::containing(&source).filter(|outer| outer.common == common);
         let checkout = outer.map_or_else(|| source.clone(), |outer| outer.checkout);
-        // A name is used again after its worker has ended, and its dots may not suit a branch.
+        // Add a suffix, because a name can be reused after its worker has ended. Replace dots,
+        // which may be invalid in a branch name.
         let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::worker::suffix());
         let path = checkout.join(FOLDER).join(&id);
         let within = cwd.strip_prefix(&source).unwrap_or(Path::new("")).to_owned();
@@ -106,7 +107,7 @@ impl Draft {
         if !origin.copied.is_empty() {
             write_excludes(&git, &worktree.exclude_file())?;
         }
-        // The caller's folder may hold no tracked file.
+        // Create the caller's folder, which the checkout omits if it holds no tracked file.
         fs::create_dir_all(self.cwd())?;
         files::replace(&worktree.origin_file(), &serde_json::to_vec(&origin)?)?;
         let notes = left_behind(&source, &origin.copied, &empty)?;
@@ -191,7 +192,8 @@ impl Draft {
     }
 }
 
-/// Lists the untracked files of a new worktree as patterns, after the person's own global ones.
+/// Writes an exclude file with the person's global ignore patterns, followed by a pattern for each
+/// untracked file in the new worktree.
 fn write_excludes(git: &Git<'_>, file: &Path) -> io::Result<()> {
     let copies = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
     if copies.is_empty() {
@@ -214,8 +216,8 @@ fn write_excludes(git: &Git<'_>, file: &Path) -> io::Result<()> {
     fs::write(file, text + "\n")
 }
 
-/// Clones each submodule from the person's own copy, which needs no network and has unpushed
-/// commits. Returns the paths of those that stay empty.
+/// Clones each submodule from the person's own copy, which needs no network and includes their
+/// unpushed commits. Returns the paths of the submodules that stay empty.
 fn clone_submodules(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>> {
     let mut empty = Vec::new();
     for (name, commit) in git.submodules()? {

@@ -9,7 +9,8 @@ use serde::Serialize;
 use super::{BRANCH_PREFIX, Claimed, Worktree, some_of};
 use crate::git::Git;
 
-/// The message for files that no keeper committed: it was lost, or the person edited them.
+/// The commit message for files that the worker's keeper did not commit, because the keeper died or
+/// the person edited them afterwards.
 const LEFT_OVER: &str = "Commit the files left in a worker's worktree";
 
 /// The outcome of a merge.
@@ -47,7 +48,8 @@ impl Worktree {
         git.feed(patch.into_iter().chain([&start, &now, "--"]), &[])
     }
 
-    /// Whether its branch has commits that are neither in a branch of the person's nor checked out in `cwd`.
+    /// Whether the worktree's branch has commits that are neither in one of the person's branches
+    /// nor checked out in `cwd`.
     #[must_use]
     pub fn has_unmerged_commits(&self, cwd: &Path) -> bool {
         let git = Git::at(&self.checkout);

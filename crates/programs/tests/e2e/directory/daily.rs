@@ -1,4 +1,5 @@
-//! A key directory in daily use: pacing, a relay that is down, strangers, and a lost database.
+//! Tests a key directory in daily use: rate limits, a relay that is down, strangers, and a lost
+//! database.
 //! Spec: §6.9, §15.10, §11
 
 use std::fs;

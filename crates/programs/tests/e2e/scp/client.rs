@@ -68,7 +68,7 @@ impl Server {
         self.hello(json!({"claim": {"handle": handle, "harness": "codex", "session": handle}}))
     }
 
-    /// Connects as a hook of the endpoint that [`claim`](Self::claim) made.
+    /// Connects as a hook process of the endpoint that [`claim`](Self::claim) created.
     pub(super) fn hook(&self, handle: &str) -> Client {
         self.hello(json!({"transient": true, "claim": {"harness": "codex", "session": handle}}))
     }
@@ -163,7 +163,7 @@ impl Client {
     }
 }
 
-/// Returns what each item of a list has at a JSON pointer.
+/// Returns the string at a JSON pointer in each item of a list.
 #[track_caller]
 pub(super) fn column<'a>(list: &'a Value, pointer: &str) -> Vec<&'a str> {
     let items = list.as_array().unwrap().iter();

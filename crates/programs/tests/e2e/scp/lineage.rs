@@ -1,4 +1,5 @@
-//! Subagents, children by lineage, and the processes behind claims.
+//! Tests subagents, parent-child relations between agents, and which processes may claim an
+//! endpoint.
 
 use std::fs;
 use std::path::Path;

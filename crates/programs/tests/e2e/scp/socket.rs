@@ -30,7 +30,7 @@ fn the_socket_is_private_and_has_one_server() {
     }
     assert!(server.process.stop().unwrap().success() && !server.socket.exists());
 
-    // Another broker's lock is only a line with its process id.
+    // Another broker's lock file is just one line with its process ID and a timestamp.
     let now = messaging_runtime::clock::wall().seconds();
     fs::write(folder.join("broker.lock"), format!("{}:{now}", std::process::id())).unwrap();
     assert_eq!(alice.fails(&serve).1, "invalid_state");
@@ -44,8 +44,8 @@ fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
     let (_house, alice, mut server) = alone();
     let shared = server.socket.with_file_name("broker.lock");
     let own = alice.home().join("scp/kyora-relay.lock");
-    // Process 1 started before any lock's timestamp, and this process started after the first
-    // lock's.
+    // Process 1 started before any lock's timestamp, so it counts as a live owner. This process
+    // started after the first lock's timestamp, so that lock is stale.
     for (line, files) in [
         (format!("{}:1", std::process::id()), &[&shared][..]),
         ("1:9999999999".to_owned(), &[&shared, &own]),

@@ -1,4 +1,5 @@
-//! What an epoch commits of a person: the head of their log, and their current devices' statements.
+//! The state of a person that an epoch commits: the head of their log, and their current devices'
+//! keys statements.
 //! Spec: §15.5, §15.10 "Epochs"
 
 use messaging_core::directory::{KeysSeq, MapKey, MapValue, NodeHash, tombstone};
@@ -21,7 +22,7 @@ pub(crate) struct Gathered {
     pub(super) value_text: Option<String>,
     /// The entries that this epoch commits for the first time.
     pub(super) entries: Vec<Waiting>,
-    /// The statements that the value holds.
+    /// The keys statements that the map value covers.
     pub(super) statements: Vec<(MachineId, KeysSeq)>,
 }
 
@@ -30,14 +31,14 @@ pub(crate) struct Gathered {
 pub(super) enum Found {
     /// The state to commit.
     Person(Gathered),
-    /// The entries from this number on cannot be witnessed before their token expires. If they were
-    /// committed, clients would reject the person forever.
+    /// The entries from this sequence number on cannot be committed before their token expires. If
+    /// they were committed late, clients would reject the person forever.
     Stale(u64),
     /// The person no longer has a log.
     Nobody,
 }
 
-/// Reads a marked person for an epoch of `ts`.
+/// Reads a changed person's state for an epoch with timestamp `ts`.
 pub(super) fn gather(rows: &View<'_>, person: &HostedPerson, ts: Ms) -> Result<Found, StoreError> {
     let Some(head) = logs::head(rows, person, None)? else { return Ok(Found::Nobody) };
     let entries = logs::waiting(rows, person)?;

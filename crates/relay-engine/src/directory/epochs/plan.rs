@@ -22,7 +22,8 @@ pub struct EpochPlan {
 pub(crate) struct Change {
     pub(crate) key: MapKey,
     pub(crate) value: NodeHash,
-    /// Whether an entry with a token is committed for the first time, and needs a witness.
+    /// Whether an entry with a token is committed for the first time, and so needs a witness: proof
+    /// that it was committed before the token expired.
     pub(crate) witnessed: bool,
 }
 
@@ -31,7 +32,7 @@ pub(crate) struct Change {
 pub struct PlannedEpoch {
     pub(crate) leaf: EpochLeaf,
     pub(crate) map: PersonMap,
-    /// The leaves that a store keeps.
+    /// The map leaves to store.
     pub(crate) edges: Vec<LeafEdge>,
     /// The proofs of the persons who need a witness, in the order of the changes.
     pub(crate) proofs: Vec<Option<MapProof>>,
@@ -45,7 +46,7 @@ impl EpochPlan {
 
     /// Computes the epoch. `split` provides a second thread for large ones.
     ///
-    /// Cost: about 250 hashes a change.
+    /// Cost: about 250 hashes per change.
     #[must_use]
     pub fn make(&self, split: &impl Split) -> PlannedEpoch {
         let changes = self.changes.iter().map(|change| (change.key, change.value));

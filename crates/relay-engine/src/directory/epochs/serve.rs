@@ -138,7 +138,7 @@ impl RelayEngine {
         self.store_epoch(turn)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Some((person, from)) = directory.epochs.stale.take() else { return Ok(()) };
-        // If this fails, the person is found again after the delay.
+        // If dropping the entries fails, gathering finds them again after this delay.
         directory.epochs.earliest = turn.now.mono.plus(RETRY.first_ms());
         unasked(self.drop_tail(turn, person, from, out))
     }
@@ -246,7 +246,8 @@ impl RelayEngine {
         self.tell_unbound(gone, &sth, out);
     }
 
-    /// Sends each removed device its own removal and the head that commits it, and closes.
+    /// Sends each removed device its own removal entry and the tree head that commits it, then
+    /// closes its connection.
     fn tell_unbound(&mut self, gone: Vec<(MachineId, Leaving)>, sth: &str, out: &mut Effects<Out>) {
         let Some(realm) = self.realms.directory.as_deref().map(|own| own.realm.realm) else {
             return;
@@ -259,8 +260,9 @@ impl RelayEngine {
         }
     }
 
-    /// Disconnects the devices of dropped entries, which must submit them again. Devices that those
-    /// entries removed stay refused, and there is no entry left to notify them with.
+    /// Disconnects the devices whose log entries were dropped; they must submit the entries again.
+    /// Devices that those entries removed stay refused, and are disconnected without notice because
+    /// the removal entry is gone.
     pub(crate) fn tail_dropped(
         &mut self,
         person: HostedPerson,

@@ -1,4 +1,4 @@
-//! Tests of the pace of requests.
+//! Tests of the limits on message requests and unsolicited mail.
 
 use super::*;
 use crate::directory::testing::{device, person, store};

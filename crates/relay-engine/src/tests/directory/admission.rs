@@ -190,7 +190,8 @@ fn frames_behind_a_key_count_before_hello() {
     assert_eq!(rig.log_head("alice"), None);
 }
 
-/// A log may hold hundreds of entries, each with two signatures, and a device may ask six hundred times a minute.
+/// Verifying is expensive: a log may hold hundreds of entries, each with two signatures, and a
+/// device may send six hundred requests a minute.
 #[test]
 fn refused_changes_have_no_log_verified() {
     let mut rig = Rig::directory();
@@ -243,7 +244,8 @@ fn refused_changes_have_no_log_verified() {
     assert_eq!(rig.unbind(two, "alice", 1, 2)[0]["t"], "dir.ok");
 }
 
-/// Renews alice's first device with the largest tokens, until a view of her takes `bytes`.
+/// Appends renewals of alice's first device with maximum-size tokens, until her served view is
+/// `bytes` long.
 fn lengthen(rig: &Rig, bytes: usize) {
     let mut claims = host_claims("alice", &device(1), rig.now.wall);
     claims["more"] = json!("x".repeat(10_000));
@@ -317,8 +319,8 @@ fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
     rig.enter("alice", 1);
 }
 
-/// Otherwise the person would become unreadable: every reader knows of the revocation and would
-/// reject the whole log.
+/// Accepting such a token would make the person unreadable: every reader knows of the revocation
+/// and would reject the whole log.
 #[test]
 fn a_token_of_a_key_that_was_revoked_lately_enters_no_log() {
     let mut rig = Rig::directory();

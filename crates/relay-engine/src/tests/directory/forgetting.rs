@@ -150,7 +150,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
     let folder = tempfile::TempDir::new().unwrap();
     let found = |rig: &Rig, name: &str| {
         let path = folder.path().join(name);
-        // Of PostgreSQL only the rows can be checked: it does not overwrite what is deleted.
+        // With PostgreSQL only the rows can be checked, because it does not overwrite deleted data.
         let rows = rig.relay.view();
         let copy = rows.is_remote().then(|| Store::copy_of(&rows, &DIRECTORY_RELAY).unwrap());
         copy.as_ref().unwrap_or(rig.relay.store()).copy_to(&path).unwrap();
@@ -274,7 +274,8 @@ fn after_a_long_silence_those_are_erased_of_whom_nobody_heard() {
         rig.bind(account, u8::try_from(number).unwrap() + 1);
     }
     rig.epoch();
-    // The relay is away for half a year. Then alice comes back, and stays; bob was there a while ago.
+    // The relay is down for half a year. Then alice reconnects and stays online; bob was last
+    // active 100 days ago.
     rig.now = Now { wall: rig.now.wall.plus(182 * DAY_MS), mono: rig.now.mono.plus(182 * DAY_MS) };
     let recent = rig.now.wall.minus(100 * DAY_MS);
     let heard = "UPDATE dir_persons SET active_at = ?1 WHERE person = ?2";

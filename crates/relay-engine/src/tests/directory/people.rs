@@ -240,7 +240,8 @@ fn budgets_are_spent_by_what_they_are_for() {
     let frame = attest(&rig);
     limited(&rig.ask(alice, &frame), "a");
 
-    // Strangers read sixty times a minute from an address, over any number of connections.
+    // Unauthenticated clients may make sixty reads a minute per IP address, over any number of
+    // connections.
     let read = json!({"t": "dir.sth", "req": "h"});
     for at in 0..61 {
         let conn = rig.open_from("203.0.113.9");

@@ -100,8 +100,8 @@ fn a_store_behind_its_witness_does_not_start() {
     };
     assert_eq!(found, behind(false, 1));
 
-    // The witness is moved aside and the backup continues on its own. The two histories must be
-    // detected as different.
+    // The restored backup runs on without the witness file. Once the file is back, the two
+    // histories must be detected as different.
     let mut other = Rig::serve(copy, config(), outside(vec![]), rig.now)
         .map_err(|(refused, _)| refused)
         .unwrap();

@@ -117,7 +117,8 @@ pub(crate) fn unlock(file: &File) -> io::Result<()> {
     file.unlock()
 }
 
-/// Takes the kind of lock that keeps SQLite out of a file, until the file is closed. It never waits.
+/// Takes the kind of lock that stops SQLite from using a file, and holds it until the file is
+/// closed. Never waits.
 pub fn lock_against_sqlite(file: &File) -> io::Result<()> {
     Ok(rustix::fs::fcntl_lock(file, FlockOperation::NonBlockingLockExclusive)?)
 }

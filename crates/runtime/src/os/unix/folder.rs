@@ -57,12 +57,12 @@ impl Folder {
         }?)
     }
 
-    /// Makes its entries durable.
+    /// Makes the folder's entries durable.
     pub fn sync(&self) -> io::Result<()> {
         Ok(fs::fsync(&self.0)?)
     }
 
-    /// Returns the bytes that this user may still write to its disk.
+    /// Returns the bytes that this user may still write to the folder's disk.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
         fs::fstatvfs(&self.0).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))

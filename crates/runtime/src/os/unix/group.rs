@@ -13,7 +13,7 @@ use crate::family::Process;
 use crate::group::{VARIABLE, members};
 use crate::table::{Entry, System, Table as _};
 
-/// A command and its descendants, also those that have left its process group or session.
+/// A command and its descendants, including those that have left its process group or session.
 #[derive(Clone, Copy, Debug)]
 pub struct Group {
     /// The command's process group id, as long as it is known not to have been reused.
@@ -37,7 +37,8 @@ impl Group {
         Ok((Self { leader: Some(Pid::from_child(&child)), keeper, adopts }, child))
     }
 
-    /// Finds the processes that have outlived their keeper. `None` if there are none.
+    /// Finds the processes that have outlived their keeper, the process that started the command.
+    /// Returns `None` if there are none.
     #[must_use]
     pub fn left_by(keeper: Process, leader: Process) -> Option<Self> {
         let is_ours = |entry: Entry| entry.group == leader.pid && entry.session == keeper.pid;
@@ -70,8 +71,8 @@ impl Group {
         }
     }
 
-    /// Always false on Unix. On Windows, the keepers of other workers may be in this job, and would
-    /// be killed when this process exits.
+    /// Always false on Unix. On Windows, the keepers (supervising processes) of other workers may
+    /// be in this group's job object, and would be killed when this process exits.
     #[must_use]
     pub const fn has_dependents(self) -> bool {
         false
@@ -106,8 +107,8 @@ fn mark(keeper: Process) -> String {
 
 static ADOPTS: AtomicBool = AtomicBool::new(false);
 
-/// Makes every descendant of this process a member of its groups. On Linux that includes orphans
-/// that have cleared their environment.
+/// Makes every descendant of this process a member of the groups that this process starts. On Linux
+/// that includes orphans that have cleared their environment.
 pub fn adopt_orphans() {
     ADOPTS.store(true, Ordering::Relaxed);
     // If this fails, orphans are still found by the environment variable `VARIABLE`, which they
@@ -130,8 +131,8 @@ pub fn wait(child: Child) -> Option<ExitStatus> {
     }
 }
 
-/// Converts an id. Ids 0 and 1 are refused, because as group ids they would signal this group or
-/// every process.
+/// Converts a process id. Ids 0 and 1 are refused, because as group ids they would signal the
+/// caller's own group or every process.
 fn pid(id: u32) -> Option<Pid> {
     Pid::from_raw(i32::try_from(id).ok().filter(|id| *id > 1)?)
 }

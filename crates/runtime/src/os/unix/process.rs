@@ -6,7 +6,8 @@ use std::io;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, getppid, kill_process, test_kill_process};
 
-/// Converts an id. It is never 0 or negative, which would mean whole groups.
+/// Converts a process id. The result is never 0 or negative, because such ids address whole process
+/// groups.
 fn id(pid: u32) -> Option<Pid> {
     Pid::from_raw(i32::try_from(pid).ok()?)
 }

@@ -17,7 +17,7 @@ pub const HAS_MODES: bool = false;
 /// `READ_CONTROL` and `FILE_READ_ATTRIBUTES`. A handle with only these rights causes no sharing
 /// violations.
 const INSPECT_RIGHTS: u32 = 0x2_0080;
-/// The service that owns the programs of Windows.
+/// The SID of the service that owns Windows' own programs.
 const TRUSTED_INSTALLER: &str = "S-1-5-80-956008885-3418522649-1831038044-1853292631-2271478464";
 
 /// Classifies the access list of an open file. This user, SYSTEM, Administrators and `more` are
@@ -81,7 +81,7 @@ pub const fn is_in_group(_: u32) -> bool {
     false
 }
 
-/// Does nothing: files inherit the list of their folder.
+/// Does nothing: files inherit the access list of their folder.
 pub const fn hold_umask() {}
 
 /// Makes a file or folder private to this user.
@@ -91,7 +91,8 @@ pub fn set_mode_and_group(path: &Path, mode: u32, group: Option<u32>) -> io::Res
     if group.is_some() || mode & 0o077 != 0 {
         return Err(io::ErrorKind::Unsupported.into());
     }
-    // Skip this if possible, because a new list is propagated to everything below, which is slow.
+    // Skip this if the path is already private, because setting an access list propagates it to
+    // everything below, which is slow.
     if is_protected(path) { Ok(()) } else { security::protect(&verbatim(path)?, &private_list()?) }
 }
 

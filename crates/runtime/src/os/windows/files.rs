@@ -138,7 +138,8 @@ pub(crate) fn lock(file: &File) -> Result<(), TryLockError> {
 
 pub(crate) use file::unlock;
 
-/// Takes the kind of lock that keeps SQLite out of a file, until the file is closed. It never waits.
+/// Takes the kind of lock that stops SQLite from using a file, and holds it until the file is
+/// closed. Never waits.
 pub fn lock_against_sqlite(file: &File) -> io::Result<()> {
     Ok(file.try_lock()?)
 }

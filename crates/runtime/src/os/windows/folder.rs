@@ -64,12 +64,12 @@ impl Folder {
         messaging_win32::file::rename_new(&self.path.join(from), &self.path.join(to))
     }
 
-    /// Makes its entries durable.
+    /// Makes the folder's entries durable.
     pub fn sync(&self) -> io::Result<()> {
         files::sync(&self.path)
     }
 
-    /// Returns the bytes that this user may still write to its disk.
+    /// Returns the bytes that this user may still write to the folder's disk.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
         files::free_bytes(&self.path)

@@ -27,7 +27,7 @@ impl Group {
         Ok((Self(Box::leak(Box::new(job))), child))
     }
 
-    /// Returns `None`: no group outlives its keeper.
+    /// Returns `None`: no group outlives its keeper, the process that started it.
     #[must_use]
     pub const fn left_by(_keeper: Process, _leader: Process) -> Option<Self> {
         None
@@ -52,7 +52,8 @@ impl Group {
         !self.members().is_empty()
     }
 
-    /// Whether the keeper of another worker runs in the job, and would end with this process.
+    /// Whether another worker's keeper (its supervising process) runs in this job object, and so
+    /// would end with this process.
     #[must_use]
     pub fn has_dependents(self) -> bool {
         self.0.members().is_ok_and(|members| members > 0)
@@ -116,7 +117,7 @@ mod tests {
         assert!(group.has_members());
         group.kill();
         assert_eq!(child.wait().unwrap().code(), Some(1));
-        // The pipe ends only when the inner shell has ended too.
+        // The pipe reaches end of file only when the inner shell has exited too.
         output.read_to_end(&mut Vec::new()).unwrap();
     }
 }

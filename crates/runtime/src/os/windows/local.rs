@@ -40,7 +40,7 @@ pub(crate) const EXTENSION: &str = "pipe";
 pub(super) const PAUSE: Duration = Duration::from_millis(1);
 const ERROR_PIPE_BUSY: i32 = 231;
 
-/// A pipe and its pointer, which is removed when this is dropped.
+/// A pipe and its pointer file. The file is removed when this is dropped.
 #[derive(Debug)]
 pub struct Listener {
     /// The pipe instance for the next client. One always exists, so that no other process can take
@@ -51,7 +51,8 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Creates a pipe with a fresh name, and writes its pointer. Call it inside a tokio runtime. Only this user can open it.
+    /// Creates a pipe with a fresh name that only this user can open, and writes its pointer file.
+    /// Must be called inside a tokio runtime.
     ///
     /// Errors: `AddrInUse` if an existing pointer's pipe still answers; `Unsupported` if a group is
     /// given.
@@ -84,8 +85,8 @@ impl Drop for Listener {
     }
 }
 
-/// Creates a pipe instance that this user can open. An elevated process's default list names the
-/// administrators instead, and would refuse the user's ordinary programs.
+/// Creates a pipe instance that this user can open. The default access list of an elevated process
+/// names the administrators instead of the user, and would refuse the user's non-elevated programs.
 fn create(options: &ServerOptions, name: &str) -> io::Result<NamedPipeServer> {
     create_pipe(options, name, &format!("D:P(A;;GA;;;{})", user()?))
 }
@@ -107,7 +108,7 @@ fn read_pointer(path: &Path) -> io::Result<Pointer> {
     pointer.ok_or(ErrorKind::PermissionDenied.into())
 }
 
-/// Connects to the pipe of a pointer; `None` while it is busy.
+/// Connects to the pipe that a pointer file names. Returns `None` while the pipe is busy.
 pub(super) fn open(path: &Path) -> io::Result<Option<Stream>> {
     let pointer = read_pointer(path)?;
     let pipe = match ClientOptions::new().open(&pointer.pipe) {
@@ -171,7 +172,8 @@ impl Stream {
         (self.clone(), self)
     }
 
-    /// Writes without waiting. The pipe accepts a buffer whole, so a long one is written in pieces.
+    /// Writes without waiting. The pipe accepts a whole buffer at once, so each write is capped and
+    /// a long buffer is written in pieces.
     pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         pipe!(self.try_write(&bytes[..bytes.len().min(1 << 16)]))
     }

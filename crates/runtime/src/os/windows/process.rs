@@ -30,7 +30,7 @@ pub fn kill(pid: u32) -> io::Result<()> {
     end(pid, 1)
 }
 
-/// Returns the id of this process's parent, until the parent ends.
+/// Returns the id of this process's parent, or `None` once the parent has ended.
 #[must_use]
 pub fn parent_id() -> Option<i32> {
     Some(System.own_entry()?.parent).filter(|pid| exists(*pid))?.try_into().ok()

@@ -37,7 +37,8 @@ const NAMED: &str = "--program-name";
 const EXTENSIONS: [&str; 4] = ["exe", "com", "cmd", "bat"];
 const CREATE_NEW_PROCESS_GROUP: u32 = 0x200;
 const CREATE_BREAKAWAY_FROM_JOB: u32 = 0x0100_0000;
-/// A hidden console, which its children share. With none, each child would open a window.
+/// Gives the process a hidden console, which its children share. Without a console, each child
+/// would open a window.
 const CREATE_NO_WINDOW: u32 = 0x0800_0000;
 
 /// Runs a program's `main` with the name that [`named`] gave it, and with the 8 MiB of stack that it has on Unix.
@@ -120,8 +121,8 @@ pub fn is_executable(path: &Path) -> bool {
     has_extension(path) && path.is_file()
 }
 
-/// Detaches a command that should outlive this process from this console, and from this job if that
-/// is allowed.
+/// Detaches a command from this console, and from this job object if that is allowed, so that it
+/// can outlive this process.
 pub fn in_background(command: &mut Command) -> &mut Command {
     withhold_open_files();
     let breakaway = if Job::allows_breakaway() { CREATE_BREAKAWAY_FROM_JOB } else { 0 };

@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use messaging_loadgen::steal::Ticks;
 use messaging_testkit::programs::{Daemon, Problem, Process};
 
-/// Consecutive calls of one kind. If kinds alternated on every call, each would pay for the work
-/// that the previous one does after responding.
+/// The number of consecutive calls of one kind. If kinds alternated on every call, each would pay
+/// for the work that the previous one does after responding.
 const IN_A_ROW: usize = 20;
 
 #[derive(clap::Args)]

@@ -51,8 +51,8 @@ fn wall() -> Result<Ms, Problem> {
     Ok(Ms(u64::try_from(since.as_millis())?))
 }
 
-/// Fills a store. Uses a simulated clock that is a day behind and advances 2 ms per `Line`. Epochs
-/// are built when due on that clock.
+/// Fills a store. Uses a simulated clock that is a day behind and advances 2 ms per `Line` (one
+/// connection's batch of bindings). Epochs are built when due on that clock.
 fn make(db: &Path, persons: u32) -> Result<(), Problem> {
     let start = Now { wall: wall()?.minus(86_400_000), mono: Mono(0) };
     let at = move |line: u32| {
@@ -90,7 +90,7 @@ fn make(db: &Path, persons: u32) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The answer to an errand, and how long it took.
+/// The result of a job that ran outside the engine, and how long the job took.
 type Done = (Answer, Duration);
 
 /// The directory, running in real time except while its clock is paused.
@@ -109,7 +109,7 @@ struct Live {
     stored: Duration,
 }
 
-/// How long lookups took, and the longest turn.
+/// How long the lookups took, and how long the engine's slowest turn took.
 #[derive(Default)]
 struct Watched {
     lookups: Vec<Duration>,

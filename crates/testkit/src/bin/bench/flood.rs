@@ -1,8 +1,10 @@
-//! Floods one member from another, and measures how fast the recipient's daemon still answers.
+//! Has one team member flood another with messages, and measures how fast the recipient's daemon
+//! still answers.
 //!
-//! Both daemons are real processes. The flood bypasses the sender's daemon, and goes to the relay as fast as it accepts it. The relay
-//! runs in this process, without the protocol's limit of frames a minute. At the end, the accepted, waiting and refused messages
-//! must add up to those sent.
+//! Both daemons are real processes. The flood bypasses the sender's daemon, and goes to the relay
+//! as fast as the relay accepts it. The relay runs in this process, without the protocol's
+//! per-minute frame limit. At the end, the accepted, waiting and refused messages must add up to
+//! those sent.
 
 use std::fmt;
 use std::path::Path;

@@ -73,7 +73,8 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Measures the hook before an edit in a new repository: alone, and where it must ask git about another agent's edit.
+/// Measures the hook that runs before an edit, in a new repository: first with no other agent, then
+/// when the hook must ask git about another agent's edit.
 fn before_a_tool(bench: &Bench<'_>, ipc: &mut Ipc, root: &Path, files: u32) -> Result<(), Problem> {
     for file in 0..files {
         let folder = root.join((file / 100).to_string());
@@ -106,7 +107,7 @@ fn before_a_tool(bench: &Bench<'_>, ipc: &mut Ipc, root: &Path, files: u32) -> R
         let [nothing, alone, status, asking] = &mut times;
         nothing.push(bench.nothing()?);
         alone.push(hook(file)?.0);
-        // The same size is the slower case, because the file must be hashed.
+        // An edit that keeps the file's size is the slower case, because the file must be hashed.
         std::fs::write(root.join(format!("0/{file}")), "edit")?;
         let edited = json!({"repository": root.join(".git"), "worktree": root, "path": format!("0/{file}"), "head": head.trim()});
         ipc.call(

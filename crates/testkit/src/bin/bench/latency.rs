@@ -2,11 +2,11 @@
 //! raw latency.
 //!
 //! Messages are sent one at a time, and the recipient's agent reads each immediately. The report
-//! gives the time from the call to the sender's relayed, delivered and read events, and to the
-//! recipient's event, as seen by their clients. A delivery waits for five sequential commits (the
-//! sender's outbox, the relay's queue, the recipient's inbox with its receipt, the relay's queue,
-//! the sender's record). A read waits for the same five plus three for its receipt. One commit and
-//! one raw synced write are timed before and after the run, on the same disk.
+//! gives the time from the send call until the sender's client sees the relayed, delivered and read
+//! events, and until the recipient's client sees the message. A delivery waits for five sequential
+//! commits (the sender's outbox, the relay's queue, the recipient's inbox with its receipt, the
+//! relay's queue, the sender's record). A read waits for the same five plus three for its receipt.
+//! One commit and one raw synced write are timed before and after the run, on the same disk.
 //!
 //! Members are rate limited per minute, so messages are sent back to back in rounds, each with
 //! fresh processes. With `--rested`, each message follows one idle second, as is typical for an
@@ -242,7 +242,7 @@ struct Report {
 }
 
 impl Report {
-    /// Returns the floor and the skeleton timing of `relayed`, then of `shown`.
+    /// Returns the lower bound and the skeleton timing of `relayed`, then of `shown`.
     fn least(&self) -> impl Iterator<Item = (Duration, Bounds)> {
         self.floors.into_iter().zip(self.times.bounds())
     }

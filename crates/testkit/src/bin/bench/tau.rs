@@ -1,4 +1,5 @@
-//! Measures a tau spine: durable envelopes a second beside V and the disk's commits, and its memory.
+//! Measures a tau spine's memory and how many envelopes it stores durably per second, compared with
+//! signature verifications (V) and disk commits.
 //!
 //! Each round posts 960 envelopes with 1 kB of text, signed beforehand, and then empties the mailbox. A sender may post 60 an
 //! hour, so each round has 32 new senders, whose cards the spine fetches within the measured time.
@@ -50,7 +51,7 @@ fn memory(when: &str, spine: &mut Spine) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Returns the envelopes a second that were answered with 202.
+/// Returns how many envelopes per second were answered with HTTP 202.
 fn round(spine: &Spine, connections: usize) -> Result<f64, Problem> {
     let peer = TauPeer::start()?;
     let content = Content::Message { text: "x".repeat(1_000), sub: None };

@@ -1,6 +1,8 @@
-//! Measures `messaging ui` on a home with 200,000 messages: the first full frame, a key, and CPU time while idle.
+//! Measures `messaging ui` on a home with 200,000 messages: the time to the first full frame, the
+//! response to a key press, and CPU time while idle.
 //!
-//! Times run from the start or the key to the text on an emulated screen. The same run measures a home with three messages.
+//! Each time is measured from the program's start or the key press until the text appears on an
+//! emulated screen. The same run measures a home with three messages.
 
 use std::time::{Duration, Instant};
 
@@ -54,7 +56,8 @@ pub(crate) fn run() -> Result<(), Problem> {
     search(&daemon)
 }
 
-/// Measures `mail search` without a hit: at once, and after the daemon has indexed the mail.
+/// Measures a `mail search` that finds nothing: immediately, and again after the daemon has indexed
+/// the mail.
 fn search(daemon: &Daemon) -> Result<(), Problem> {
     let time = |words: &[&str]| {
         let start = Instant::now();
@@ -110,7 +113,7 @@ fn measure(what: &str, daemon: &mut Daemon) -> Result<(), Problem> {
         let terminal = last.insert(Terminal::start(command, 120, 40)?);
         terminal.shows("api ↔ web")?;
         times[0].push(start.elapsed().as_secs_f64() * 1e3);
-        // Each key with a text that only its result shows.
+        // Each key is paired with a text that appears only after that key is pressed.
         for (at, key, text) in
             [(1, "2", "SEES MAIL"), (2, "3", "ordinary length"), (3, "i", "To api")]
         {

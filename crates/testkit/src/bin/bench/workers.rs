@@ -1,4 +1,4 @@
-//! Measures how fast a worker starts and hands back, and the memory of 16 running workers.
+//! Measures how fast a worker starts and returns its result, and the memory of 16 running workers.
 //!
 //! Each round also runs `sh -c true` and a synced write of 4 KiB, so the figures can be compared within one run.
 
@@ -56,7 +56,7 @@ pub(crate) fn run() -> Result<(), Problem> {
     let workers =
         (0..16).map(|_| spawn(&home, "seq 100000; exec sleep 600")).collect::<Result<Vec<_>, _>>();
     let names: Vec<&Value> = workers.iter().flatten().map(|worker| &worker["name"]).collect();
-    // Long enough for each keeper to report its output.
+    // Wait long enough for each worker's keeper process to report its output.
     ipc.call("worker.wait", &json!({"key": KEY, "names": names, "waitMs": 2_000}))??;
     let keeper =
         workers.iter().flatten().filter_map(|worker| worker["keeperPid"].as_u64()).map(kib).max();

@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The channel that is only changed sequentially.
 const CALM: &str = "calm";
 
-/// Each person's view of the calm channel's members. Empty for a person who is not in the channel.
+/// Each person's view of the members of the `CALM` channel. Empty for a person who is not in the
+/// channel.
 type Views = BTreeMap<String, BTreeSet<String>>;
 
 impl Scenario {
@@ -41,8 +42,8 @@ impl Scenario {
         self.rows(seat).map(|rows| Grant::all(&rows)).unwrap_or_default()
     }
 
-    /// Checks that a person's devices have the same grants: the latest one, reduced to its
-    /// restrictions if a removed device set it.
+    /// Checks that all of a person's devices have the same grants. The latest grant must win, but
+    /// if a removed device set it, only its restrictions remain.
     fn verify_grants(&self, chain: &Chain, found: &mut Vec<String>) {
         let machines = self.machines(chain);
         for (person, seats) in &machines {
@@ -85,8 +86,8 @@ impl Scenario {
             let holds = held.as_ref().filter(|held| held.place == *place);
             let is_fair = match holds {
                 Some(held) => held.levels == stays,
-                // The grant lapsed entirely. The one it replaced may restrict again, but must allow
-                // nothing.
+                // Nothing remains of the latest grant. The grant that it replaced may apply again,
+                // but only to restrict, never to allow.
                 None => {
                     let older = held.as_ref();
                     is_lost
@@ -186,8 +187,9 @@ impl Scenario {
         }
     }
 
-    /// Changes one channel step by step after the system has settled. Everyone who does not block
-    /// the author of a change must converge, and every message must reach the right readers.
+    /// Changes one channel step by step after the system has settled. Everyone who has not blocked
+    /// a change's author must end up with the same view, and every message must reach the right
+    /// readers.
     pub(in crate::scenario) fn sit_together(&mut self) {
         if !self.profile.circle {
             return;
@@ -270,7 +272,7 @@ impl Scenario {
         None
     }
 
-    /// Checks that every device's copy of the calm channel matches its person's expected view.
+    /// Checks that every device's copy of the `CALM` channel matches its person's expected view.
     fn compare(&mut self, machines: &BTreeMap<String, Vec<usize>>, views: &Views, step: &str) {
         let mut found = Vec::new();
         for (person, seats) in machines {
@@ -340,7 +342,7 @@ impl Scenario {
     }
 }
 
-/// One operation on the calm channel.
+/// One operation on the `CALM` channel.
 #[derive(Clone, Copy, Debug)]
 enum Step<'a> {
     Create(&'a String),

@@ -1,5 +1,5 @@
-//! Final checks for a key directory: every device has an accurate view of its persons and raises no
-//! alarm.
+//! Final checks for a key directory: every device has accurate records of the persons it knows, and
+//! raises no alarm.
 //! Spec: §15.9
 
 use super::{Chain, has, texts};
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 pub(super) struct Log {
     /// The entries, in order.
     entries: Vec<Value>,
-    /// The number of the last keys statement of each current device.
+    /// The sequence number of each current device's latest keys statement.
     keys: BTreeMap<String, u64>,
 }
 
@@ -47,8 +47,9 @@ impl Chain {
         chain
     }
 
-    /// Returns the persons whose record on a device differs from the directory's. A device stores
-    /// nothing and gets no updates for a person it looked up before the directory knew them.
+    /// Returns the persons whose record on a device differs from the directory's. If a device
+    /// looked a person up before the directory knew them, it stores nothing and gets no updates for
+    /// that person.
     pub(super) fn behind(&self, rows: &View<'_>) -> impl Iterator<Item = &str> {
         let held = rows.rows("SELECT person, log, keys FROM dir_persons", (), |row| {
             let json = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();
@@ -90,7 +91,7 @@ pub(super) fn alarms(rows: &View<'_>) -> impl Iterator<Item = &'static str> {
     .filter_map(|(is_so, what)| is_so.then_some(what))
 }
 
-/// Whether a device's own view of the directory has its removal.
+/// Whether a device's own view of the directory shows that the device was removed.
 pub(in crate::scenario) fn knows_its_removal(rows: &View<'_>) -> bool {
     let parse = |text: &String| serde_json::from_str::<Value>(text).unwrap_or_default();
     let own = texts(rows, "SELECT value FROM kv WHERE key = 'dir.own'").first().map(parse);

@@ -7,7 +7,8 @@ use super::{sent_row, texts};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The indices of the messages sent while a call was pending, starting with its own.
+/// The indices of the messages sent while a send call was pending, starting with that call's own
+/// message.
 type Call = Range<usize>;
 
 impl Scenario {
@@ -51,7 +52,8 @@ impl Scenario {
     }
 }
 
-/// Whether no message was overtaken by one that was sent after its call had been answered.
+/// Whether the order was kept: no message was overtaken by another that was sent after the first
+/// one's send call had returned.
 fn keeps_order(came: &[Call]) -> bool {
     let mut newest = 0;
     came.iter().all(|call| {

@@ -11,14 +11,14 @@ use messaging_store::{View, params};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// One side's record, as its daemon keeps it.
+/// The requester's or the executor's record of a task, as its daemon stores it.
 struct Record {
     state: String,
     status: Value,
     /// Whether the requester ended the task without confirmation from the executor.
     ended_here: bool,
     follow_ups: Vec<String>,
-    /// Each artifact's texts, the artifacts in the order in which they began.
+    /// The texts of each artifact. Artifacts are ordered by when they were started.
     results: Vec<(String, Vec<String>)>,
     pieces: Vec<(String, String)>,
     chain: Value,
@@ -99,8 +99,8 @@ impl Scenario {
             if self.parted(chain, from) || self.parted(chain, to) {
                 continue;
             }
-            // A block withdraws unsent results, so only the state is reported. Blocks occur only in
-            // circles.
+            // Blocking a person withdraws the results not yet sent to them, so only the task's
+            // state is reported. Blocks occur only in the circle scenario.
             let is_withheld = self.profile.circle && asked.state == done.state;
             for fault in asked.differs(&done).into_iter().filter(|_| !is_withheld) {
                 found.push(format!("task {number} ({task}) from machine {from} to {to}: {fault}"));

@@ -42,7 +42,7 @@ struct Device {
     bound: LogHead,
 }
 
-/// Signs tokens, and publishes its key.
+/// A mock account service that signs tokens and publishes its key.
 struct AccountService {
     url: String,
     issuer: Issuer,
@@ -52,7 +52,8 @@ struct AccountService {
 /// The frames that have a directory-specific form.
 const HOSTED: [&str; 3] = ["hosted hello", "hosted send", "hosted presence"];
 
-/// Starts a directory, and binds a device for each member: the first two are one person's.
+/// Starts a directory, and binds a device for each member. The first two devices belong to the same
+/// person.
 pub(super) async fn found(
     folder: &Path,
     rng: &mut SeededRandom,
@@ -271,7 +272,7 @@ impl AccountService {
         Ok(Authority::Jelly { token: self.issuer.sign(&claims) })
     }
 
-    /// The entry that binds a device to its account's person, after `head`.
+    /// Builds the log entry that follows `head` and binds a device to the account's person.
     fn bind(
         &self,
         realm: &Hash,

@@ -15,8 +15,8 @@ fn unbind(reason: UnbindReason) -> LogOp {
     LogOp::Unbind { reason }
 }
 
-/// Ada binds a laptop, approves a phone and renames it, binds a server and replaces the laptop by it; the phone
-/// removes itself, and the account is deleted.
+/// Builds the example log. Ada binds a laptop, approves a phone and renames it, then binds a server
+/// and makes it the laptop's replacement. The phone removes itself, and the account is deleted.
 fn story() -> Realm {
     let mut realm = Realm::new();
     realm.bind("ada", 1);
@@ -50,7 +50,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
     forbidden(book, &context_of)
 }
 
-/// Adds cases that change one member of an entry. Every member is signed.
+/// Adds cases that change one field of an entry. The signature covers every field.
 fn changed(book: &mut Book, context_of: &Value, all: &[Value]) -> Writing {
     let none = Hash::from_bytes(&[0; 32]);
     for (number, entry) in all.iter().enumerate().skip(1) {

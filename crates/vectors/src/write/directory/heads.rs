@@ -1,4 +1,4 @@
-//! Tree heads, and the keys that sign them: three rotations in a chain.
+//! Tree heads, and the keys that sign them, with a chain of three key rotations.
 
 use messaging_core::code::Code::{self, DirectoryInconsistent, InvalidRequest};
 use messaging_core::directory::testing::Realm;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::super::book::{Book, WriteError, Writing, made, text};
 
-/// Twelve epochs of a directory whose key changed at 4, 5 and 9.
+/// Twelve epochs of a directory whose key changed at epochs 4, 5 and 9.
 struct Story {
     realm: Realm,
     keys: [Identity; 4],
@@ -52,8 +52,8 @@ impl Story {
         self.head(size, &key.signing)
     }
 
-    /// Returns the arguments for adopting a head of `size`, for a client that trusts the key of
-    /// `held` or else the first key.
+    /// Returns the arguments for adopting the tree head of `size`. The client trusts the key that
+    /// signed the head of size `held`, or the first key if `held` is `None`.
     fn ask(&self, held: Option<u64>, size: u64) -> Result<Value, WriteError> {
         let applied = FROM.iter().filter(|from| held.is_some_and(|held| **from <= held)).count();
         let known = FROM.iter().filter(|from| **from <= size).count();

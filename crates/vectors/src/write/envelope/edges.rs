@@ -1,5 +1,5 @@
-//! Edge cases that are accepted: times, views, keys and members from a later version. Also signed
-//! heads.
+//! Edge cases that are accepted: timestamps, views, keys, and fields added by a later version. Also
+//! covers signed heads.
 
 use messaging_core::ids::Hash;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};

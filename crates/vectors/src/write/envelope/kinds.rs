@@ -1,5 +1,5 @@
-//! One example of each envelope type and meaning, from the sender's payload to what the receiver
-//! reads.
+//! One example of each envelope type and each kind of payload, from the sender's payload to what
+//! the receiver reads.
 
 use messaging_core::consent::{AskLevel, ConsentGrant};
 use messaging_core::domain::Domain;
@@ -23,7 +23,7 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
     presence(book, cast)
 }
 
-/// Seals from Ben to Ada and receives at Ada.
+/// Adds two cases: Ben seals an envelope to Ada, and Ada receives it.
 fn both(book: &mut Book, cast: &mut Cast, name: &str, fields: Value, payload: Value) -> Writing {
     let ada = cast.ada.clone();
     both_to(book, cast, name, fields, payload, &ada)

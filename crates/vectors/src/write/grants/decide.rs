@@ -12,7 +12,7 @@ pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
     trust(book, story)
 }
 
-/// The arguments that both kinds share.
+/// Builds the arguments that both policy operations share.
 fn input(relation: &str, grant: Option<&Value>, channels: &[Value]) -> Value {
     let mut input = json!({"relation": relation, "now": NOW});
     if let Some(grant) = grant {

@@ -1,4 +1,5 @@
-//! Payloads that do not match their envelope: bad shapes, and violations of each meaning's rules.
+//! Payloads that do not match their envelope: malformed ones, and ones that break the rules for
+//! their kind of payload.
 
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! What a sender's own core refuses to seal.
+//! Inputs that the core crate refuses to seal on the sender's side.
 
 use messaging_core::code::Code::InvalidRequest;
 use messaging_core::ids::EncKey;

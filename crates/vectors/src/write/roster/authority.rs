@@ -84,7 +84,8 @@ fn may_not(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-/// On the first five entries of the story Ada is the only admin.
+/// Adds cases about the last admin. In the first five entries of the example roster, Ada is the
+/// only admin.
 fn last_admin(book: &mut Book, story: &Story) -> Writing {
     let early = |op: &Op| {
         let (Some(team), Some(last)) = (story.roster.team_id(), story.roster.entries().get(4))

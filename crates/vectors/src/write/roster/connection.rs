@@ -159,14 +159,14 @@ fn hellos(book: &mut Book, story: &Story) -> Writing {
     Ok(())
 }
 
-/// The arguments of verifying a hello against the challenge.
+/// Returns the arguments for verifying a hello against the challenge.
 fn answered(hello: &Value, now: Ms) -> Value {
     let Challenge { relay, nonce } = challenge();
     json!({"hello": hello, "relay": relay, "nonce": nonce, "now": now})
 }
 
-/// Adds the cases common to both forms of hello. Each of `changes` must invalidate this one's
-/// signature.
+/// Adds the cases common to the team and directory forms of hello. Each of `changes` must
+/// invalidate the signature of `frame`.
 fn hello(
     book: &mut Book,
     title: &str,

@@ -1,4 +1,5 @@
-//! Place in the chain, time, signature, replay, forks and heads.
+//! Cases for a roster entry's position in the chain, its time and signature, and for replay, forks
+//! and heads.
 
 use messaging_core::code::Code::Forbidden;
 use messaging_core::code::Code::{BadSignature, Expired, InvalidRequest, RosterConflict};
@@ -164,7 +165,7 @@ fn replay(book: &mut Book, story: &Story) -> Writing {
     book.refuses("replay: another genesis", "roster_replay", other, RosterConflict)
 }
 
-/// The exact value of an entry of the story.
+/// Returns the exact JSON value of an entry of the example roster.
 fn raw(story: &Story, seq: usize) -> Result<Value, WriteError> {
     let text = story.roster.entries().get(seq).map_or("", |entry| entry.canonical().as_str());
     made("entry", serde_json::from_str(text))
@@ -180,7 +181,7 @@ fn forks(book: &mut Book, story: &Story, next: &Value) -> Writing {
         book.pins(format!("check: {name}"), KIND, check(&entry))?;
     }
     book.pins("check: the next entry", KIND, check(next))?;
-    // Another entry 3, signed when Ben was a member and Cyn was not.
+    // A competing entry with sequence number 3, signed when Ben was a member and Cyn was not.
     let (Some(team), Some(two)) = (story.roster.team_id(), story.roster.entries().get(2)) else {
         return Ok(());
     };

@@ -151,7 +151,7 @@ fn genesis(book: &mut Book, story: &Story) -> Writing {
     book.pins("genesis: a name of 64 units", "roster_apply", input)
 }
 
-/// A founder, an added or joining machine and an invite need a usable key.
+/// Adds cases showing that founders, added or joining devices, and invites all need a usable key.
 fn keys(book: &mut Book, story: &Story) -> Writing {
     let mut not_canonical = [0xff; 32];
     not_canonical[0] = 0xf1;

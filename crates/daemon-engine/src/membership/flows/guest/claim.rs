@@ -1,9 +1,10 @@
 //! Completes a join for a device whose keys an admin admits.
 //! Spec: §8.2 "Admitting a machine without a ticket", §3
 //!
-//! The device sends a hello as a member. Once the verified roster lists exactly its keys and names,
-//! it writes, in order: the intent, `identity.json`, the database and the settings. Then it erases
-//! `pairing.json`. After a crash, the stored intent or the next claim resumes the join.
+//! The device sends a hello as a member. Once the verified roster lists exactly the device's keys
+//! and names, the device writes, in order: the intent, `identity.json`, the database and the
+//! settings. Then it erases `pairing.json`. After a crash, the stored intent or the next claim
+//! resumes the join.
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;

@@ -125,7 +125,8 @@ fn ask_page(
     talk: Talk,
 ) -> Result<(), StoreError> {
     let Goal::Join { ticket } = &guest.goal else { return Ok(()) };
-    // One frame must be left for the redeem, and time for its answer.
+    // Reconnect unless this connection still allows one frame for the redeem entry, and enough time
+    // for its answer.
     if talk.frames >= MAX_PAGES_A_TALK || cx.mono().since(talk.since) >= TALK_MS {
         dial(engine, cx, guest);
         return Ok(());
@@ -170,7 +171,8 @@ fn paged(
         return adopt(engine, cx, guest);
     }
     if guest.chain.was_removed(&guest.intent.machine) {
-        // A removed key can never be used again, so nothing is lost with it.
+        // These keys were removed from the team and can never be used again, so replacing them
+        // loses nothing.
         guest.keys = IdentityFile::generate(cx.rng);
         guest.intent.machine = *guest.keys.machine();
         link::hang_up(engine, cx);
@@ -198,7 +200,7 @@ fn take_page(guest: &mut Guest, page: &RosterPage) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Signs the entry that redeems the ticket, on the known head.
+/// Signs the entry that redeems the ticket, on top of the latest known roster head.
 fn redeem(guest: &Guest, cx: &Ctx<'_, '_>) -> Result<Value, Failure> {
     let Goal::Join { ticket } = &guest.goal else {
         return Err(Failure::new(Code::Internal, "goal"));
@@ -347,8 +349,8 @@ fn say(link: &mut Link, cx: &mut Ctx<'_, '_>, talk: Talk, frame: &ClientFrame) -
     Talk { frames: talk.frames + 1, by: cx.mono().plus(REPLY_MS), ..talk }
 }
 
-/// Converts a relay's nack to an error with a local message. The relay's internal errors are not
-/// blamed on the caller.
+/// Converts a relay's nack to an error whose text comes from this program. The relay's internal
+/// errors are not blamed on the caller.
 pub(in crate::membership::flows) fn refusal(nack: &Nack) -> Refusal {
     match nack.code {
         Code::InviteInvalid => {

@@ -9,7 +9,7 @@ use messaging_loadgen::yardsticks;
 use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay};
 use serde_json::json;
 
-/// Has each of `agents` send `messages`, and returns the report.
+/// Starts `agents` agents that each send `messages` messages, and returns the report.
 pub(crate) fn measure(
     agents: usize,
     messages: usize,

@@ -32,6 +32,7 @@ use crate::membership::appends::Appends;
 use crate::membership::flows::{self, Flows};
 use crate::membership::key_directory::{self, KeyDirectory};
 use crate::membership::rotation::{self, Rotation};
+use crate::people::approvers::Approvers;
 use crate::people::chats::Pace;
 use crate::people::consent::Consent;
 use crate::people::notices::{self, Alert};
@@ -90,6 +91,7 @@ pub struct DaemonEngine {
     pub(crate) workers: Workers,
     pub(crate) activities: Activities,
     pub(crate) approvals: Approvals,
+    pub(crate) approvers: Approvers,
     pub(crate) warnings: Warnings,
     store_health: StoreHealth,
 }
@@ -178,6 +180,7 @@ impl DaemonEngine {
             workers: Workers::new(now.mono),
             activities: Activities::default(),
             approvals: Approvals::default(),
+            approvers: Approvers::default(),
             warnings: Warnings::default(),
             store_health: StoreHealth::default(),
         })
@@ -468,7 +471,9 @@ impl Machine for DaemonEngine {
             let wrote = matches!(settled.outcome, Outcome::Committed(commit) if commit.changed > 0);
             let health = self.health();
             let is_damaged = self.is_damaged();
-            let activity = self.activities.version() + self.approvals.version();
+            let activity = self.activities.version()
+                + self.approvals.version()
+                + self.approvers.remote.version();
             let now = Volatile { health, is_damaged, waiters: self.waiters.len(), activity };
             self.changes.settle(wrote, now, out);
         }

@@ -277,6 +277,12 @@ log_events! {
     HeldDamaged "held.damaged" Error { device: MachineId }
     /// A grant from another of the person's devices was rejected.
     GrantSkipped "grant.skipped" Warn { device: MachineId, code: Code }
+    /// A device was added to the approvers, or removed from them.
+    ApproverSet "approver.set" Info { device: MachineId, action: &'static str }
+    /// Another device answered a permission prompt, and the hook was given the answer.
+    ApproverAnswered "approver.answered" Info { device: MachineId, decision: &'static str }
+    /// Another device's message about a permission prompt had no effect.
+    ApproverRefused "approver.refused" Warn { device: MachineId, code: Code }
     /// Another person's card was not stored.
     CardSkipped "card.skipped" Debug { device: MachineId, code: Code }
     /// The consent grants that a removed device had signed were signed again. `lapsed` counts those

@@ -10,6 +10,7 @@ mod activity;
 mod admit;
 mod agents;
 mod approval;
+mod approver;
 mod card;
 mod channel;
 mod collision;

@@ -2,6 +2,7 @@
 //!
 //! Owns `pace` and `consent`.
 
+pub(crate) mod approvers;
 pub(crate) mod chats;
 pub(crate) mod consent;
 pub(crate) mod notices;

@@ -3,6 +3,7 @@
 mod ancestry;
 mod appends;
 mod approvals;
+mod approvers;
 mod archive;
 pub(crate) mod bench;
 mod budget;

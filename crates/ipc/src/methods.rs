@@ -210,6 +210,10 @@ macro_rules! for_each_method {
                 $crate::params::activity::AnswerApproval => $crate::results::Done, approval::answer, "ours, §11";
             ApprovalAway "approval.away" [Human] Local Free Grant Any Anyone
                 $crate::params::activity::SetAway => $crate::results::Done, approval::away, "ours, §11";
+            ApproverList "approver.list" [Human] View Free Grant Any Device
+                $crate::params::Nothing => $crate::results::activity::Approvers, approver::list, "ours, §6.11";
+            ApproverSet "approver.set" [Human] Local Free Grant Any Device
+                $crate::params::activity::SetApprover => $crate::results::activity::Approvers, approver::set, "ours, §6.11";
             SessionNote "session.note" [Agent] Local Key Grant Any Kept
                 $crate::params::peek::SetNote => $crate::results::peek::Note, peek::note, "ours, §11";
             SessionTurn "session.turn" [Agent] Local Key Grant Any Kept
@@ -553,6 +557,8 @@ mod tests {
                 "approval.list",
                 "approval.answer",
                 "approval.away",
+                "approver.list",
+                "approver.set",
                 "session.note",
                 "session.turn",
                 "agents.peek",

@@ -88,6 +88,8 @@ fn example(method: Method) -> Value {
             "dialog": "never", "reportOnly": true, "unsandboxed": true})
         }
         ApprovalAnswer => json!({"id": ULID, "allow": false, "reason": "r"}),
+        ApproverList => json!({}),
+        ApproverSet => json!({"device": MACHINE, "listed": true}),
         ApprovalAway => json!({"away": true}),
         WorkerList => json!({"key": key, "all": true}),
         WorkerWait => json!({"key": key, "names": ["w"], "any": true, "waitMs": 1}),

@@ -9,7 +9,7 @@ use messaging_ipc::call::{InboxGet, ItemRead, TaskGet};
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::results::inbox::{InboxEntry, ItemRead as Item};
-use messaging_ipc::shapes::{A2aObject, Content, InboxStage, TypedIn};
+use messaging_ipc::shapes::{A2aObject, Content, InboxStage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -178,7 +178,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut shown = self.item(session, item);
         // The parts already include the preview's text.
         shown.remove("preview");
-        if message.typed_in() == Some(TypedIn::Terminal) && item.task_ended.is_none() {
+        if message.typed_in().is_some() && item.task_ended.is_none() {
             shown.insert("note".into(), notes::TYPED.into());
         }
         // Move the item's kind to `type`, because `kind` names the kind of result here.

@@ -20,6 +20,7 @@ use crate::agents::news::waiters::Waiters;
 use crate::agents::wake;
 use crate::config::Config;
 use crate::engine::DaemonEngine;
+use crate::people::approvers;
 use crate::realm;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, presence};
@@ -108,7 +109,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
         label: ready.me.label.clone(),
         live: show(live).collect(),
         kept: show(kept).collect(),
-        features: features(),
+        features: features(engine.has_host()),
         away: is_away(engine),
     }
     .fit();
@@ -136,8 +137,10 @@ pub(crate) fn is_away(engine: &DaemonEngine) -> bool {
 }
 
 /// Lists the protocol features of this device.
-fn features() -> Features {
-    List::first(PresenceFeature::new(TASKS).into_iter().collect())
+fn features(has_host: bool) -> Features {
+    // Under a host, no prompt can be answered.
+    let names = [Some(TASKS), (!has_host).then_some(approvers::FEATURE)].into_iter().flatten();
+    List::first(names.flat_map(PresenceFeature::new).collect())
 }
 
 type PresenceFeature = Str<1, FEATURE_CHARS>;

@@ -25,7 +25,7 @@ pub(crate) const PER_AGENT: usize = 16;
 /// How long a prompt waits before the person is notified, in ms.
 pub(crate) const NOTIFY_MS: u64 = 6_000;
 /// How many ended prompts are remembered, for late answers.
-const ENDED: usize = 256;
+pub(crate) const ENDED: usize = 256;
 
 /// The permission prompts of all agents.
 #[derive(Debug, Default)]
@@ -61,11 +61,23 @@ pub(crate) struct History {
     pub(crate) timed_out_at: Option<Ms>,
 }
 
-impl Prompt {
-    fn describe(&self) -> String {
-        format!("{} {}", self.call.tool.as_untrusted(), self.call.detail.as_untrusted())
-    }
+fn describe(view: &Approval) -> String {
+    format!("{} {}", view.tool.as_untrusted(), view.detail.as_untrusted())
+}
 
+/// Builds the notification about a prompt that has waited for [`NOTIFY_MS`].
+pub(crate) fn notification(view: &Approval, notify: &Notify) -> Out {
+    Out::Notify(Notification {
+        kind: NotificationKind::Request,
+        id: view.id.to_string(),
+        from: None,
+        title: format!("Your agent {} is waiting for your approval", view.asker()),
+        text: notify.preview.then(|| describe(view).into()),
+        at: view.since,
+    })
+}
+
+impl Prompt {
     /// Answers the waiting hook. After that, the prompt can be listed but not answered through the
     /// daemon.
     fn release(&mut self, cx: &mut Ctx<'_, '_>, decision: &Decision) {
@@ -112,7 +124,11 @@ impl Approvals {
             self.open.push(prompt);
             self.version += 1;
         } else if prompt.is_workers {
-            self.workers.entry(prompt.session).or_default().unanswered.push(&prompt.describe());
+            self.workers
+                .entry(prompt.session)
+                .or_default()
+                .unanswered
+                .push(&describe(&prompt.view));
         }
     }
 
@@ -121,7 +137,11 @@ impl Approvals {
         for mut prompt in self.take(|prompt| prompt.view.id == id) {
             prompt.release(cx, decision);
             if prompt.is_workers && *decision != Decision::Allow {
-                self.workers.entry(prompt.session).or_default().denied.push(&prompt.describe());
+                self.workers
+                    .entry(prompt.session)
+                    .or_default()
+                    .denied
+                    .push(&describe(&prompt.view));
             }
         }
     }
@@ -166,14 +186,7 @@ impl Approvals {
         self.give_up(cx, |prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now));
         for prompt in &mut self.open {
             if prompt.notify_at.take_if(|at| *at <= now).is_some() && notify.is_on() {
-                cx.emit(Out::Notify(Notification {
-                    kind: NotificationKind::Request,
-                    id: prompt.view.id.to_string(),
-                    from: None,
-                    title: format!("Your agent {} is waiting for your approval", prompt.view.agent),
-                    text: notify.preview.then(|| prompt.describe().into()),
-                    at: prompt.view.since,
-                }));
+                cx.emit(notification(&prompt.view, notify));
             }
         }
     }
@@ -187,7 +200,7 @@ impl Approvals {
             self.version += 1;
             if prompt.is_workers {
                 let history = self.workers.entry(prompt.session).or_default();
-                history.unanswered.push(&prompt.describe());
+                history.unanswered.push(&describe(&prompt.view));
                 history.timed_out_at = Some(cx.wall());
             }
         }

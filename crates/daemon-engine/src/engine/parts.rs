@@ -9,7 +9,7 @@ use super::DaemonEngine;
 use crate::agents::news::waiters;
 use crate::agents::{presence, workers};
 use crate::membership::{appends, flows, key_directory, rotation};
-use crate::people::consent;
+use crate::people::{approvers, consent};
 use crate::process::{snapshot, timers};
 use crate::transport::{link, outbox};
 use crate::turn::calls::CallKey;
@@ -105,6 +105,12 @@ pub(super) const PARTS: &[Part] = &[
         },
         deadline: |engine| engine.approvals.deadline(),
         forget: |engine, call| engine.approvals.forget(call),
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: approvers::run_due,
+        deadline: |engine| engine.approvers.remote.deadline(),
+        forget: |engine, call| engine.approvers.remote.forget(call),
         store_failed: keeps_its_state,
     },
     Part {

@@ -14,10 +14,11 @@ use serde_json::Value;
 
 use super::activity::agent_of;
 use super::worker::refuse_under_host;
-use super::{Answer, Call, Handled, not_found};
+use super::{Answer, Call, Handled};
 use crate::clients::activity::ToolCall;
 use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, Prompt};
 use crate::engine::DaemonEngine;
+use crate::people::approvers::answering;
 use crate::store::sessions::SessionId;
 use crate::store::{kv, workers};
 use crate::turn::ctx::{Ctx, Halt};
@@ -60,6 +61,7 @@ pub(super) fn ask(
         id: cx.ulid(),
         agent: agent.name,
         device: engine.home.machine,
+        label: None,
         tool: tool_call.tool.clone(),
         detail: tool_call.detail.clone(),
         folder: params.folder.as_str().into(),
@@ -111,9 +113,10 @@ pub(super) fn list(
         bytes += serde_json::json!(view).to_string().len();
         bytes <= LISTED_BYTES
     };
-    found.approvals =
-        engine.approvals.open().iter().map(|prompt| prompt.view.clone()).take_while(fits).collect();
-    found.ended = engine.approvals.ended().iter().copied().collect();
+    let remote = &engine.approvers.remote;
+    let local = engine.approvals.open().iter().map(|prompt| &prompt.view);
+    found.approvals = local.chain(remote.views()).cloned().take_while(fits).collect();
+    found.ended = engine.approvals.ended().iter().chain(remote.ended()).copied().collect();
     found.away = is_away(cx.tx)?;
     Ok(Answer::Now(found))
 }
@@ -126,7 +129,7 @@ pub(super) fn answer(
     params: AnswerApproval,
 ) -> Handled<Done> {
     refuse_under_host(engine)?;
-    let AnswerApproval { id, allow, reason } = params;
+    let AnswerApproval { id, allow, .. } = params;
     if allow && !engine.ipc.is_positively_person(call.conn()) {
         let words =
             "allowing runs a command, so the caller needs a terminal or visible parent processes";
@@ -134,10 +137,12 @@ pub(super) fn answer(
     }
     let refuse = |words| Err(Halt::refused(Code::InvalidState, words));
     let session = match engine.approvals.open().iter().find(|prompt| prompt.view.id == id) {
-        None if engine.approvals.ended().contains(&id) => {
+        None if engine.approvals.ended().contains(&id)
+            || engine.approvers.remote.ended().contains(&id) =>
+        {
             return refuse(messaging_ipc::error::ALREADY_ANSWERED);
         }
-        None => return Err(not_found("no permission prompt has that id")),
+        None => return answering::answer(engine, cx, &call.reply, params).map(|()| Answer::Later),
         Some(prompt) if !prompt.view.can_deny => {
             return refuse("only the agent's own terminal can answer this prompt");
         }
@@ -146,7 +151,7 @@ pub(super) fn answer(
         }
         Some(prompt) => prompt.session,
     };
-    let denial = Decision::Deny { reason: reason.map(|reason| reason.into_string()) };
+    let denial = Decision::Deny { reason: params.reason.map(|reason| reason.into_string()) };
     engine.approvals.answer(cx, id, &if allow { Decision::Allow } else { denial });
     engine.activities.resumed(session, cx.wall());
     Ok(Answer::Now(Done::OK))

@@ -13,10 +13,10 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{
-    Answer, Call, Handled, activity, agents, approval, card, channel, collision, contact, contacts,
-    conv, daemon, device, directory, events, grant, group, identity, inbox, item, mail, msg, news,
-    no_session, notice, peek, people, person, reminders, request, scope, screen, search, sent,
-    session, task, tau, team, wake, worker,
+    Answer, Call, Handled, activity, agents, approval, approver, card, channel, collision, contact,
+    contacts, conv, daemon, device, directory, events, grant, group, identity, inbox, item, mail,
+    msg, news, no_session, notice, peek, people, person, reminders, request, scope, screen, search,
+    sent, session, task, tau, team, wake, worker,
 };
 use crate::clients::ipc::Ipc;
 use crate::clients::ipc::Reply;

@@ -33,6 +33,7 @@ use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::judging::{self, Letter};
 use crate::membership::key_directory;
+use crate::people::approvers;
 use crate::realm::Recipient;
 use crate::store::judging::Side;
 use crate::store::news;
@@ -59,6 +60,9 @@ pub(super) fn send(
     let session = call.session()?;
     if session.is_guest {
         check_guest(engine, &params)?;
+    }
+    if params.metadata.as_ref().is_some_and(|it| it.members().contains_key(approvers::EXTENSION)) {
+        return Err(field("metadata", "only the daemon writes the approval extension"));
     }
     let address = match &params.to {
         Target::Agent(address) => address,
@@ -109,7 +113,10 @@ pub(super) fn send(
     let answered = answered.map(|answered| answered.context);
     let ties = ties(&params, &about);
     let place = causal_budget::place(&engine.config, cx, session, &to, &ties)?;
-    let letter = Draft::new(cx, session, &to, &params, &about, answered, place);
+    let mut letter = Draft::new(cx, session, &to, &params, &about, answered, place);
+    if let Some(device) = approvers::sibling(engine, &to.device).filter(|_| is_typed) {
+        letter.marks_typed = approvers::is_supported(cx.tx, device)?;
+    }
     let row = match about {
         About::Nothing => {
             let prepared = outbound::prepare(engine, cx, &letter.mail(&letter.payload()))?;

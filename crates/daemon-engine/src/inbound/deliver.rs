@@ -14,7 +14,7 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::seal::Opened;
 use messaging_core::stage::Stage;
 use messaging_core::verify::Verified;
-use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION};
+use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION, TypedIn};
 use messaging_store::StoreError;
 use serde_json::Value;
 
@@ -23,6 +23,7 @@ use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::judging;
+use crate::people::approvers;
 use crate::people::consent::holds::{self, Asked};
 use crate::people::consent::requests::{self, Taken};
 use crate::people::consent::{cards, chain_persons, judge, sync};
@@ -44,6 +45,16 @@ pub(super) fn file(
     opened: &Opened,
 ) -> Result<Filed, StoreError> {
     let filed = file_kind(engine, cx, verified, opened)?;
+    if let (Ok(()), Payload::Message(payload)) = (filed, &opened.payload)
+        && approvers::is_typed(engine, cx.tx, verified.envelope(), payload)?
+        && let Some(item) = inbox::by_id(cx.tx, &verified.envelope().id)?
+    {
+        inbox::set_typed(cx.tx, &item.id, TypedIn::Approver)?;
+        // Only agents can form a loop, so the person's words reset the wake budget.
+        if engine.waiters.renew(item.session, cx.mono()) {
+            engine.presence.changed();
+        }
+    }
     let is_receipt = matches!(&opened.payload, Payload::Receipt(_));
     // A receipt is automatic, so it does not count as an answer from the sender's person. Any other
     // payload does.
@@ -111,6 +122,9 @@ fn file_kind(
                     to,
                 };
                 task::request(engine, cx, &letter, &id)
+            }
+            Some(Meaning::Line) if approvers::mark(payload).is_some() => {
+                approvers::receive(engine, cx, envelope, &opened.raw).map(Ok)
             }
             Some(Meaning::Line) => line::take(engine, cx, envelope, payload, None),
             Some(Meaning::Channel(conv)) => line::take(engine, cx, envelope, payload, Some(conv)),
@@ -486,6 +500,9 @@ pub(super) fn keep(
 /// Spec: §6.6
 fn with_provenance(payload: &Value, sender: &Device, agent: &SessionName) -> Value {
     let mut message = payload.get("message").cloned().unwrap_or_default();
+    if let Some(metadata) = message.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.remove(approvers::EXTENSION);
+    }
     let Device { machine, person, label, .. } = sender.clone();
     Provenance::new(person, machine, label, Some(agent.clone())).stamp(&mut message);
     message

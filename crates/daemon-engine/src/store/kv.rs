@@ -15,6 +15,8 @@ pub(crate) const INTENT: &str = "identity.intent";
 pub(crate) const REALM_ID: &str = "realm.id";
 /// Set while the person is away from their agents' terminals.
 pub(crate) const AWAY: &str = "approvals.away";
+/// The ids of the devices that may answer permission prompts, as a JSON list.
+pub(crate) const APPROVERS: &str = "approvals.approvers";
 /// The last presence sequence number used.
 pub(crate) const PRESENCE_SEQ: &str = "presence.seq";
 /// The active divergence alarms, as a JSON list.

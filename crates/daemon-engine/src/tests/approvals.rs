@@ -6,8 +6,8 @@ use super::bench::{Bench, CONN, Session};
 use super::workers::{end, show, spawn, team};
 use crate::turn::input::{ConnId, In, Lineage, ProcessId, Tier};
 
-const PERSON: u64 = 900;
-const SHELL: ProcessId = ProcessId { pid: 30, start: 3 };
+pub(super) const PERSON: u64 = 900;
+pub(super) const SHELL: ProcessId = ProcessId { pid: 30, start: 3 };
 
 fn connect(bench: &mut Bench, conn: u64, tier: Tier, lineage: Lineage) -> u64 {
     bench.input(0, In::IpcOpened { conn: ConnId(conn), tier, lineage });
@@ -21,7 +21,7 @@ fn with_person() -> (Bench, Session) {
 }
 
 /// Raises a permission prompt on the agent's connection, and returns the call's id.
-fn ask(bench: &mut Bench, agent: &Session, more: Value) -> String {
+pub(super) fn ask(bench: &mut Bench, agent: &Session, more: Value) -> String {
     let mut params = json!({
         "key": agent.key, "tool": "Bash", "input": {"command": "ls"}, "detail": "ls", "digest": "ls", "folder": "/", "deadline": 1_u64 << 52
     });
@@ -29,7 +29,7 @@ fn ask(bench: &mut Bench, agent: &Session, more: Value) -> String {
     bench.begin(0, agent.conn, "approval.ask", params)
 }
 
-fn decision(bench: &mut Bench, call: &str) -> Option<Value> {
+pub(super) fn decision(bench: &mut Bench, call: &str) -> Option<Value> {
     bench.settle();
     bench.answer(0, call).map(|answer| answer.unwrap()["decision"].take())
 }

@@ -98,7 +98,7 @@ fn details_are_told_only_where_they_are_shared() {
         assert_eq!(session["tier"], "push");
         assert_eq!(session["wake"], true);
         assert_eq!(body["label"], "laptop");
-        assert_eq!(body["features"], json!(["tasks"]));
+        assert_eq!(body["features"], json!(["tasks", "approvals"]));
         assert!(body.get("away").is_none());
     }
 }

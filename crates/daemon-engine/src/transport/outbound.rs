@@ -257,6 +257,17 @@ pub(crate) fn seal_as(
     letter: &Unsealed<'_>,
     id: Option<Ulid>,
 ) -> Result<Sealed, Failure> {
+    seal_until(engine, cx, letter, id, letter.at.plus(TTL_MS))
+}
+
+/// Seals an envelope that expires at `exp`.
+pub(crate) fn seal_until(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    letter: &Unsealed<'_>,
+    id: Option<Ulid>,
+    exp: Ms,
+) -> Result<Sealed, Failure> {
     let ready = engine.signer()?;
     let in_directory = ready.realm.directory().is_some();
     let code = if in_directory { Code::UnknownDevice } else { Code::NoRecipients };
@@ -275,7 +286,6 @@ pub(crate) fn seal_as(
     };
     let id = id.unwrap_or_else(|| cx.ulid());
     let ts = letter.at;
-    let exp = ts.plus(TTL_MS);
     let request = SealRequest {
         id,
         kind: letter.kind,

@@ -161,7 +161,7 @@ fn mail(
     let is_cut = text.len() < body.text.len();
     let rest = left_out(is_cut, item);
     let line = match (body.typed_in, key) {
-        (Some(TypedIn::Terminal), Some(key)) => {
+        (Some(place), Some(key)) => {
             // If the person is a worker's parent, use the parent's key, which the worker knows from
             // its prompt.
             let parent =
@@ -169,8 +169,10 @@ fn mail(
             let lineage = parent.unwrap_or(Lineage { relation: "person", key: Some(key) });
             let text =
                 fence_with(text, address(&item.from), FenceKind::Message, Some(lineage), rng);
+            let device =
+                if place == TypedIn::Approver { " on another of their devices" } else { "" };
             format!(
-                "- from your person's terminal, id {}: {text}{rest} {}",
+                "- from your person's terminal{device}, id {}: {text}{rest} {}",
                 item.id,
                 expected(item, true)
             )

@@ -2,7 +2,7 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::bounded::List;
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -176,6 +176,17 @@ pub struct SetAway {
     pub away: bool,
 }
 
+/// Adds another of the person's devices to those that may answer this device's permission prompts, or removes it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetApprover {
+    /// The device.
+    pub device: MachineId,
+    /// Whether it may answer.
+    pub listed: bool,
+}
+
+impl Params for SetApprover {}
 impl Params for ReportActivity {}
 impl Params for ConfirmCollisions {}
 impl Params for ListEdits {}

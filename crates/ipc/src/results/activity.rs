@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::{Label, MachineId, SessionName, Ulid};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -84,6 +84,27 @@ pub struct Approvals {
     pub ended: Vec<Ulid>,
     /// Whether the person is away.
     pub away: bool,
+}
+
+/// The result of `approver.list` and `approver.set`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Approvers {
+    /// The devices that may answer this device's permission prompts.
+    pub approvers: Vec<Approver>,
+}
+
+/// A device that may answer this device's permission prompts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Approver {
+    /// Its id, which is what authorizes it.
+    pub device: MachineId,
+    /// Its label.
+    pub label: Label,
+    /// Whether it is connected to the relay.
+    pub online: bool,
+    /// Whether its latest presence shows a version that can answer.
+    pub supported: bool,
 }
 
 /// The result of `agents.attention`: what a console shows beside the list of agents.

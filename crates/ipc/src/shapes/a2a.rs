@@ -224,6 +224,8 @@ pub struct A2aObject(Map<String, Value>);
 pub enum TypedIn {
     /// A terminal of this device.
     Terminal,
+    /// A terminal of an approver device.
+    Approver,
 }
 
 impl TypedIn {

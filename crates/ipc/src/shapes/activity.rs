@@ -1,7 +1,7 @@
 //! What an agent is doing, and its permission prompts. None of it is stored or leaves the device.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_core::ids::{MachineId, SessionName, Ulid};
+use messaging_core::ids::{Label, MachineId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use schemars::JsonSchema;
@@ -79,6 +79,9 @@ pub struct Approval {
     /// The agent's device.
     #[serde(default, deserialize_with = "or_null")]
     pub device: Option<MachineId>,
+    /// That device's label, if it is not this device.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<Label>,
     /// The tool.
     pub tool: PeerText,
     /// The tool's whole input, which is untrusted; `null` if it is too long to show.
@@ -100,4 +103,15 @@ pub struct Approval {
     pub in_terminal: bool,
     /// Whether the tool may run outside the harness's sandbox.
     pub unsandboxed: bool,
+}
+
+impl Approval {
+    /// Returns the agent's name, followed by `@` and its device's label if that is another device.
+    #[must_use]
+    pub fn asker(&self) -> String {
+        match &self.label {
+            Some(label) => format!("{}@{label}", self.agent),
+            None => self.agent.to_string(),
+        }
+    }
 }

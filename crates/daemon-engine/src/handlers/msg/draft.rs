@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::About;
 use crate::clients::causal_budget::CausalPosition;
+use crate::people::approvers;
 use crate::realm::Recipient;
 use crate::store::sessions::SessionRow;
 use crate::transport::outbound::Mail;
@@ -23,6 +24,8 @@ pub(super) struct Draft<'a> {
     /// The task that the message requests or follows up.
     pub(super) task_id: Option<Ulid>,
     pub(super) reply_to: Option<Ulid>,
+    /// Whether to tell the recipient, another of the person's devices, that the person typed this.
+    pub(super) marks_typed: bool,
     place: CausalPosition,
 }
 
@@ -52,7 +55,17 @@ impl<'a> Draft<'a> {
             None => answered.or(context.cloned()).unwrap_or_else(|| message_id.clone()),
         };
         let reply_to = params.reply_to.or(reply_to);
-        Self { session, to, params, message_id, context_id, task_id, reply_to, place }
+        Self {
+            session,
+            to,
+            params,
+            message_id,
+            context_id,
+            task_id,
+            reply_to,
+            marks_typed: false,
+            place,
+        }
     }
 
     /// Builds the A2A message.
@@ -71,6 +84,10 @@ impl<'a> Draft<'a> {
             // Only the receiver may set provenance.
             metadata.remove(PROVENANCE);
             message.insert("metadata".into(), Value::Object(metadata));
+        }
+        if self.marks_typed {
+            message.entry("metadata").or_insert_with(|| json!({}))[approvers::EXTENSION] =
+                approvers::typed_mark();
         }
         if let Some(extensions) = &params.extensions {
             message.insert("extensions".into(), json!(extensions));

@@ -1,0 +1,61 @@
+//! `approver.*`: the devices that may answer this device's permission prompts.
+//! Spec: §6.11
+
+use messaging_core::code::Code;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::activity::SetApprover;
+use messaging_ipc::results::activity::{Approver, Approvers};
+
+use super::worker::refuse_under_host;
+use super::{Answer, Call, Handled, not_found};
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::people::approvers::{self, MAX_APPROVERS};
+use crate::turn::ctx::{Ctx, Halt};
+
+/// Lists the approver devices.
+pub(super) fn list(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    _: Nothing,
+) -> Handled<Approvers> {
+    let mut found = Approvers::default();
+    for device in approvers::listed(engine, cx.tx)? {
+        found.approvers.push(Approver {
+            supported: approvers::is_supported(cx.tx, &device)?,
+            online: engine.realm.is_online(&device.machine),
+            device: device.machine,
+            label: device.label,
+        });
+    }
+    Ok(Answer::Now(found))
+}
+
+/// Adds or removes an approver device.
+pub(super) fn set(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    SetApprover { device, listed }: SetApprover,
+) -> Handled<Approvers> {
+    refuse_under_host(engine)?;
+    let current = approvers::listed(engine, cx.tx)?;
+    let mut ids = Vec::from_iter(current.iter().map(|it| it.machine).filter(|id| *id != device));
+    if listed {
+        if !engine.ipc.is_positively_person(call.conn()) {
+            let words = "an approver can run commands here, so the caller needs a terminal or visible parent processes";
+            return Err(Halt::refused(Code::Forbidden, words));
+        }
+        if approvers::sibling(engine, &device).is_none() {
+            return Err(not_found("none of your other devices has that id"));
+        }
+        if ids.len() >= MAX_APPROVERS {
+            return Err(Halt::refused(Code::TooLarge, "a device has at most 16 approvers"));
+        }
+        ids.push(device);
+    }
+    approvers::store(cx.tx, &ids)?;
+    cx.log(LogEvent::ApproverSet { device, action: if listed { "add" } else { "remove" } });
+    list(engine, cx, call, Nothing {})
+}

@@ -1,0 +1,118 @@
+//! Lets the person answer this device's permission prompts on their other devices.
+//! Spec: §6.11
+//!
+//! `asking` is the device whose agent waits, and `answering` the approver device. Only the asking device decides whether an
+//! answer counts, and it does so by the sender's device id: a team admin can admit a device under any person's name.
+
+pub(crate) mod answering;
+mod asking;
+mod signal;
+
+use messaging_core::code::Code;
+use messaging_core::envelope::Envelope;
+use messaging_core::ids::MachineId;
+use messaging_core::payload::MessagePayload;
+use messaging_store::{StoreError, Tx, View};
+use serde_json::{Value, json};
+
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::realm::Device;
+use crate::store::{kv, presence};
+use crate::turn::ctx::Ctx;
+use signal::Signal;
+
+/// The member of a message's metadata that only a daemon may write.
+pub(crate) const EXTENSION: &str = "urn:messaging:ext:approval:v1";
+/// The presence feature of a device that understands [`EXTENSION`], and refuses it from its clients.
+pub(crate) const FEATURE: &str = "approvals";
+/// The maximum number of approver devices.
+pub(crate) const MAX_APPROVERS: usize = 16;
+
+/// The permission prompts that are shared between devices. They are kept in memory only.
+#[derive(Debug, Default)]
+pub(crate) struct Approvers {
+    forwarded: asking::Forwarded,
+    pub(crate) remote: answering::RemotePrompts,
+}
+
+/// Returns another current device of this device's person.
+pub(crate) fn sibling<'e>(engine: &'e DaemonEngine, id: &MachineId) -> Option<&'e Device> {
+    let me = engine.me()?;
+    engine.realm.device(id).filter(|device| device.person == me.person && *id != me.machine)
+}
+
+/// Returns the approver devices. One that has left the realm is omitted, and can never rejoin under its id.
+pub(crate) fn listed(engine: &DaemonEngine, view: &View<'_>) -> Result<Vec<Device>, StoreError> {
+    let Some(text) = kv::get(view, kv::APPROVERS)? else { return Ok(Vec::new()) };
+    let ids: Vec<MachineId> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+    Ok(ids.iter().filter_map(|id| sibling(engine, id)).cloned().collect())
+}
+
+/// Replaces the list of approver devices.
+pub(crate) fn store(tx: &mut Tx<'_>, ids: &[MachineId]) -> Result<(), StoreError> {
+    kv::set(tx, kv::APPROVERS, &json!(ids).to_string())
+}
+
+/// Whether a device's latest presence lists [`FEATURE`].
+pub(crate) fn is_supported(view: &View<'_>, device: &Device) -> Result<bool, StoreError> {
+    let rows = presence::of_person(view, &device.person)?;
+    let mut rows = rows.iter().filter(|row| row.device == device.machine);
+    Ok(rows.any(|row| row.body.features.iter().any(|feature| feature.as_str() == FEATURE)))
+}
+
+/// Whether a device may answer prompts. An older daemon may not, because it would let an agent write [`EXTENSION`].
+fn is_approver(engine: &DaemonEngine, view: &View<'_>, id: &MachineId) -> Result<bool, StoreError> {
+    let listed = listed(engine, view)?;
+    listed.iter().find(|it| it.machine == *id).map_or(Ok(false), |it| is_supported(view, it))
+}
+
+/// Returns the value of [`EXTENSION`] on mail that the person typed.
+pub(crate) fn typed_mark() -> Value {
+    json!({"type": "typed"})
+}
+
+/// Returns a message's value of [`EXTENSION`].
+pub(crate) fn mark(payload: &MessagePayload) -> Option<&Value> {
+    payload.message.metadata.as_ref()?.get(EXTENSION)
+}
+
+/// Whether the person typed this mail on an approver device.
+pub(crate) fn is_typed(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    envelope: &Envelope,
+    payload: &MessagePayload,
+) -> Result<bool, StoreError> {
+    Ok(mark(payload) == Some(&typed_mark()) && is_approver(engine, view, &envelope.from.device)?)
+}
+
+/// Handles a message to the person that has [`EXTENSION`]. It is never stored, and gets no receipt.
+pub(crate) fn receive(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    envelope: &Envelope,
+    raw: &Value,
+) -> Result<(), StoreError> {
+    let device = envelope.from.device;
+    let is_from_daemon = envelope.from.agent.is_none() && !engine.has_host();
+    let Some(sender) = sibling(engine, &device).filter(|_| is_from_daemon).cloned() else {
+        cx.log(LogEvent::ApproverRefused { device, code: Code::Forbidden });
+        return Ok(());
+    };
+    match Signal::read(raw) {
+        Some(Signal::Prompt { prompt }) => answering::add(engine, cx, &sender, *prompt),
+        Some(Signal::Answer(answer)) => asking::answered(engine, cx, &sender, answer)?,
+        Some(Signal::Outcome { id, outcome }) => {
+            engine.approvers.remote.settle(cx, &device, id, outcome);
+        }
+        None => cx.log(LogEvent::ApproverRefused { device, code: Code::InvalidRequest }),
+    }
+    Ok(())
+}
+
+/// Brings the approver devices up to date with this device's prompts, and expires those of other devices.
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    answering::run_due(engine, cx);
+    asking::forward(engine, cx)
+}

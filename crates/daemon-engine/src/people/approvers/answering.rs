@@ -1,0 +1,235 @@
+//! Lists the permission prompts of the person's other devices, and sends the person's answers there.
+//! Spec: §6.11
+
+use std::collections::VecDeque;
+
+use messaging_core::code::Code;
+use messaging_core::ids::{MachineId, Ulid};
+use messaging_core::limits::CLOCK_SKEW_MS;
+use messaging_core::secrets;
+use messaging_core::time::Mono;
+use messaging_ipc::error::{ALREADY_ANSWERED, Refusal};
+use messaging_ipc::params::activity::{AnswerApproval, INPUT_BYTES, MOST_WAIT_SECONDS};
+use messaging_ipc::results::Done;
+use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::Approval;
+
+use super::sibling;
+use super::signal::{self, Answer, Outcome, Signal};
+use crate::clients::approvals::{ENDED, NOTIFY_MS, notification};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::realm::Device;
+use crate::turn::calls::CallKey;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
+
+/// The maximum number of listed prompts of one device.
+const PER_DEVICE: usize = 64;
+/// The maximum size of a prompt's JSON: its input, and room for the other fields.
+const PROMPT_BYTES: usize = INPUT_BYTES + 32_768;
+/// How long a caller waits for the asking device to confirm an answer.
+const CONFIRM_MS: u64 = 10_000;
+const UNCONFIRMED: &str =
+    "the agent's device has not confirmed the answer, which may still take effect";
+
+/// The prompts that other devices have sent here, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct RemotePrompts {
+    open: Vec<RemotePrompt>,
+    ended: VecDeque<Ulid>,
+    /// Incremented on each change, so that watchers are notified.
+    version: u64,
+}
+
+#[derive(Debug)]
+struct RemotePrompt {
+    view: Approval,
+    device: MachineId,
+    /// Whether its device was seen online. That may be learned after the prompt.
+    was_online: bool,
+    expires: Mono,
+    notify_at: Option<Mono>,
+    /// The caller whose answer is not confirmed yet, and until when it waits.
+    caller: Option<(Reply, Mono)>,
+}
+
+impl RemotePrompt {
+    fn refuse(&mut self, cx: &mut Ctx<'_, '_>, code: Code, words: &'static str) {
+        if let Some((reply, _)) = self.caller.take() {
+            reply.refuse(cx, Refusal::new(code, words));
+        }
+    }
+}
+
+impl RemotePrompts {
+    pub(crate) const fn version(&self) -> u64 {
+        self.version
+    }
+
+    pub(crate) fn views(&self) -> impl Iterator<Item = &Approval> {
+        self.open.iter().map(|prompt| &prompt.view)
+    }
+
+    pub(crate) const fn ended(&self) -> &VecDeque<Ulid> {
+        &self.ended
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        let times = |it: &RemotePrompt| {
+            [Some(it.expires), it.notify_at, it.caller.as_ref().map(|(_, until)| *until)]
+        };
+        self.open.iter().flat_map(times).flatten().min()
+    }
+
+    /// Drops a call that was answered `internal`.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        for prompt in &mut self.open {
+            prompt.caller.take_if(|(reply, _)| reply.is_for(call));
+        }
+    }
+
+    /// Ends a prompt with the outcome that its own device reports.
+    pub(super) fn settle(
+        &mut self,
+        cx: &mut Ctx<'_, '_>,
+        device: &MachineId,
+        id: Ulid,
+        outcome: Outcome,
+    ) {
+        for mut prompt in self.take(|prompt| prompt.view.id == id && prompt.device == *device) {
+            match outcome {
+                Outcome::Taken => {
+                    prompt.caller.iter().for_each(|(reply, _)| reply.result(cx, &Done::OK))
+                }
+                Outcome::Over => prompt.refuse(cx, Code::InvalidState, ALREADY_ANSWERED),
+                Outcome::NotListed => {
+                    prompt.refuse(
+                        cx,
+                        Code::Forbidden,
+                        "this device is not an approver of the agent's device",
+                    );
+                }
+                Outcome::OtherInput => {
+                    prompt.refuse(
+                        cx,
+                        Code::InvalidState,
+                        "the agent asks about other input than was shown here",
+                    );
+                }
+            }
+        }
+    }
+
+    fn take(&mut self, is_over: impl Fn(&RemotePrompt) -> bool) -> Vec<RemotePrompt> {
+        let taken = Vec::from_iter(self.open.extract_if(.., |prompt| is_over(prompt)));
+        self.ended.extend(taken.iter().map(|prompt| prompt.view.id));
+        self.ended.drain(..self.ended.len().saturating_sub(ENDED));
+        self.version += taken.len() as u64;
+        taken
+    }
+}
+
+/// Lists a prompt of another device. A repeated id changes nothing, so the person answers the input that was shown.
+pub(super) fn add(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    sender: &Device,
+    view: Approval,
+) {
+    let device = sender.machine;
+    let remote = &mut engine.approvers.remote;
+    let local = engine.approvals.open().iter().map(|prompt| &prompt.view);
+    if local.chain(remote.views()).any(|known| known.id == view.id) {
+        return;
+    }
+    let is_full = remote.open.iter().filter(|prompt| prompt.device == device).count() >= PER_DEVICE;
+    if is_full || serde_json::json!(view).to_string().len() > PROMPT_BYTES {
+        cx.log(LogEvent::ApproverRefused { device, code: Code::TooLarge });
+        return;
+    }
+    // The asking device withdraws the prompt at its deadline. This expiry is a fallback, so it allows for a skewed clock.
+    let lifetime_ms = view.exp.plus(CLOCK_SKEW_MS).since(cx.wall());
+    let lifetime_ms = lifetime_ms.min(u64::from(MOST_WAIT_SECONDS) * 1_000 + CLOCK_SKEW_MS);
+    remote.ended.retain(|id| *id != view.id);
+    remote.version += 1;
+    remote.open.push(RemotePrompt {
+        view: Approval {
+            device: Some(device),
+            label: Some(sender.label.clone()),
+            can_deny: true,
+            ..view
+        },
+        device,
+        was_online: false,
+        expires: cx.mono().plus(lifetime_ms),
+        notify_at: Some(cx.mono().plus(NOTIFY_MS)),
+        caller: None,
+    });
+}
+
+/// Sends the person's answer to a prompt's device. `reply` is answered when that device reports the outcome.
+///
+/// Errors: `not_found`; `invalid_state`; `relay_unavailable`.
+pub(crate) fn answer(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    reply: &Reply,
+    params: AnswerApproval,
+) -> CallResult<()> {
+    let AnswerApproval { id, allow, reason } = params;
+    let unknown = || Halt::refused(Code::NotFound, "no permission prompt has that id");
+    let remote = &engine.approvers.remote;
+    let prompt = remote.open.iter().find(|prompt| prompt.view.id == id).ok_or_else(unknown)?;
+    if allow && !prompt.view.can_allow {
+        return Err(Halt::refused(
+            Code::InvalidState,
+            "the input stayed on the agent's device, so it can only be denied here",
+        ));
+    }
+    if prompt.caller.is_some() {
+        return Err(Halt::refused(Code::InvalidState, "an answer to this prompt is being sent"));
+    }
+    if !engine.link.takes_mail() {
+        return Err(Halt::refused(
+            Code::RelayUnavailable,
+            "this device is offline, so the answer was not sent",
+        ));
+    }
+    let device = sibling(engine, &prompt.device).cloned().ok_or_else(unknown)?;
+    let digest = signal::digest(&prompt.view).ok_or_else(unknown)?;
+    let deadline = prompt.view.exp.min(cx.wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000));
+    let reason = reason.and_then(|reason| Str::cut(&secrets::redact(reason.as_str())));
+    Signal::Answer(Answer { id, digest, allow, reason }).send(engine, cx, &device, deadline)?;
+    for prompt in engine.approvers.remote.open.iter_mut().filter(|prompt| prompt.view.id == id) {
+        prompt.caller = Some((reply.clone(), cx.mono().plus(CONFIRM_MS)));
+    }
+    Ok(())
+}
+
+/// Drops the prompts that have expired or whose device went offline, ends long waits, and notifies the person.
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    let now = cx.mono();
+    let realm = &engine.realm;
+    let notify = &engine.config.notify;
+    // Without a link every device looks offline. One that really was sends its prompts again when it reconnects.
+    let is_linked = engine.link.takes_mail();
+    let is_gone = |prompt: &RemotePrompt| {
+        realm.device(&prompt.device).is_none()
+            || (is_linked && prompt.was_online && !realm.is_online(&prompt.device))
+    };
+    for mut prompt in
+        engine.approvers.remote.take(|prompt| prompt.expires <= now || is_gone(prompt))
+    {
+        prompt.refuse(cx, Code::RelayUnavailable, UNCONFIRMED);
+    }
+    for prompt in &mut engine.approvers.remote.open {
+        prompt.was_online = is_linked && realm.is_online(&prompt.device);
+        if prompt.caller.as_ref().is_some_and(|(_, until)| *until <= now) {
+            prompt.refuse(cx, Code::RelayUnavailable, UNCONFIRMED);
+        }
+        if prompt.notify_at.take_if(|at| *at <= now).is_some() && notify.is_on() {
+            cx.emit(notification(&prompt.view, notify));
+        }
+    }
+}

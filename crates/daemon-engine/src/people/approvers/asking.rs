@@ -1,0 +1,156 @@
+//! Sends this device's permission prompts to its approver devices, and checks their answers.
+//! Spec: §6.11
+
+use std::collections::BTreeMap;
+
+use messaging_core::code::Code;
+use messaging_core::ids::{MachineId, Ulid};
+use messaging_core::secrets;
+use messaging_core::time::Ms;
+use messaging_ipc::results::activity::Decision;
+use messaging_ipc::shapes::Approval;
+use messaging_store::StoreError;
+use serde_json::{Value, json};
+
+use super::signal::{self, Answer, Outcome, Signal};
+use super::{is_approver, is_supported, listed, sibling};
+use crate::clients::approvals::{Approvals, Prompt};
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::realm::Device;
+use crate::turn::ctx::{Ctx, split_refusal};
+
+/// The maximum depth of an input that is sent. An envelope's JSON has at most 32 levels, and the signal takes some.
+const INPUT_DEPTH: usize = 24;
+
+/// Which prompt was sent to which device.
+#[derive(Debug, Default)]
+pub(super) struct Forwarded(BTreeMap<(Ulid, MachineId), Delivery>);
+
+#[derive(Debug)]
+struct Delivery {
+    deadline: Ms,
+    /// Whether the device was offline since. It may have restarted, and so lost the prompt.
+    is_stale: bool,
+}
+
+fn waiting(approvals: &Approvals) -> impl Iterator<Item = &Prompt> {
+    approvals.open().iter().filter(|prompt| prompt.waiter.is_some())
+}
+
+/// Returns a prompt as other devices see it. An input with a credential is withheld, so they can only deny it.
+fn shown(view: &Approval) -> Approval {
+    let call = json!({"data": [view.tool, view.folder, view.input]});
+    if secrets::scan(&call, &[]) == Ok(None) && depth(&view.input) <= INPUT_DEPTH {
+        return view.clone();
+    }
+    Approval {
+        tool: secrets::redact(view.tool.as_untrusted()).into(),
+        folder: secrets::redact(view.folder.as_untrusted()).into(),
+        input: Value::Null,
+        can_allow: false,
+        ..view.clone()
+    }
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
+        _ => 0,
+    }
+}
+
+/// Withdraws the prompts that a device can no longer answer, and sends each connected approver those that it lacks.
+pub(super) fn forward(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let prompts: Vec<Ulid> = waiting(&engine.approvals).map(|prompt| prompt.view.id).collect();
+    if prompts.is_empty() && engine.approvers.forwarded.0.is_empty() {
+        return Ok(());
+    }
+    let approvers = listed(engine, cx.tx)?;
+    for ((id, device), delivery) in std::mem::take(&mut engine.approvers.forwarded.0) {
+        let is_listed = approvers.iter().any(|approver| approver.machine == device);
+        if is_listed && prompts.contains(&id) {
+            let is_stale = delivery.is_stale || !engine.realm.is_online(&device);
+            engine.approvers.forwarded.0.insert((id, device), Delivery { is_stale, ..delivery });
+        } else if let Some(device) = sibling(engine, &device).cloned() {
+            let outcome = if is_listed { Outcome::Over } else { Outcome::NotListed };
+            post(engine, cx, &device, &Signal::Outcome { id, outcome }, delivery.deadline)?;
+        }
+    }
+    for approver in approvers {
+        let is_missing = |prompt: &&Prompt| {
+            let delivery = engine.approvers.forwarded.0.get(&(prompt.view.id, approver.machine));
+            delivery.is_none_or(|delivery| delivery.is_stale)
+        };
+        let missing: Vec<&Prompt> = waiting(&engine.approvals).filter(is_missing).collect();
+        if missing.is_empty()
+            || !engine.realm.is_online(&approver.machine)
+            || !is_supported(cx.tx, &approver)?
+        {
+            continue;
+        }
+        for prompt in Vec::from_iter(missing.iter().map(|prompt| shown(&prompt.view))) {
+            let deadline = prompt.exp;
+            let delivery = Delivery { deadline, is_stale: false };
+            engine.approvers.forwarded.0.insert((prompt.id, approver.machine), delivery);
+            post(engine, cx, &approver, &Signal::Prompt { prompt: Box::new(prompt) }, deadline)?;
+        }
+    }
+    Ok(())
+}
+
+/// Gives an approver's answer to the waiting hook, if it counts, and sends the outcome back.
+pub(super) fn answered(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    sender: &Device,
+    answer: Answer,
+) -> Result<(), StoreError> {
+    let Answer { id, digest, allow, reason } = answer;
+    let device = sender.machine;
+    // This input is handled before timers run, so a prompt may be past its deadline and still listed.
+    let is_in_time =
+        |prompt: &Prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until > cx.mono());
+    let prompt =
+        waiting(&engine.approvals).find(|prompt| prompt.view.id == id && is_in_time(prompt));
+    let checked = match prompt.map(|prompt| (prompt.session, shown(&prompt.view))) {
+        _ if !is_approver(engine, cx.tx, &device)? => Err((Outcome::NotListed, Code::Forbidden)),
+        None => Err((Outcome::Over, Code::Expired)),
+        Some((_, shown))
+            if signal::digest(&shown) != Some(digest) || (allow && !shown.can_allow) =>
+        {
+            Err((Outcome::OtherInput, Code::InvalidRequest))
+        }
+        Some((session, _)) => Ok(session),
+    };
+    let outcome = match checked {
+        Ok(session) => {
+            let denial = Decision::Deny { reason: reason.map(|reason| reason.into_string()) };
+            engine.approvals.answer(cx, id, &if allow { Decision::Allow } else { denial });
+            engine.activities.resumed(session, cx.wall());
+            engine.approvers.forwarded.0.remove(&(id, device));
+            cx.log(LogEvent::ApproverAnswered {
+                device,
+                decision: if allow { "allow" } else { "deny" },
+            });
+            Outcome::Taken
+        }
+        Err((outcome, code)) => {
+            cx.log(LogEvent::ApproverRefused { device, code });
+            outcome
+        }
+    };
+    post(engine, cx, sender, &Signal::Outcome { id, outcome }, cx.wall())
+}
+
+/// Sends a signal if the device can be written to. The prompt can still be answered here otherwise.
+fn post(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    device: &Device,
+    signal: &Signal,
+    deadline: Ms,
+) -> Result<(), StoreError> {
+    split_refusal(signal.send(engine, cx, device, deadline)).map(drop)
+}

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from harnesses import ClaudeCode, Codex, Gemini, OpenCode
-from lab import Window, merge, until
+from lab import Person, Window, merge, until
 from test_workers import install
 
 REASON = "Use the staging database."
@@ -218,3 +218,30 @@ def test_a_plain_headless_run_is_refused_at_once_and_a_parent_cannot_answer_for_
     lead.say()
     assert "Your worker w is waiting for your person's approval" in agent.model.next().new
     assert prompts(bob) == [prompt] and ran(lab) == []
+
+
+@kinds(ClaudeCode, Codex)
+def test_a_prompt_on_the_server_is_answered_on_the_laptop(lab, kind):
+    server, laptop = lab.bob, Person(lab, "laptop")
+    laptop.cli("team", "join", "--label", "laptop", stdin=lab.alice.cli("team", "invite", "bob")["ticket"] + "\n")
+    assert until(lambda: server.run("device", "approver", "add", "laptop", "--yes").returncode == 0)
+    (agent,) = install(server, kind)
+    ui = Window(lab, ["messaging", "ui"], laptop.env, laptop.work)
+    as_worker(lab, agent).start(touch(agent, "f-once"))
+    (prompt,) = prompts(laptop)
+    assert ui.shows("w@desk: Bash touch f-once") and ran(lab) == []
+    laptop.cli("daemon", "restart", "--yes")
+    assert prompts(laptop) == [prompt]
+    assert "Allowed the call of w@desk" in laptop.run("request", "once", prompt["id"], "--yes").stdout
+
+    agent.model.next().start(touch(agent, "f-denied"))
+    assert "already answered" in laptop.run("request", "once", prompt["id"], "--yes").stderr
+    laptop.cli("request", "decline", prompts(laptop)[0]["id"], REASON)
+    turn = agent.model.next()
+    assert REASON in turn.new
+
+    turn.start(touch(agent, "f-delisted"))
+    (prompt,) = prompts(laptop)
+    server.cli("device", "approver", "remove", "laptop")
+    assert laptop.run("request", "once", prompt["id"], "--yes").returncode != 0
+    assert len(prompts(server)) == 1 and ran(lab) == ["f-once"]

@@ -1,6 +1,7 @@
 //! `messaging device`.
 //! Spec: §11
 
+mod approver;
 mod bind;
 pub(in crate::commands) mod list;
 mod remove;
@@ -27,6 +28,8 @@ pub(crate) enum Device {
     #[command(alias = "rm")]
     Remove(remove::Remove),
     Bind(bind::Bind),
+    #[command(subcommand)]
+    Approver(approver::Approver),
 }
 
 impl Device {
@@ -36,6 +39,7 @@ impl Device {
             Self::Status(command) => command.run(context).await,
             Self::Remove(command) => command.run(context).await,
             Self::Bind(command) => command.run(context).await,
+            Self::Approver(command) => command.run(context).await,
         }
     }
 }

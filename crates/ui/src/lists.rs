@@ -197,7 +197,7 @@ impl Builder<'_> {
             let place = if it.can_deny { "" } else { " (in its terminal)" };
             let text = format!(
                 "{}{place}: {} {}",
-                it.agent,
+                it.asker(),
                 it.tool.as_untrusted(),
                 it.detail.as_untrusted()
             );

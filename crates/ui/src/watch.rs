@@ -103,9 +103,14 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
             false,
         );
     }
-    for Approval { id, agent, tool, .. } in &overview.approvals.approvals {
-        let json = json!({"type": "approval", "id": id, "agent": agent, "tool": tool});
-        add(json, &format!("{id}: {agent} asks to use {}", tool.as_untrusted()), false);
+    for approval @ Approval { id, agent, device, tool, .. } in &overview.approvals.approvals {
+        let json =
+            json!({"type": "approval", "id": id, "agent": agent, "device": device, "tool": tool});
+        add(
+            json,
+            &format!("{id}: {} asks to use {}", approval.asker(), tool.as_untrusted()),
+            false,
+        );
     }
     for from in overview.tau_requests.iter().map(|contact| &contact.address) {
         let json = json!({"type": "request", "id": from, "kind": "tau", "from": from, "to": null});

@@ -37,12 +37,17 @@ pub fn tool_input(approval: &Approval) -> Vec<(&str, String)> {
 
 /// Lists what the person must know before answering a permission prompt.
 pub fn caveats(approval: &Approval) -> impl Iterator<Item = &'static str> {
+    let is_deny_only = approval.can_deny && !approval.can_allow;
     [
         (approval.unsandboxed, "The command may run outside the agent's sandbox."),
         (!approval.can_deny, "Only the agent's own terminal can answer this prompt."),
         (
-            approval.can_deny && !approval.can_allow,
+            is_deny_only && approval.label.is_none(),
             "The input is too long to show, so it can only be denied.",
+        ),
+        (
+            is_deny_only && approval.label.is_some(),
+            "The input has a credential or is too large, and stayed on its device. Here it can only be denied.",
         ),
     ]
     .into_iter()
@@ -53,7 +58,7 @@ pub fn caveats(approval: &Approval) -> impl Iterator<Item = &'static str> {
 pub fn answered(approval: &Approval, allow: bool) -> String {
     let race =
         if approval.in_terminal { " An answer in its terminal may have come first." } else { "" };
-    format!("{} the call of {}.{race}", if allow { "Allowed" } else { "Denied" }, approval.agent)
+    format!("{} the call of {}.{race}", if allow { "Allowed" } else { "Denied" }, approval.asker())
 }
 
 /// Lists a device's alarms, the most serious first.

@@ -44,7 +44,7 @@ pub(crate) struct Remove {
 
 /// A device given by id or by label.
 #[derive(Clone, Debug)]
-enum Named {
+pub(super) enum Named {
     Id(MachineId),
     Label(Label),
 }
@@ -84,7 +84,7 @@ impl Remove {
 }
 
 /// Finds the named device, or this device if no name is given.
-fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, Fault> {
+pub(super) fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, Fault> {
     let fits = |device: &DeviceView| match named {
         None => device.own.is_some(),
         Some(Named::Id(id)) => device.device == *id,

@@ -22,7 +22,7 @@ pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
     [
         Cell::id(approval.id),
         Cell::new("permission"),
-        Cell::id(format!("me/{}", approval.agent)),
+        Cell::id(format!("me/{}", approval.asker())),
         Cell::new(if approval.can_deny { "you" } else { "its terminal" }),
         Cell::new(when(screen, approval.since)),
         Cell::peer(&call.trim_end().into()),
@@ -33,7 +33,7 @@ pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
 /// a bar.
 pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
     let mut facts = Facts::default();
-    facts.add("Id", approval.id).add("Kind", "permission prompt").add("Agent", &approval.agent);
+    facts.add("Id", approval.id).add("Kind", "permission prompt").add("Agent", approval.asker());
     facts
         .add("Tool", approval.tool.one_line(usize::MAX))
         .add("Folder", approval.folder.one_line(usize::MAX));
@@ -80,7 +80,7 @@ pub(super) async fn answer(
         .map_err(|_| Fault::usage("the reason is too long", "use at most 2,000 characters."))?;
     if allow && approval.can_allow && !context.globals.yes {
         context.tell(&(text(&Screen::for_questions(), approval) + "\n"));
-        if !context.confirm(&format!("Allow this call of {}, once.", approval.agent)).await? {
+        if !context.confirm(&format!("Allow this call of {}, once.", approval.asker())).await? {
             return Ok(Report::declined());
         }
     }
@@ -89,6 +89,9 @@ pub(super) async fn answer(
         true => "check `messaging request list`.",
         false => "answer it in the agent's window.",
     };
-    answered.map_err(|fault| fault.next_if(Code::InvalidState, next))?;
+    let unconfirmed = "check `messaging status` and `messaging request list`, and answer again if it is still listed.";
+    answered.map_err(|fault| {
+        fault.next_if(Code::InvalidState, next).next_if(Code::RelayUnavailable, unconfirmed)
+    })?;
     Ok(Report::new(json!({"answered": [id]}), words::answered(approval, allow) + "\n"))
 }

@@ -40,7 +40,8 @@ pub(super) fn approval(
     approval: &Approval,
     around: &Surroundings,
 ) -> Vec<Binding> {
-    let Approval { id, agent, .. } = approval;
+    let id = &approval.id;
+    let agent = approval.asker();
     let caveats = String::from_iter(words::caveats(approval).map(|text| format!(" {text}")));
     let question = format!("Allow this call of {agent}, once.{caveats}");
     let allow = bind(
@@ -57,7 +58,8 @@ pub(super) fn approval(
         ),
     );
     let answers = [approval.can_allow.then_some(allow), approval.can_deny.then_some(deny)];
-    answers.into_iter().flatten().chain(jump(overview, agent, around)).collect()
+    let pane = jump(overview, &approval.agent, around).filter(|_| approval.label.is_none());
+    answers.into_iter().flatten().chain(pane).collect()
 }
 
 pub(super) fn agent(

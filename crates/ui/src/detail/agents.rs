@@ -64,7 +64,7 @@ impl Writer<'_> {
 
     pub(super) fn approval(&mut self, id: Ulid) -> String {
         if let Some(approval) = self.overview.approval(id) {
-            self.fact("Agent", approval.agent.as_str(), STRONG);
+            self.fact("Agent", &approval.asker(), STRONG);
             self.maybe("Tool", Some(&approval.tool));
             self.maybe("Folder", Some(&approval.folder));
             self.time("Asked", approval.since);

@@ -1,0 +1,140 @@
+//! `messaging device approver`.
+//! Spec: §6.11
+
+use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::keys::fingerprint;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::activity::SetApprover;
+use messaging_ipc::shapes::DeviceView;
+
+use super::remove::{Named, find};
+use crate::complete;
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::render::{Cell, Report, Table};
+
+/// Choose which of your other devices may answer this device's permission prompts
+///
+/// Run these commands on the device where the agents work.
+///
+/// Examples:
+///   messaging device approver add laptop
+///   messaging device approver list
+///
+/// See also: messaging request list, messaging away
+#[derive(Debug, clap::Subcommand)]
+#[command(verbatim_doc_comment)]
+pub(crate) enum Approver {
+    /// Let another of your devices answer this device's permission prompts
+    ///
+    /// That device can then allow any command that an agent asks for here, and what you type there counts as your own
+    /// instruction. Compare the fingerprint with `messaging identity show` on that device.
+    ///
+    /// Examples:
+    ///   messaging device approver add laptop
+    ///   messaging device approver add laptop --yes
+    ///
+    /// See also: messaging device list, messaging device approver remove
+    #[command(verbatim_doc_comment)]
+    Add(Which),
+    /// List the devices that may answer this device's permission prompts
+    ///
+    /// Examples:
+    ///   messaging device approver list
+    ///   messaging device approver list --json
+    ///
+    /// See also: messaging device approver add
+    #[command(alias = "ls", verbatim_doc_comment)]
+    List,
+    /// Stop a device from answering this device's permission prompts
+    ///
+    /// Examples:
+    ///   messaging device approver remove laptop
+    ///   messaging device approver rm tablet
+    ///
+    /// See also: messaging device approver list
+    #[command(alias = "rm", verbatim_doc_comment)]
+    Remove(Which),
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Which {
+    /// Device label or id, from `messaging device list`
+    #[arg(value_name = "DEVICE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::devices))]
+    device: Named,
+}
+
+impl Approver {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        match self {
+            Self::Add(which) => add(context, &link, &which.find(&link).await?).await,
+            Self::List => list(context, &link).await,
+            Self::Remove(which) => remove(&link, &which.find(&link).await?).await,
+        }
+    }
+}
+
+impl Which {
+    async fn find(&self, link: &Link<'_>) -> Result<DeviceView, Fault> {
+        let mut devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
+        devices.retain(|device| device.current);
+        let device = find(devices, Some(&self.device))?;
+        if device.own.is_some() {
+            return Err(Fault::new(Code::InvalidRequest, "that is this device")
+                .next("run this on the device where the agents work, and name the other one."));
+        }
+        Ok(device)
+    }
+}
+
+async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
+    let label = &device.label;
+    let sentence = format!(
+        "Let {label}, with the fingerprint {}, answer this device's permission prompts. It can then run commands here \
+         through your agents. `messaging identity show` on {label} must show the same fingerprint.",
+        fingerprint(&device.device),
+    );
+    if !context.confirm(&sentence).await? {
+        return Ok(Report::declined());
+    }
+    let params = SetApprover { device: device.device, listed: true };
+    let listed = link.call::<call::ApproverSet>(&params).await?;
+    let is_supported = listed.approvers.iter().any(|it| it.device == device.device && it.supported);
+    let next = match is_supported {
+        true => format!(
+            "Next: answer prompts on {label}, in `messaging ui` or with `messaging request`."
+        ),
+        false => format!(
+            "Next: start the daemon on {label}, in version 0.2.0 or later. It gets no prompt before."
+        ),
+    };
+    Ok(Report::of(&listed, format!("{label} is an approver of this device\n")).noting(next))
+}
+
+async fn remove(link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
+    let params = SetApprover { device: device.device, listed: false };
+    let listed = link.call::<call::ApproverSet>(&params).await?;
+    Ok(Report::of(&listed, format!("{} is not an approver of this device\n", device.label)))
+}
+
+async fn list(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
+    let listed = link.call::<call::ApproverList>(&Nothing {}).await?;
+    let none = "No other device may answer this device's prompts.";
+    let mut table = Table::new(&["LABEL", "STATE", "FINGERPRINT"], none);
+    for approver in &listed.approvers {
+        let state = match (approver.online, approver.supported) {
+            (false, _) => "offline",
+            (true, false) => "needs an upgrade",
+            (true, true) => "online",
+        };
+        table.row([
+            Cell::new(approver.label.as_str()),
+            Cell::new(state),
+            Cell::id(fingerprint(&approver.device)),
+        ]);
+    }
+    Ok(Report::of(&listed, table.render(&context.screen)))
+}

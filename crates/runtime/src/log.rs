@@ -3,9 +3,10 @@
 //!
 //! The engines' event tables decide what a line may contain; this module only writes.
 //!
-//! A program calls [`Logger::install`] once, and a `tracing` macro in any of our crates then writes a line. Events of
-//! dependencies are dropped, because they may hold secrets. [`Logger::write`] uses that logger's own subscriber, so that tests can
-//! run several servers in one process.
+//! A program calls [`Logger::install`] once; after that, `tracing` macros in our crates write to
+//! that logger. Events from dependencies are dropped, because they may contain secrets.
+//! [`Logger::write`] writes to the logger it is called on, not the installed one, so tests can run
+//! several servers in one process with separate logs.
 
 mod rotate;
 mod subscriber;

@@ -10,9 +10,10 @@
 //! [`acts`] changes contacts and queues messages. [`outbox`] posts them. [`spine`] calls this tau's
 //! own spine.
 //! # The hub
-//! [`main`] runs the loops. `link` fetches envelopes, and `receive` records each in the database.
-//! `turns` runs the commands that answer them. `mailroom` delivers them as mail, and processes the
-//! mail sent to guests, the sessions that represent contacts (`guest_mail`). [`outbox`] sends.
+//! [`main`] runs the loops. `link` fetches envelopes, and `receive` stores them in the database.
+//! `turns` runs a command for a contact's message and queues its output as the reply. Each contact
+//! has a guest session in the daemon: `mailroom` delivers the contact's messages as mail from that
+//! session, and `guest_mail` handles mail sent to it. [`outbox`] posts outgoing envelopes.
 //! [`status`] reports the hub's state.
 #![forbid(unsafe_code)]
 

@@ -30,7 +30,8 @@ pub struct Options {
     pub home: PathBuf,
     /// Where the daemon's sockets are.
     pub place: Place,
-    /// Returns the registration of the person's mailbox, for when the daemon does not have it.
+    /// Builds the request that registers the person's mailbox session. Used when the daemon has no
+    /// such session.
     pub mailbox: Box<dyn Fn() -> Result<Register, Error>>,
     /// Where log lines go.
     pub log: Logger,

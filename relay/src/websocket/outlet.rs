@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::Stream;
 use super::encode::Encoder;
 
-/// The most texts to take for one write. Texts that stay in the mailbox can still be dropped
-/// immediately.
+/// The maximum number of text messages moved into the encoder for one write. The rest stay in the
+/// connection's outgoing queue, where they can still be discarded immediately.
 const TEXTS_AT_ONCE: usize = 16;
 
 /// The sending side of a WebSocket.
@@ -19,8 +19,8 @@ pub(crate) struct Outlet {
     encoder: Mutex<Encoder>,
 }
 
-/// Exclusive write access. Texts are taken while it is held, so they are sent in order whichever
-/// thread writes.
+/// Holds the socket's write lock. Messages are dequeued only under this lock, so they are sent in
+/// order whichever thread writes.
 pub(crate) struct Writer<'a> {
     stream: &'a Stream,
     pub(super) encoder: MutexGuard<'a, Encoder>,
@@ -45,9 +45,10 @@ impl Outlet {
 }
 
 impl Writer<'_> {
-    /// Writes the queued frames, then texts from `next`, until none is left or the socket would
-    /// block. Returns whether everything taken was written. Calls `wrote` with the size of
-    /// completed texts. No text is taken after a close frame.
+    /// Writes the queued frames, then text messages from `next`, until none is left or the socket
+    /// would block. Returns `true` if no bytes remain buffered. Calls `wrote` with the total size
+    /// in bytes of the messages that each write completed. Does not call `next` once a close frame
+    /// is queued.
     ///
     /// Errors: the socket is unusable.
     pub(crate) fn write(

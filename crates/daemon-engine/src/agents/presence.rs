@@ -138,7 +138,8 @@ pub(crate) fn is_away(engine: &DaemonEngine) -> bool {
 
 /// Lists the protocol features of this device.
 fn features(has_host: bool) -> Features {
-    // Under a host, no prompt can be answered.
+    // A daemon under a supervising host refuses every answer to a prompt, so it does not offer that
+    // feature.
     let names = [Some(TASKS), (!has_host).then_some(approvers::FEATURE)].into_iter().flatten();
     List::first(names.flat_map(PresenceFeature::new).collect())
 }
@@ -172,7 +173,8 @@ pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> 
 /// Stores another device's presence, unless it is not newer than the stored one or its device label
 /// differs from the realm's.
 ///
-/// The inner error is `too_large`.
+/// Returns `Ok(Err(code))` if the presence is rejected: `too_large` for an oversized payload, or
+/// `invalid_request` if the envelope is not a presence.
 pub(crate) fn received(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -157,8 +157,9 @@ pub(super) fn judge(
         if engine.clock.is_suspect() {
             return Ok(Outcome::Mistimed);
         }
-        // The sender's clock and this device's may each differ from the relay's by the allowed
-        // skew.
+        // The sender's clock and this device's may each be `CLOCK_SKEW_MS` off the relay's, so a
+        // valid timestamp can be up to twice that far in the future. Defer such an envelope until
+        // its timestamp is acceptable.
         if exp > cx.wall() && early <= CLOCK_SKEW_MS {
             let budget = Budget::of(checked.envelope());
             let until = cx.mono().plus(early);
@@ -231,9 +232,9 @@ fn is_about_task(payload: &Payload) -> bool {
     }
 }
 
-/// Handles a task update from a device that is not the task's peer. The device may be the peer's
-/// replacement, and a rejection is final, so its person is looked up again first. Spec: §5 "The
-/// successor rule"
+/// Handles a task update whose sender is not the device recorded as the task's peer. The sender may
+/// have replaced that device, and a rejection cannot be undone, so the sender's person is looked up
+/// in the key directory again before the update is rejected. Spec: §5 "The successor rule"
 fn no_counterpart(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -25,9 +25,11 @@ pub(crate) enum Budget {
     Answers,
     /// Presence.
     Presence,
-    /// `rate_limited` answers to mail that can never be accepted.
+    /// Limits the `rate_limited` receipts sent for mail that is over budget and would expire before
+    /// the budget refills.
     MailRefusals,
-    /// `rate_limited` answers to chat that can never be accepted.
+    /// Limits the `rate_limited` receipts sent for chat that is over budget and would expire before
+    /// the budget refills.
     ChatRefusals,
 }
 

@@ -47,7 +47,8 @@ pub struct SendResult {
 pub struct Waiting {
     /// The relay's refusal: `rate_limited`.
     pub code: Code,
-    /// When it is tried again, unless its recipient writes before that.
+    /// When the daemon will retry sending the message. It retries sooner if a message arrives from
+    /// the recipient.
     pub retry_at: Ms,
 }
 

@@ -167,7 +167,8 @@ fn became(before: &Task, after: &Task, role: &str) -> Option<String> {
     else {
         return Some("a state that is none".to_owned());
     };
-    // The requester may skip updates, but its state must still be one that the executor reached.
+    // The requester may miss intermediate updates, so any transition is allowed for it except
+    // leaving a terminal state. The executor must follow the task state machine.
     let may_follow = match role {
         "executor" => old == new || old.may_become(new),
         _ => old == new || !old.is_terminal(),

@@ -128,7 +128,8 @@ fn json_texts(book: &mut Book) -> Writing {
     Ok(())
 }
 
-/// Adds inputs that a JSON string cannot represent.
+/// Adds test cases that are not valid UTF-8, and so are given as encoded bytes instead of a JSON
+/// string.
 fn json_bytes(book: &mut Book) -> Writing {
     let cases: [(&str, &[u8]); 8] = [
         ("a byte that UTF-8 never has", b"\"\xff\""),

@@ -50,7 +50,8 @@ impl Epochs {
         self.making = Making::Gathering { ts, left, changes: Vec::new() };
     }
 
-    /// Gathers a batch of the marked persons. After the last batch, requests the hashing.
+    /// Reads the pending changes of up to `PIECE` persons who changed since the last epoch. Once
+    /// all are read, emits the job that hashes the epoch.
     fn go_on(&mut self, rows: &View<'_>, out: &mut Effects<Out>) -> Result<(), StoreError> {
         let Making::Gathering { ts, left, changes } = &mut self.making else { return Ok(()) };
         for _ in 0..PIECE {
@@ -260,9 +261,9 @@ impl RelayEngine {
         }
     }
 
-    /// Disconnects the devices whose log entries were dropped; they must submit the entries again.
-    /// Devices that those entries removed stay refused, and are disconnected without notice because
-    /// the removal entry is gone.
+    /// Disconnects the devices affected when a person's uncommitted log entries are dropped. A
+    /// device that those entries added must submit its entry again. A device that they removed is
+    /// still refused, and gets no `dir.unbound` frame, because its removal entry no longer exists.
     pub(crate) fn tail_dropped(
         &mut self,
         person: HostedPerson,

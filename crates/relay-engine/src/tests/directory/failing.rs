@@ -206,7 +206,8 @@ fn entries_that_are_dropped_although_the_commit_failed_end_their_device() {
     for step in 0.. {
         let (mut rig, ..) = with_alice();
         rig.bind("alice", 2);
-        // No epoch is made for longer than a token's lifetime.
+        // Fail every write and advance the clock, so that the binding's token expires before any
+        // epoch commits the binding.
         rig.relay.set_faults(FaultPlan::always(StoreError::Full));
         rig.pass(60_000);
         rig.now = Now { wall: rig.now.wall.plus(1_300_000), mono: rig.now.mono.plus(1_300_000) };

@@ -160,8 +160,11 @@ impl Asked {
         let has_ended = all.ended.iter().any(is_named);
         let is_request = (has_ended || !named.is_empty()) && self.look(link).await.is_ok();
         match named.len() + usize::from(is_request) {
-            0 if has_ended => Err(Fault::new(Code::InvalidState, ALREADY_ANSWERED)
-                .next("check `messaging request list`.")),
+            0 if has_ended => {
+                let reason = all.reasons.iter().find(|(id, _)| is_named(id));
+                let reason = reason.map_or(ALREADY_ANSWERED, |(_, reason)| reason).to_owned();
+                Err(Fault::new(Code::InvalidState, reason).next("check `messaging request list`."))
+            }
             0 | 1 => Ok(named.pop()),
             _ => Err(Fault::usage("several ids end like that", "give more characters of the id.")),
         }

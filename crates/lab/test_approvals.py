@@ -243,5 +243,5 @@ def test_a_prompt_on_the_server_is_answered_on_the_laptop(lab, kind):
     turn.start(touch(agent, "f-delisted"))
     (prompt,) = prompts(laptop)
     server.cli("device", "approver", "remove", "laptop")
-    assert laptop.run("request", "once", prompt["id"], "--yes").returncode != 0
+    assert "no longer an approver" in laptop.run("request", "once", prompt["id"], "--yes").stderr
     assert len(prompts(server)) == 1 and ran(lab) == ["f-once"]

@@ -92,10 +92,11 @@ impl Which {
 
 async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
     let label = &device.label;
+    let fingerprint = fingerprint(&device.device);
     let sentence = format!(
-        "Let {label}, with the fingerprint {}, answer this device's permission prompts. It can then run commands here \
-         through your agents. `messaging identity show` on {label} must show the same fingerprint.",
-        fingerprint(&device.device),
+        "Let {label}, with the fingerprint {fingerprint}, answer this device's permission prompts. It can then run commands here \
+         through your agents, which take what is typed there as your instruction. \
+         `messaging identity show` on {label} must show the same fingerprint.",
     );
     if !context.confirm(&sentence).await? {
         return Ok(Report::declined());
@@ -111,13 +112,17 @@ async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<
             "Next: start the daemon on {label}, in version 0.2.0 or later. It gets no prompt before."
         ),
     };
-    Ok(Report::of(&listed, format!("{label} is an approver of this device\n")).noting(next))
+    Ok(Report::of(&listed, format!("{label} ({fingerprint}) is now an approver of this device\n"))
+        .noting(next))
 }
 
 async fn remove(link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
+    let before = link.call::<call::ApproverList>(&Nothing {}).await?.approvers;
+    let was_listed = before.iter().any(|approver| approver.device == device.device);
+    let change = if was_listed { "is no longer" } else { "was not" };
     let params = SetApprover { device: device.device, listed: false };
     let listed = link.call::<call::ApproverSet>(&params).await?;
-    Ok(Report::of(&listed, format!("{} is not an approver of this device\n", device.label)))
+    Ok(Report::of(&listed, format!("{} {change} an approver of this device\n", device.label)))
 }
 
 async fn list(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {

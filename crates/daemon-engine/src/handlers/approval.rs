@@ -116,7 +116,9 @@ pub(super) fn list(
     let remote = &engine.approvers.remote;
     let local = engine.approvals.open().iter().map(|prompt| &prompt.view);
     found.approvals = local.chain(remote.views()).cloned().take_while(fits).collect();
-    found.ended = engine.approvals.ended().iter().chain(remote.ended()).copied().collect();
+    found.ended =
+        engine.approvals.ended().iter().copied().chain(remote.ended().map(|(id, _)| id)).collect();
+    found.reasons = remote.ended().map(|(id, reason)| (id, reason.to_owned())).collect();
     found.away = is_away(cx.tx)?;
     Ok(Answer::Now(found))
 }
@@ -137,9 +139,7 @@ pub(super) fn answer(
     }
     let refuse = |words| Err(Halt::refused(Code::InvalidState, words));
     let session = match engine.approvals.open().iter().find(|prompt| prompt.view.id == id) {
-        None if engine.approvals.ended().contains(&id)
-            || engine.approvers.remote.ended().contains(&id) =>
-        {
+        None if engine.approvals.ended().contains(&id) => {
             return refuse(messaging_ipc::error::ALREADY_ANSWERED);
         }
         None => return answering::answer(engine, cx, &call.reply, params).map(|()| Answer::Later),

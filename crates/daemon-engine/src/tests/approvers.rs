@@ -50,6 +50,14 @@ fn answer(bench: &mut Bench, prompt: &Value, allow: bool) -> Result<Value, Strin
     bench.call(LAPTOP, PERSON, "approval.answer", json!({"id": prompt["id"], "allow": allow}))
 }
 
+/// Returns the error for allowing `prompt` on the laptop.
+fn refusal(bench: &mut Bench, prompt: &Value) -> String {
+    let call =
+        bench.begin(LAPTOP, PERSON, "approval.answer", json!({"id": prompt["id"], "allow": true}));
+    bench.settle();
+    bench.error(LAPTOP, &call).to_string()
+}
+
 /// Builds an answer that allows `prompt`, as a changed daemon could.
 fn allowing(prompt: &Value) -> Forged {
     let call =
@@ -160,14 +168,15 @@ fn a_prompt_leaves_the_approver_when_it_is_answered_there_or_the_device_is_delis
     assert_eq!(listed(&mut bench, LAPTOP).len(), 1);
     set(&mut bench, LAPTOP, false).unwrap();
     assert!(listed(&mut bench, LAPTOP).is_empty());
+    assert!(refusal(&mut bench, &prompt).contains("no longer an approver"));
 
     set(&mut bench, LAPTOP, true).unwrap();
-    assert_eq!(listed(&mut bench, LAPTOP), [prompt.clone()]);
+    assert_eq!(listed(&mut bench, LAPTOP), std::slice::from_ref(&prompt));
     bench
         .call(SERVER, PERSON, "approval.answer", json!({"id": prompt["id"], "allow": false}))
         .unwrap();
     assert!(listed(&mut bench, LAPTOP).is_empty());
-    assert_eq!(answer(&mut bench, &prompt, true).unwrap_err(), "invalid_state");
+    assert!(refusal(&mut bench, &prompt).contains("already answered"));
 }
 
 #[test]
@@ -180,10 +189,11 @@ fn a_restarted_approver_gets_the_prompt_again_and_a_dead_askers_prompt_goes() {
     bench.start(LAPTOP, store);
     bench.advance(10_000);
     connect_person(&mut bench, LAPTOP);
-    assert_eq!(listed(&mut bench, LAPTOP), [prompt]);
+    assert_eq!(listed(&mut bench, LAPTOP), std::slice::from_ref(&prompt));
 
     bench.kill(SERVER);
     assert!(listed(&mut bench, LAPTOP).is_empty());
+    assert!(refusal(&mut bench, &prompt).contains("went offline"));
 }
 
 #[test]

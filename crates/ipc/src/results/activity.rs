@@ -80,8 +80,11 @@ pub struct Approvals {
     /// The pending prompts, oldest first. If their tool inputs total more than 2 MiB, the newest
     /// are omitted.
     pub approvals: Vec<Approval>,
-    /// The latest 256 prompts that were answered or withdrawn.
+    /// The latest 256 prompts of this device that were answered or withdrawn, and as many of other devices.
     pub ended: Vec<Ulid>,
+    /// Why each ended prompt of another device can no longer be answered here.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub reasons: BTreeMap<Ulid, String>,
     /// Whether the person is away.
     pub away: bool,
 }

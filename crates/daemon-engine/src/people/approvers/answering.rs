@@ -33,11 +33,15 @@ const CONFIRM_MS: u64 = 10_000;
 const UNCONFIRMED: &str =
     "the agent's device has not confirmed the answer, which may still take effect";
 
+const DELISTED: &str = "this device is no longer an approver of the agent's device";
+const OFFLINE: &str = "the agent's device went offline; if the agent still waits, its prompt is listed again when that device is back";
+
 /// The prompts that other devices have sent here, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct RemotePrompts {
     open: Vec<RemotePrompt>,
-    ended: VecDeque<Ulid>,
+    /// The latest prompts that can no longer be answered here, each with the reason.
+    ended: VecDeque<(Ulid, &'static str)>,
     /// Incremented on each change, so that watchers are notified.
     version: u64,
 }
@@ -71,8 +75,8 @@ impl RemotePrompts {
         self.open.iter().map(|prompt| &prompt.view)
     }
 
-    pub(crate) const fn ended(&self) -> &VecDeque<Ulid> {
-        &self.ended
+    pub(crate) fn ended(&self) -> impl Iterator<Item = (Ulid, &'static str)> {
+        self.ended.iter().copied()
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
@@ -97,33 +101,30 @@ impl RemotePrompts {
         id: Ulid,
         outcome: Outcome,
     ) {
-        for mut prompt in self.take(|prompt| prompt.view.id == id && prompt.device == *device) {
-            match outcome {
-                Outcome::Taken => {
-                    prompt.caller.iter().for_each(|(reply, _)| reply.result(cx, &Done::OK))
-                }
-                Outcome::Over => prompt.refuse(cx, Code::InvalidState, ALREADY_ANSWERED),
-                Outcome::NotListed => {
-                    prompt.refuse(
-                        cx,
-                        Code::Forbidden,
-                        "this device is not an approver of the agent's device",
-                    );
-                }
-                Outcome::OtherInput => {
-                    prompt.refuse(
-                        cx,
-                        Code::InvalidState,
-                        "the agent asks about other input than was shown here",
-                    );
-                }
+        let (code, reason) = match outcome {
+            Outcome::Taken | Outcome::Over => (Code::InvalidState, ALREADY_ANSWERED),
+            Outcome::NotListed => (Code::Forbidden, DELISTED),
+            Outcome::OtherInput => {
+                (Code::InvalidState, "the agent asks about other input than was shown here")
+            }
+        };
+        for mut prompt in
+            self.take(reason, |prompt| prompt.view.id == id && prompt.device == *device)
+        {
+            match &prompt.caller {
+                Some((reply, _)) if outcome == Outcome::Taken => reply.result(cx, &Done::OK),
+                _ => prompt.refuse(cx, code, reason),
             }
         }
     }
 
-    fn take(&mut self, is_over: impl Fn(&RemotePrompt) -> bool) -> Vec<RemotePrompt> {
+    fn take(
+        &mut self,
+        reason: &'static str,
+        is_over: impl Fn(&RemotePrompt) -> bool,
+    ) -> Vec<RemotePrompt> {
         let taken = Vec::from_iter(self.open.extract_if(.., |prompt| is_over(prompt)));
-        self.ended.extend(taken.iter().map(|prompt| prompt.view.id));
+        self.ended.extend(taken.iter().map(|prompt| (prompt.view.id, reason)));
         self.ended.drain(..self.ended.len().saturating_sub(ENDED));
         self.version += taken.len() as u64;
         taken
@@ -151,7 +152,7 @@ pub(super) fn add(
     // The asking device withdraws the prompt at its deadline. This expiry is a fallback, so it allows for a skewed clock.
     let lifetime_ms = view.exp.plus(CLOCK_SKEW_MS).since(cx.wall());
     let lifetime_ms = lifetime_ms.min(u64::from(MOST_WAIT_SECONDS) * 1_000 + CLOCK_SKEW_MS);
-    remote.ended.retain(|id| *id != view.id);
+    remote.ended.retain(|(id, _)| *id != view.id);
     remote.version += 1;
     remote.open.push(RemotePrompt {
         view: Approval {
@@ -180,11 +181,14 @@ pub(crate) fn answer(
     let AnswerApproval { id, allow, reason } = params;
     let unknown = || Halt::refused(Code::NotFound, "no permission prompt has that id");
     let remote = &engine.approvers.remote;
+    if let Some((_, reason)) = remote.ended().find(|(ended, _)| *ended == id) {
+        return Err(Halt::refused(Code::InvalidState, reason));
+    }
     let prompt = remote.open.iter().find(|prompt| prompt.view.id == id).ok_or_else(unknown)?;
     if allow && !prompt.view.can_allow {
         return Err(Halt::refused(
             Code::InvalidState,
-            "the input stayed on the agent's device, so it can only be denied here",
+            "the input has a credential or is too large, so it can be allowed only on the agent's device",
         ));
     }
     if prompt.caller.is_some() {
@@ -218,9 +222,10 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
         realm.device(&prompt.device).is_none()
             || (is_linked && prompt.was_online && !realm.is_online(&prompt.device))
     };
-    for mut prompt in
-        engine.approvers.remote.take(|prompt| prompt.expires <= now || is_gone(prompt))
-    {
+    let mut dropped =
+        engine.approvers.remote.take(ALREADY_ANSWERED, |prompt| prompt.expires <= now);
+    dropped.extend(engine.approvers.remote.take(OFFLINE, is_gone));
+    for mut prompt in dropped {
         prompt.refuse(cx, Code::RelayUnavailable, UNCONFIRMED);
     }
     for prompt in &mut engine.approvers.remote.open {

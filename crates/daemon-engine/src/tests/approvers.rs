@@ -253,3 +253,19 @@ fn only_what_the_person_types_on_an_approver_is_marked_as_their_words() {
     let claim = json!({EXTENSION: {"type": "typed"}});
     assert_eq!(typed_in(LAPTOP, CONN, "codex", claim).unwrap_err(), "invalid_request");
 }
+
+#[test]
+fn a_prompt_is_answered_on_an_approver_in_a_key_directory_too() {
+    let mut bench =
+        Bench::of_directory(&[("ada@a.example", "server"), ("ada@a.example", "laptop")]);
+    for at in [SERVER, LAPTOP] {
+        connect_person(&mut bench, at);
+    }
+    let agent = bench.session(SERVER, "api", json!({}));
+    bench.advance(70_000);
+    set(&mut bench, LAPTOP, true).unwrap();
+    let call = ask(&mut bench, &agent, json!({}));
+    let allow = json!({"id": listed(&mut bench, LAPTOP)[0]["id"], "allow": true});
+    bench.wait(LAPTOP, PERSON, "approval.answer", allow).unwrap();
+    assert_eq!(decision(&mut bench, &call).unwrap(), "allow");
+}

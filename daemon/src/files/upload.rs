@@ -39,7 +39,12 @@ impl Files {
                     state.send_replace(Reply::Error(error));
                     files.discard(id).await;
                 }
-                _ => {
+                ended => {
+                    // The discard's deletion may have reached the relay before this upload's
+                    // reservation, which would then hold quota until it expires.
+                    if ended.is_err() {
+                        files.relay.delete(id).await;
+                    }
                     files.uploads.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
                     state.send_replace(Reply::Done);
                     let _ = tokio::task::spawn_blocking(move || files.spool.remove(id)).await;

@@ -35,9 +35,9 @@ impl DirectoryClient {
     ///
     /// - `Consistent`: the envelope may be verified;
     /// - `Ahead`: the anchor is beyond the directory's latest tree head. The ack is withheld;
-    /// `Diverged`: the envelope's sender was shown a different history. That raises the directory
-    /// alarm; pass the envelope to [`testify`](Self::testify), and reject it with
-    /// `directory_inconsistent`;
+    /// - `Diverged`: the envelope's sender was shown a different history. That raises the directory
+    ///   alarm; pass the envelope to [`testify`](Self::testify), and reject it with
+    ///   `directory_inconsistent`;
     /// - `directory_unavailable`: the directory did not answer. The ack is withheld, and no alarm
     ///   is raised;
     /// - `directory_inconsistent`: the directory's proof is invalid. That also raises the

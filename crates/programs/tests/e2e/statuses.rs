@@ -193,7 +193,7 @@ fn agent_methods() -> Vec<Called> {
         ("worker.awaitNews", json!({"key": key}), no_session),
         ("scope.list", json!({"key": key}), no_session),
         ("scope.allow", json!({"key": key, "agent": "a", "others": ["b"]}), no_session),
-        ("msg.check", json!({"key": key, "to": ["bob/api"], "bytes": 1}), no_session),
+        ("msg.check", json!({"key": key, "to": ["bob/api@desk"], "bytes": 1}), no_session),
         ("session.note", json!({"key": key}), no_session),
         ("session.turn", json!({"key": key, "role": "user", "text": "t"}), no_session),
         ("agents.peek", json!({"key": key, "agent": "w"}), no_session),

@@ -40,7 +40,7 @@ pub(crate) struct Reads {
     /// head.
     bare: bool,
     /// The directory no longer answers at the adopted head's size, so adopt the latest head first.
-    anew: bool,
+    is_head_stale: bool,
     /// The read has already been retried once at the latest head.
     again: bool,
     person_head: Option<HeadFound>,
@@ -230,7 +230,7 @@ impl DirectoryClient {
             self.reads.head_since = None;
         }
         let needs_head = since.is_some_and(|at| !is_good || !is_latest(at));
-        if self.reads.anew || self.reads.head_since.is_some() || needs_head {
+        if self.reads.is_head_stale || self.reads.head_since.is_some() || needs_head {
             self.ask_head(step);
         } else if !persons.is_empty() {
             self.ask_views(step, persons);

@@ -37,7 +37,7 @@ impl DirectoryClient {
             Ok(()) => {
                 self.compare_told(step);
                 self.reads.bare = false;
-                self.reads.anew = false;
+                self.reads.is_head_stale = false;
                 match &mut self.view {
                     Some(view) => view.adopt(&is.sth),
                     None => self.view = Some(messaging_core::realm::DirectoryView::new(&is.sth)),
@@ -143,10 +143,10 @@ impl DirectoryClient {
             // one.
             (Code::InvalidRequest, About::Views) if !self.reads.again => {
                 self.reads.again = true;
-                self.reads.anew = true;
+                self.reads.is_head_stale = true;
             }
             (Code::InvalidRequest, About::PersonHead { .. }) => {
-                self.reads.anew = true;
+                self.reads.is_head_stale = true;
                 self.reads.rest(now.plus(REST_MS));
             }
             (Code::InvalidRequest, About::Views) => {

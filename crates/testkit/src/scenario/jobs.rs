@@ -48,7 +48,7 @@ pub(super) struct Sent {
     /// The text, which is the report's number.
     pub(super) text: String,
     /// Whether this piece replaces the artifact's earlier pieces.
-    pub(super) anew: bool,
+    pub(super) replaces: bool,
     pub(super) fate: Took,
 }
 
@@ -154,17 +154,16 @@ impl Job {
         let sent = |text: &str| self.pieces.iter().position(|piece| piece.text == text);
         for (artifact, text) in kept {
             let Some(at) = sent(text) else { return Some(format!("{text} was never sent")) };
-            let replaced =
-                self.pieces.iter().skip(at + 1).any(|later| {
-                    later.artifact == *artifact && later.anew && later.fate == Took::Yes
-                });
+            let replaced = self.pieces.iter().skip(at + 1).any(|later| {
+                later.artifact == *artifact && later.replaces && later.fate == Took::Yes
+            });
             if replaced || self.pieces.get(at).is_some_and(|piece| piece.fate == Took::No) {
                 return Some(format!("{text} should not be there"));
             }
         }
         for (at, piece) in self.pieces.iter().enumerate() {
             let may_be_gone = self.pieces.iter().skip(at + 1).any(|later| {
-                later.artifact == piece.artifact && later.anew && later.fate != Took::No
+                later.artifact == piece.artifact && later.replaces && later.fate != Took::No
             });
             let is_there = kept.iter().any(|(_, text)| *text == piece.text);
             if piece.fate == Took::Yes && !is_there && !may_be_gone {
@@ -204,13 +203,13 @@ mod tests {
     #[test]
     fn results_that_are_lost_or_stale_are_found() {
         let mut job = job();
-        for (text, anew, fate) in [
+        for (text, replaces, fate) in [
             ("1", true, Took::Yes),
             ("2", false, Took::Perhaps),
             ("3", false, Took::No),
             ("4", true, Took::Perhaps),
         ] {
-            job.pieces.push(Sent { artifact: "a".into(), text: text.into(), anew, fate });
+            job.pieces.push(Sent { artifact: "a".into(), text: text.into(), replaces, fate });
         }
         let check = |texts: &[&str]| {
             let kept: Vec<_> =

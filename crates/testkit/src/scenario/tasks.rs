@@ -184,15 +184,15 @@ impl Scenario {
         if with_result {
             let artifact = if self.dice.chance(70) { "plan" } else { "log" };
             let is_first = !job.pieces.iter().any(|piece| piece.artifact == artifact);
-            let anew = is_first || self.dice.chance(8);
+            let replaces = is_first || self.dice.chance(8);
             let text = format!("piece {:03}", job.reports);
             params["artifact"] = json!({ "artifactId": artifact, "parts": [{ "text": text }] });
-            params["append"] = json!(!anew);
+            params["append"] = json!(!replaces);
             if self.dice.chance(20) {
                 params["lastChunk"] = json!(true);
             }
             let artifact = artifact.to_owned();
-            job.pieces.push(Sent { artifact, text, anew, fate: Took::Perhaps });
+            job.pieces.push(Sent { artifact, text, replaces, fate: Took::Perhaps });
             piece = Some(job.pieces.len() - 1);
         }
         self.request(client, "task.update", params, Asked::Report { agent, job: number, piece });

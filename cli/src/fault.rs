@@ -168,6 +168,7 @@ fn step_for_reason(error: &ClientError) -> Option<&'static str> {
             "make another device an admin first, with `messaging team role`."
         }
         Some(Reason::LabelTaken) => "give the new device another label with --label.",
+        Some(Reason::OnlyTasks) => "send a task with `messaging task send`.",
         Some(Reason::NoTasks) => {
             "send it as a message (`messaging send`), or ask an agent that `messaging contact list` shows."
         }

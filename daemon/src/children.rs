@@ -1,13 +1,16 @@
-//! Runs the servers for the tau and SCP integrations, and a hosted relay, as child processes, so
-//! that a fault in one never stops local mail.
+//! Runs the servers for tau, SCP and offers, and a hosted relay, as child processes, so that a fault
+//! in one never stops local mail.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use messaging_core::backoff::Backoff;
 use messaging_core::input;
+use messaging_daemon_engine::Service;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_runtime::hosting::Hosting;
 use messaging_runtime::log::Logger;
@@ -31,6 +34,39 @@ pub(crate) enum Server {
     Relay,
     /// The SCP server, with this protocol.
     Scp(String),
+    Service(Service),
+}
+
+/// The process ids of the running services, by which the daemon recognizes their connections.
+#[derive(Clone, Default)]
+pub(crate) struct Services(Arc<Mutex<BTreeMap<Service, u32>>>);
+
+impl Services {
+    /// Returns the service that runs as this process.
+    pub(crate) fn of_process(&self, pid: u32) -> Option<Service> {
+        self.lock().iter().find(|(_, running)| **running == pid).map(|(service, _)| *service)
+    }
+
+    /// Starts a server. The lock is held meanwhile, so that its first connection is recognized.
+    fn start(&self, server: &Server, arguments: &[OsString], home: &Path) -> Option<Child> {
+        let mut running = self.lock();
+        let child = start(server, arguments, home).ok()?;
+        if let Server::Service(service) = server {
+            running.extend(child.id().map(|pid| (*service, pid)));
+        }
+        Some(child)
+    }
+
+    /// Forgets a server's process id, which the system may now reuse.
+    fn forget(&self, server: &Server) {
+        if let Server::Service(service) = server {
+            self.lock().remove(service);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Service, u32>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl Server {
@@ -43,6 +79,9 @@ impl Server {
             Self::Tau => is_enabled(home).then(|| in_home(&["tau", "hub"])),
             Self::Scp(protocol) => Some(in_home(&["scp", "serve", "--protocol", protocol])),
             Self::Relay => Some(Hosting::read(home)?.arguments(home)),
+            Self::Service(Service::Offers) => {
+                home.join("offers.json").exists().then(|| in_home(&["offer", "serve"]))
+            }
         }
     }
 }
@@ -52,6 +91,7 @@ impl Server {
 pub(crate) async fn supervise(
     server: Server,
     home: PathBuf,
+    services: Services,
     log: Logger,
     mut reloads: watch::Receiver<()>,
     mut stopping: watch::Receiver<bool>,
@@ -59,10 +99,11 @@ pub(crate) async fn supervise(
     loop {
         let mut child = None;
         let is_reload = tokio::select! {
-            () = keep_running(&server, &home, &log, &mut child) => false,
+            () = keep_running(&server, &home, &services, &log, &mut child) => false,
             reloaded = reloads.changed() => reloaded.is_ok(),
             () = raised(&mut stopping) => false,
         };
+        services.forget(&server);
         if let Some(mut child) = child {
             if let Some(pid) = child.id() {
                 let _ = messaging_runtime::process::terminate(pid);
@@ -79,14 +120,21 @@ pub(crate) async fn supervise(
 
 /// Restarts the server whenever it exits, and never returns. The running child is kept in `slot`,
 /// so that the caller can end it.
-async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Option<Child>) {
+async fn keep_running(
+    server: &Server,
+    home: &Path,
+    services: &Services,
+    log: &Logger,
+    slot: &mut Option<Child>,
+) {
     let mut failures = 0;
     while let Some(arguments) = server.arguments(home) {
         let began = Instant::now();
-        *slot = start(server, &arguments, home).ok();
+        *slot = services.start(server, &arguments, home);
         if let Some(child) = slot {
             let _ = child.wait().await;
         }
+        services.forget(server);
         if began.elapsed() >= PAUSE {
             failures = 0;
         }
@@ -96,6 +144,7 @@ async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Opt
             Server::Tau => LogEvent::TauEnded { seconds },
             Server::Relay => LogEvent::HostedRelayEnded { seconds },
             Server::Scp(_) => LogEvent::ScpEnded { seconds },
+            Server::Service(Service::Offers) => LogEvent::OffersEnded { seconds },
         };
         log::write(log, &ended);
         sleep(pause).await;
@@ -119,7 +168,7 @@ fn is_enabled(home: &Path) -> bool {
 fn start(server: &Server, arguments: &[OsString], home: &Path) -> std::io::Result<Child> {
     let (name, errors) = match server {
         Server::Relay => ("messaging-relay", std::fs::File::create(Hosting::log(home))?.into()),
-        Server::Tau | Server::Scp(_) => ("messaging", Stdio::null()),
+        Server::Tau | Server::Scp(_) | Server::Service(_) => ("messaging", Stdio::null()),
     };
     let own = program::this_program()?;
     let mut command = Command::from(program::named(own.get_program().as_ref(), name));

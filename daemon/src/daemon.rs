@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use messaging_core::code::Failure;
 use messaging_daemon_engine::events::{Level, LogEvent};
-use messaging_daemon_engine::{Boot, DaemonEngine, In, LAYOUT, StartError as EngineError, Tier};
+use messaging_daemon_engine::{
+    Boot, DaemonEngine, In, LAYOUT, Service, StartError as EngineError, Tier,
+};
 use messaging_directory_client::WebAsk;
 use messaging_ipc::hello::{Deployment, Hello, release};
 use messaging_ipc::shapes::DaemonHealth;
@@ -24,7 +26,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::children::Server;
+use crate::children::{Server, Services};
 use crate::connector::Connector;
 use crate::environment::Environment;
 use crate::exit::StartError;
@@ -114,7 +116,8 @@ impl Daemon {
         snapshot::clear_leftovers(&home)?;
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
-        let servers = [Some(Server::Tau), Some(Server::Relay), config.scp.clone().map(Server::Scp)];
+        let mut servers = vec![Server::Tau, Server::Relay, Server::Service(Service::Offers)];
+        servers.extend(config.scp.clone().map(Server::Scp));
         let deployment = config.deployment;
         let notify = config.notify.clone();
         let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
@@ -179,6 +182,7 @@ impl Daemon {
             health,
             tau_reloads: watch::Sender::new(()),
             relay_reloads: watch::Sender::new(()),
+            offer_reloads: watch::Sender::new(()),
             file_access,
         };
         owner.lend_file_access();
@@ -196,7 +200,7 @@ impl Daemon {
             stopping,
             health: health_seen,
             deployment,
-            servers: servers.into_iter().flatten().filter(|_| supervision.is_none()).collect(),
+            servers: if supervision.is_none() { servers } else { Vec::new() },
         })
     }
 
@@ -227,17 +231,20 @@ impl Daemon {
             deployment,
             servers,
         } = self;
+        let services = Services::default();
         let never = tokio::sync::watch::Sender::new(());
         let supervise = crate::children::supervise;
         let start = |server| {
             let reloads = match server {
                 Server::Tau => &owner.tau_reloads,
                 Server::Relay => &owner.relay_reloads,
+                Server::Service(Service::Offers) => &owner.offer_reloads,
                 Server::Scp(_) => &never,
             };
             tokio::spawn(supervise(
                 server,
                 owner.home.root().to_owned(),
+                services.clone(),
                 log.clone(),
                 reloads.subscribe(),
                 stopping.clone(),
@@ -258,6 +265,7 @@ impl Daemon {
             log,
             stopping: stopping.clone(),
             health,
+            services,
         };
         let doors = doors.map(|door| tokio::spawn(door.serve(shared.clone())));
         let files = tokio::spawn(files.serve(files_socket, stopping.clone()));

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_core::json;
-use messaging_daemon_engine::{ConnId, DaemonEngine, In, Out};
+use messaging_daemon_engine::{ConnId, DaemonEngine, In, Out, Service};
 use messaging_ipc::shapes::{DaemonHealth, RelayState};
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::log::Logger;
@@ -130,6 +130,8 @@ pub(crate) struct Owner {
     pub(crate) tau_reloads: watch::Sender<()>,
     /// Tells the supervisor of the hosted relay to read its settings again.
     pub(crate) relay_reloads: watch::Sender<()>,
+    /// Tells the supervisor of the offers' server to restart it.
+    pub(crate) offer_reloads: watch::Sender<()>,
     /// The relay address and credentials for file transfers.
     pub(crate) file_access: watch::Sender<Option<Access>>,
 }
@@ -295,6 +297,7 @@ impl Owner {
             Out::Wake { call, host, ids } => self.waker.begin(call, host, ids),
             Out::ReloadTau => self.tau_reloads.send_replace(()),
             Out::ReloadRelay => self.relay_reloads.send_replace(()),
+            Out::Reload(Service::Offers) => self.offer_reloads.send_replace(()),
             Out::Notify(notification) => self.notifier.send(&notification),
             Out::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);

@@ -6,6 +6,7 @@ pub(crate) mod addresses;
 pub(crate) mod agent_history;
 pub(crate) mod archive;
 pub(crate) mod news;
+pub(crate) mod offers;
 pub(crate) mod presence;
 pub(crate) mod stages;
 pub(crate) mod tasks;

@@ -31,6 +31,7 @@ mod mail;
 mod msg;
 mod news;
 mod notice;
+mod offer;
 mod peek;
 mod people;
 mod person;

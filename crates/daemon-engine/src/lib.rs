@@ -45,5 +45,5 @@ pub use store::LAYOUT;
 pub use transport::link::{Cause, TWIN, cause_of};
 pub use turn::input::{
     ConnId, Copied, In, JUDGE_OUTPUT_BYTES, JudgeId, Lineage, LinkFault, LinkId, Notification,
-    NotificationKind, Out, ProcessId, SaveToken, Tier,
+    NotificationKind, Out, ProcessId, SaveToken, Service, Tier,
 };

@@ -25,6 +25,7 @@ mod mail;
 mod names;
 mod news;
 mod notices;
+mod offers;
 mod people;
 mod presence;
 mod realm;

@@ -214,6 +214,12 @@ macro_rules! for_each_method {
                 $crate::params::Nothing => $crate::results::activity::Approvers, approver::list, "ours, §6.11";
             ApproverSet "approver.set" [Human] Local Free Grant Any Device
                 $crate::params::activity::SetApprover => $crate::results::activity::Approvers, approver::set, "ours, §6.11";
+            OfferSet "offer.set" [Human] Local Free Grant Any Device
+                $crate::params::offer::SetOffer => $crate::results::offer::OfferSet, offer::set, "ours, §11";
+            OfferRemove "offer.remove" [Human] Local Free Grant Any Anyone
+                $crate::params::offer::RemoveOffer => $crate::results::Done, offer::remove, "ours, §11";
+            OfferTasks "offer.tasks" [Human] Local Key Grant Any Device
+                $crate::params::KeyOnly => $crate::results::offer::OfferTasks, offer::tasks, "ours, §11";
             SessionNote "session.note" [Agent] Local Key Grant Any Kept
                 $crate::params::peek::SetNote => $crate::results::peek::Note, peek::note, "ours, §11";
             SessionTurn "session.turn" [Agent] Local Key Grant Any Kept
@@ -559,6 +565,9 @@ mod tests {
                 "approval.away",
                 "approver.list",
                 "approver.set",
+                "offer.set",
+                "offer.remove",
+                "offer.tasks",
                 "session.note",
                 "session.turn",
                 "agents.peek",

@@ -18,6 +18,7 @@ pub mod inbox;
 pub mod msg;
 pub mod news;
 pub mod notice;
+pub mod offer;
 pub mod peek;
 pub mod people;
 pub mod scope;

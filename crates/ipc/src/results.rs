@@ -14,6 +14,7 @@ pub mod identity;
 pub mod inbox;
 pub mod news;
 pub mod notice;
+pub mod offer;
 pub mod peek;
 pub mod people;
 pub mod request;

@@ -88,6 +88,11 @@ fn example(method: Method) -> Value {
             "dialog": "never", "reportOnly": true, "unsandboxed": true})
         }
         ApprovalAnswer => json!({"id": ULID, "allow": false, "reason": "r"}),
+        OfferSet => {
+            json!({"offerKey": key, "name": "tests", "devices": [MACHINE], "agents": true, "max": 2})
+        }
+        OfferRemove => json!({"name": "tests"}),
+        OfferTasks => json!({"key": key}),
         ApproverList => json!({}),
         ApproverSet => json!({"device": MACHINE, "listed": true}),
         ApprovalAway => json!({"away": true}),

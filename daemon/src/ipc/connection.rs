@@ -22,6 +22,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::queue::{Outlet, Writer, queue};
+use crate::children::Services;
 use crate::owner::{Gone, Inbox};
 
 /// The engine as a connection sees it.
@@ -31,6 +32,7 @@ pub(super) struct Engine {
     /// The engine's health after its last turn. `daemon.health` is answered from here, so that a
     /// slow disk or a long turn does not delay a supervisor.
     pub(super) health: watch::Receiver<DaemonHealth>,
+    pub(super) services: Services,
 }
 
 /// Serves one connection until it ends. The owner thread, which runs the engine, is notified of it
@@ -38,7 +40,7 @@ pub(super) struct Engine {
 pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8], engine: &Engine) {
     // Look up the client's process ancestry before the hello, because the client may exit right
     // after it.
-    let lineage = lineage(&stream);
+    let lineage = lineage(&stream, &engine.services);
     let (read, mut write) = stream.into_split();
     match timeout(HELLO_TIMEOUT, write.write_all(hello)).await {
         Ok(Ok(())) => {}
@@ -102,8 +104,12 @@ enum Ended {
 
 /// Returns the client's process ancestry, starting from the pid that the kernel reports. A pid that
 /// was reused meanwhile gives another process's ancestry.
-fn lineage(stream: &Stream) -> Lineage {
-    let Some(family) = local::peer(stream).and_then(Family::of) else { return Lineage::default() };
+fn lineage(stream: &Stream, services: &Services) -> Lineage {
+    let pid = local::peer(stream);
+    let service = pid.and_then(|pid| services.of_process(pid));
+    let Some(family) = pid.filter(|_| service.is_none()).and_then(Family::of) else {
+        return Lineage { service, ..Lineage::default() };
+    };
     let id = |process: Process| ProcessId { pid: process.pid, start: process.start };
     Lineage {
         process: Some(id(family.me)),
@@ -113,6 +119,7 @@ fn lineage(stream: &Stream) -> Lineage {
         has_terminal: cfg!(unix) && family.me.reads_terminal(),
         shows_agent: messaging_harness::caller::shows_agent(&family),
         ancestors: family.ancestors.iter().map(|(process, _)| id(*process)).collect(),
+        service,
     }
 }
 
@@ -200,7 +207,7 @@ mod tests {
         // Nothing reads this inbox, which simulates a turn that is blocked on the disk.
         let (inbox, mut arrivals) = Inbox::new();
         let (told, seen) = watch::channel(health(false));
-        let engine = Engine { inbox, health: seen };
+        let engine = Engine { inbox, health: seen, services: Services::default() };
         let (ours, theirs) = Stream::pair().unwrap();
         let serving = tokio::spawn(async move {
             serve(theirs, ConnId(1), Tier::Agent, b"hello\n", &engine).await;

@@ -16,6 +16,7 @@ use messaging_runtime::log::Logger;
 use tokio::sync::{Semaphore, watch};
 
 use super::connection::{self, Engine};
+use crate::children::Services;
 use crate::daemon::raised;
 use crate::log;
 use crate::owner::Inbox;
@@ -38,6 +39,7 @@ pub(crate) struct Shared {
     pub(crate) stopping: watch::Receiver<bool>,
     /// The engine's health after its last turn.
     pub(crate) health: watch::Receiver<DaemonHealth>,
+    pub(crate) services: Services,
 }
 
 impl Door {
@@ -71,7 +73,11 @@ impl Door {
         let conn = ConnId(shared.ids.fetch_add(1, Ordering::Relaxed));
         let hello = Arc::clone(&shared.hello);
         let tier = self.tier;
-        let engine = Engine { inbox: shared.inbox.clone(), health: shared.health.clone() };
+        let engine = Engine {
+            inbox: shared.inbox.clone(),
+            health: shared.health.clone(),
+            services: shared.services.clone(),
+        };
         tokio::spawn(async move {
             connection::serve(stream, conn, tier, &hello, &engine).await;
             drop(place);

@@ -15,8 +15,7 @@ use crate::agents::presence;
 use crate::clients::lineage::Counterpart;
 use crate::engine::DaemonEngine;
 use crate::people::consent::cards;
-use crate::realm::Realm;
-use crate::realm::{self, Device, Recipient};
+use crate::realm::{self, Device, Realm, Recipient};
 use crate::store::presence::{self as rows, PresenceRow};
 use crate::store::sessions;
 use crate::store::workers;
@@ -52,6 +51,11 @@ impl Known<'_> {
     /// Whether the session is a person's terminal, which accepts no tasks.
     pub(crate) fn is_terminal(&self) -> bool {
         self.session.client.as_str() == "cli"
+    }
+
+    /// Whether the session is an offer, which accepts only tasks.
+    pub(crate) fn is_offer(&self) -> bool {
+        self.session.client.as_str() == messaging_ipc::params::offer::OFFER_CLIENT
     }
 
     /// Whether a wake request from this device's person would wake the session. `chain` lists the

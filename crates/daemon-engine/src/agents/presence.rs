@@ -150,7 +150,7 @@ type PresenceFeature = Str<1, FEATURE_CHARS>;
 pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> PresenceSession {
     let kept = row.kept_at.is_some();
     let reach = waiters.reach(row.id);
-    let wake = wake::can_wake(config, &row) || (reach.trusted && reach.guarded);
+    let wake = row.is_offer() || wake::can_wake(config, &row) || (reach.trusted && reach.guarded);
     let shared = |share: bool, text: Option<String>| {
         if share { text.and_then(|text| PresenceText::new(text).ok()) } else { None }
     };

@@ -21,7 +21,7 @@ use crate::events::LogEvent;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
 use crate::turn::calls::{CallKey, Calls, Duty};
 use crate::turn::ctx::Ctx;
-use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Tier};
+use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Service, Tier};
 
 /// The open IPC connections.
 #[derive(Debug, Default)]
@@ -122,6 +122,11 @@ impl Ipc {
     /// Returns a client's process and its ancestors.
     pub(crate) fn lineage(&self, conn: ConnId) -> Lineage {
         self.connections.get(&conn).map(|connection| connection.lineage.clone()).unwrap_or_default()
+    }
+
+    /// Whether the client is this service of the daemon.
+    pub(crate) fn is_service(&self, conn: ConnId, service: Service) -> bool {
+        self.connections.get(&conn).is_some_and(|it| it.lineage.service == Some(service))
     }
 
     /// Records a process that runs an agent, so that its descendants are not mistaken for the

@@ -14,6 +14,7 @@ use messaging_core::jcs;
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_core::time::Ms;
 use messaging_ipc::error::{Reason, Refusal};
+use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::session::GUEST_CLIENT;
 use messaging_ipc::results::peek::Note;
 use messaging_ipc::scalars::SessionKey;
@@ -216,14 +217,7 @@ pub(crate) struct NewWorker {
 /// Errors: `invalid_state` for a name or key in use; `rate_limited` past 200 sessions.
 pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<SessionRow> {
     let NewWorker { key_hash, name, agent, parent, scope, title } = new;
-    if let Some(ended) = sessions::finished(cx.tx)?.iter().find(|row| row.name == name) {
-        expire(cx, ended)?;
-    }
-    if sessions::by_name(cx.tx, &name)?.is_some() || sessions::by_key(cx.tx, &key_hash)?.is_some() {
-        let words = format!("the name \"{name}\" is in use by another agent");
-        return Err(Refusal::new(Code::InvalidState, words).because(Reason::NameTaken).into());
-    }
-    make_room(cx)?;
+    claim(cx, &name, &key_hash)?;
     let wish = Wish {
         state: Activity::Busy,
         features: vec![TASKS.to_owned()],
@@ -232,6 +226,41 @@ pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<Ses
     };
     let row = SessionRow { title: Some(title), ..row_of(wish, name, cx.wall()) };
     Ok(SessionRow { id: sessions::insert(cx.tx, &row)?, ..row })
+}
+
+/// Adds an offer's session under exactly its name, or gives an existing offer a new key.
+///
+/// Errors: `invalid_state` for a name or key in use; `rate_limited` past 200 sessions.
+pub(crate) fn add_offer(
+    cx: &mut Ctx<'_, '_>,
+    key_hash: String,
+    name: SessionName,
+) -> CallResult<()> {
+    if let Some(offer) = sessions::by_name(cx.tx, &name)?.filter(SessionRow::is_offer)
+        && sessions::by_key(cx.tx, &key_hash)?.is_none_or(|holder| holder.id == offer.id)
+    {
+        return Ok(sessions::update(cx.tx, &SessionRow { key_hash, ..offer })?);
+    }
+    claim(cx, &name, &key_hash)?;
+    let wish = Wish {
+        tier: Tier::Push,
+        features: vec![TASKS.to_owned()],
+        ..Wish::bare(key_hash, ClientKind::parse(OFFER_CLIENT)?, name.clone())
+    };
+    sessions::insert(cx.tx, &row_of(wish, name, cx.now.wall))?;
+    Ok(())
+}
+
+/// Makes room for a session with exactly this name and key.
+fn claim(cx: &mut Ctx<'_, '_>, name: &SessionName, key_hash: &str) -> CallResult<()> {
+    if let Some(ended) = sessions::finished(cx.tx)?.iter().find(|row| row.name == *name) {
+        expire(cx, ended)?;
+    }
+    if sessions::by_name(cx.tx, name)?.is_some() || sessions::by_key(cx.tx, key_hash)?.is_some() {
+        let words = format!("the name \"{name}\" is in use by another agent");
+        return Err(Refusal::new(Code::InvalidState, words).because(Reason::NameTaken).into());
+    }
+    make_room(cx)
 }
 
 /// Registers a guest. A known key resumes its guest, and no guest takes over another session.
@@ -299,11 +328,12 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
     }
 }
 
-/// Keeps a session addressable for a day after its last connection closes. A terminal's, a worker's
-/// or a guest's session needs no connection and stays live. Returns whether this call marked the
-/// session as kept.
+/// Keeps a session addressable for a day after its last connection closes. A terminal's, a worker's,
+/// an offer's or a guest's session needs no connection and stays live. Returns whether this call
+/// marked the session as kept.
 pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
     if row.is_cli()
+        || row.is_offer()
         || row.tree.is_worker
         || row.is_guest
         || row.kept_at.is_some()

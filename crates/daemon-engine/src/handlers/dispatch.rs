@@ -15,11 +15,10 @@ use serde_json::Value;
 use super::{
     Answer, Call, Handled, activity, agents, approval, approver, card, channel, collision, contact,
     contacts, conv, daemon, device, directory, events, grant, group, identity, inbox, item, mail,
-    msg, news, no_session, notice, peek, people, person, reminders, request, scope, screen, search,
-    sent, session, task, tau, team, wake, worker,
+    msg, news, no_session, notice, offer, peek, people, person, reminders, request, scope, screen,
+    search, sent, session, task, tau, team, wake, worker,
 };
-use crate::clients::ipc::Ipc;
-use crate::clients::ipc::Reply;
+use crate::clients::ipc::{Ipc, Reply};
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::{self, ParkedCall};

@@ -102,7 +102,9 @@ pub(super) fn resolve(
     for row in sessions::open(cx.tx)?.iter().filter(|row| row.id != sender) {
         let is_member = match to {
             Broadcast::Group(name) => groups::of(cx.tx, row.id)?.contains(name),
-            Broadcast::All => row.kept_at.is_none() && !row.is_cli() && !row.is_guest,
+            Broadcast::All => {
+                row.kept_at.is_none() && !row.is_cli() && !row.is_guest && !row.is_offer()
+            }
             Broadcast::Children => row.tree.parent == Some(sender) && row.kept_at.is_none(),
         };
         members.extend(is_member.then(|| SessionAddress::new(&me.person, &row.name, &me.label)));

@@ -26,6 +26,7 @@ use serde_json::{Map, Value, json};
 use super::repeat::Repeat;
 use super::{Answer, Call, Handled, field};
 use crate::agents::addresses::{self, Found, Known};
+use crate::agents::offers;
 use crate::agents::tasks::{executor, follow_ups, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::clients::lineage::{self, Counterpart};
@@ -104,6 +105,7 @@ pub(super) fn send(
         answered.as_ref().map(|answered| answered.pin(engine, address)).transpose()?.flatten();
     let (to, expect) =
         resolve_recipient(engine, cx, (address, pinned), &about, params.wake.unwrap_or(true))?;
+    check_offer(engine, cx, session, &to, &about)?;
     if session.is_guest && !engine.is_me(&to.device) {
         return Err(Halt::refused(Code::UnknownSession, LOCAL_ONLY));
     }
@@ -246,6 +248,28 @@ fn check_scope(
         None if from.tree.scope.is_none() => Ok(()),
         None => lineage::check_send(cx.tx, from, addresses::remote(engine, cx.tx, to)?),
     }
+}
+
+/// Refuses plain mail to an offer, and a task that could make two offers feed each other.
+fn check_offer(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    from: &SessionRow,
+    to: &Recipient,
+    about: &About,
+) -> CallResult<()> {
+    let known = addresses::listed_at(engine, cx.tx, to)?;
+    let is_offer = known.as_ref().is_some_and(Known::is_offer);
+    // An address that no presence lists yet may be an offer.
+    let may_start_one = known.is_none() && matches!(about, About::NewTask { .. });
+    if (is_offer || may_start_one) && offers::is_below_offer(cx.tx, from)? {
+        let words = "a worker of an offer cannot write to an offer, or give a task to an unlisted address; put what you have to say in your last output";
+        return Err(Halt::refused(Code::Forbidden, words));
+    }
+    if is_offer && matches!(about, About::Nothing) {
+        return Err(Halt::because(Code::Refused, Reason::OnlyTasks));
+    }
+    Ok(())
 }
 
 /// A message's relation to a task.

@@ -6,6 +6,7 @@ use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_ipc::error::Reason;
 use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::session::{CheckCaller, Host, Register, RegisterGuest, Update};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::session::{CheckedCaller, Registered};
@@ -18,10 +19,10 @@ use super::{Answer, Call, Handled, field};
 use crate::clients::causal_budget;
 use crate::clients::sessions::{self, Wish};
 use crate::engine::DaemonEngine;
-use crate::store::sessions::{self as rows, Tree};
+use crate::store::sessions::{self as rows, SessionRow, Tree};
 use crate::store::{inbox, notes, workers};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
-use crate::turn::input::ProcessId;
+use crate::turn::input::{self, ConnId, ProcessId, Service};
 
 /// The client kind of a terminal's mailbox.
 const CLI: &str = "cli";
@@ -43,17 +44,8 @@ pub(super) fn register(
     if let Some(host) = &params.host {
         check_host(host)?;
     }
-    if params.agent.as_str() == CLI && engine.ipc.is_in_agents_shell(call.conn()) {
-        // A terminal's mailbox belongs to the person, so an agent's shell cannot register one.
-        return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
-    }
     let known = rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
-    if params.agent.as_str() == CLI && known.is_some_and(|known| !known.is_cli()) {
-        return Err(Halt::refused(
-            Code::Forbidden,
-            "an agent's session cannot become the person's mailbox",
-        ));
-    }
+    check_kind(engine, call.conn(), params.agent.as_str(), known.as_ref())?;
     let key = params.key.clone();
     let hooks = params.hooks;
     let beside = params.beside.as_ref().map(sessions::key_hash).transpose()?;
@@ -111,6 +103,42 @@ pub(super) fn register(
         taken_over: registered.taken_over,
         peek: notes::is_peeked(cx.tx, row.id)?,
     }))
+}
+
+/// Refuses the client kinds that others rely on, unless the caller is entitled to them.
+fn check_kind(
+    engine: &DaemonEngine,
+    conn: ConnId,
+    kind: &str,
+    known: Option<&SessionRow>,
+) -> CallResult<()> {
+    let refuse = |words| Err(Halt::refused(Code::Forbidden, words));
+    if kind == OFFER_CLIENT || known.is_some_and(SessionRow::is_offer) {
+        let is_open = known.is_some_and(|row| row.is_offer() && row.closed_at.is_none());
+        return match is_open && kind == OFFER_CLIENT && engine.ipc.is_service(conn, Service::Offers)
+        {
+            true => Ok(()),
+            false => refuse(
+                "only the daemon's own server attaches to an offer, and only to one that exists",
+            ),
+        };
+    }
+    if kind != CLI {
+        return Ok(());
+    }
+    // A terminal's mailbox belongs to the person. Offers on other devices rely on that.
+    if engine.ipc.is_in_agents_shell(conn) {
+        return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
+    }
+    if engine.ipc.tier(conn) == Some(input::Tier::Agent) && engine.supervisor.is_none() {
+        return refuse(
+            "the client kind \"cli\" is for the person's mailboxes, on the admin socket",
+        );
+    }
+    if known.is_some_and(|known| !known.is_cli()) {
+        return refuse("an agent's session cannot become the person's mailbox");
+    }
+    Ok(())
 }
 
 /// Says whether one of a process's ancestors runs an agent.

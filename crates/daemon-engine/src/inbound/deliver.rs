@@ -338,6 +338,9 @@ pub(super) fn session_for(
         {
             Err(Code::Refused)
         }
+        Some(session) if session.is_offer() && letter.payload.message.task_id.is_none() => {
+            Err(Code::Refused)
+        }
         Some(session) => Ok(session),
     })
 }

@@ -17,6 +17,8 @@ pub(crate) const REALM_ID: &str = "realm.id";
 pub(crate) const AWAY: &str = "approvals.away";
 /// The ids of the devices that may answer permission prompts, as a JSON list.
 pub(crate) const APPROVERS: &str = "approvals.approvers";
+/// The prefix of an offer's policy, which is JSON. The offer's name follows.
+pub(crate) const OFFER: &str = "offer.";
 /// The last presence sequence number used.
 pub(crate) const PRESENCE_SEQ: &str = "presence.seq";
 /// The active divergence alarms, as a JSON list.

@@ -84,6 +84,11 @@ impl SessionRow {
         self.agent.as_str() == "cli"
     }
 
+    /// Whether the session is an offer's.
+    pub(crate) fn is_offer(&self) -> bool {
+        self.agent.as_str() == messaging_ipc::params::offer::OFFER_CLIENT
+    }
+
     /// Whether the session's tickets have expired.
     pub(crate) fn has_lapsed(&self, now: Ms) -> bool {
         self.tenure.as_ref().is_some_and(|tenure| tenure.until <= now)
@@ -207,7 +212,7 @@ pub(crate) fn in_channel(
 pub(crate) fn keep_live(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
-         WHERE closed_at IS NULL AND kept_at IS NULL AND agent <> 'cli' AND NOT is_worker AND NOT is_guest",
+         WHERE closed_at IS NULL AND kept_at IS NULL AND agent NOT IN ('cli', 'offer') AND NOT is_worker AND NOT is_guest",
         params![now.as_i64()],
     )
 }

@@ -154,6 +154,18 @@ pub(crate) fn running_or_with_branch(view: &View<'_>) -> Result<Vec<WorkerRow>, 
     )
 }
 
+/// Counts the workers that a session has started since a time.
+pub(crate) fn started_since(
+    view: &View<'_>,
+    parent: &SessionName,
+    since: Ms,
+) -> Result<u64, StoreError> {
+    let sql = "SELECT count(*) FROM workers WHERE parent = ?1 AND started_at > ?2";
+    let count =
+        view.row(sql, params![parent.as_str(), since.as_i64()], |row| row.get::<_, i64>(0))?;
+    Ok(count.unwrap_or_default().unsigned_abs())
+}
+
 /// Whether a worker has received a message from its parent at or after `since`.
 pub(crate) fn was_steered(
     view: &View<'_>,

@@ -362,6 +362,7 @@ impl Bench {
                 self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
             }
             Out::ReloadTau | Out::ReloadRelay => panic!("no bench runs a server"),
+            Out::Reload(_) => {}
             Out::Notify(notification) => self.daemons[at].notified.push(notification),
             Out::Judge { call, question, .. } => {
                 let question = serde_json::from_str(question.as_untrusted()).unwrap();

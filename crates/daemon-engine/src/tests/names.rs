@@ -58,11 +58,11 @@ fn mail_for_the_person_waits_until_their_mailbox_is_opened() {
 
 /// Sends mail to `web` from a new connection, claiming that the person typed it. Returns the mark
 /// that the delivered mail carries for that claim.
-fn mark(tier: Tier, agent: &str, is_typed: bool) -> Value {
+fn mark(agent: &str, is_typed: bool) -> Value {
     let mut bench = bench();
     let web: Session = bench.session(0, "web", json!({}));
     let lineage = Lineage { is_typed, ..Lineage::default() };
-    bench.input(0, In::IpcOpened { conn: ConnId(900), tier, lineage });
+    bench.input(0, In::IpcOpened { conn: ConnId(900), tier: Tier::Admin, lineage });
     let key = "k".repeat(32);
     bench.call(0, 900, "session.register", json!({"key": key, "agent": agent})).unwrap();
     let claim = json!({"urn:messaging:ext:provenance:v1": {"typedIn": "terminal"}});
@@ -75,11 +75,7 @@ fn mark(tier: Tier, agent: &str, is_typed: bool) -> Value {
 
 #[test]
 fn only_a_terminal_that_was_seen_marks_its_text_as_the_persons() {
-    use Tier::{Admin, Agent};
-    assert_eq!(mark(Admin, "cli", true), "terminal");
-    for (tier, agent, is_typed) in
-        [(Admin, "cli", false), (Admin, "mcp", true), (Agent, "cli", true)]
-    {
-        assert_eq!(mark(tier, agent, is_typed), Value::Null, "{tier:?} {agent} {is_typed}");
-    }
+    assert_eq!(mark("cli", true), "terminal");
+    assert_eq!(mark("cli", false), Value::Null);
+    assert_eq!(mark("mcp", true), Value::Null);
 }

@@ -63,6 +63,16 @@ pub struct Lineage {
     pub shows_agent: bool,
     /// Every ancestor.
     pub ancestors: Vec<ProcessId>,
+    /// The service that the client is, if the daemon itself started it. The other fields are then
+    /// empty, because the daemon's own ancestors say nothing about its child.
+    pub service: Option<Service>,
+}
+
+/// A child process that the daemon supervises, and trusts with calls that no other client may make.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Service {
+    /// `messaging offer serve`.
+    Offers,
 }
 
 /// Identifies one connection attempt to a relay, so that a late event cannot affect its successor.
@@ -374,6 +384,8 @@ pub enum Out {
     },
     /// Starts, restarts or stops the relay that this device hosts.
     ReloadRelay,
+    /// Starts, restarts or stops a service, as its settings say.
+    Reload(Service),
     /// Notifies the person, as the `notify` settings say.
     Notify(Notification),
     /// Runs the judge's command, and answers with [`In::Judged`].

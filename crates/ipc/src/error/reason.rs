@@ -65,6 +65,8 @@ reasons! {
     NameTaken "name_taken" "the name is in use by another agent";
     /// The recipient does not accept tasks.
     NoTasks "no_tasks" super::NO_TASKS;
+    /// The recipient is an offer, and the message is not a task.
+    OnlyTasks "only_tasks" "that address is an offer, which accepts only tasks";
     /// The recipient is a worker that has ended.
     WorkerEnded "worker_ended" super::WORKER_ENDED;
     /// The sender's or the recipient's messaging scope does not include the other.

@@ -411,7 +411,7 @@ impl World {
             Out::CheckKeeper { .. } => {
                 self.watch.violation(format!("machine {machine} has a worker"))
             }
-            Out::ReloadTau | Out::ReloadRelay => {
+            Out::Reload(_) | Out::ReloadTau | Out::ReloadRelay => {
                 self.watch.violation(format!("machine {machine} reloads a server"))
             }
             Out::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),

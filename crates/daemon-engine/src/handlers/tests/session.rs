@@ -12,7 +12,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// simulated quickly.
 fn alone() -> (Bench, u64) {
     let mut bench = Bench::homeless();
-    let conn = connect(&mut bench, 0, Tier::Agent);
+    let conn = connect(&mut bench, 0, Tier::Admin);
     (bench, conn)
 }
 

@@ -74,9 +74,4 @@ fn a_program_of_the_person_that_speaks_for_a_session_makes_nobody_an_agent() {
     register(&mut bench, desktop, "agent", json!({})).unwrap();
     let other = connect(&mut bench, 902, Tier::Admin, &[TERMINAL]);
     assert!(act(&mut bench, other).is_ok());
-    // Registering a terminal's mailbox on the agent socket does not mark the client's parent
-    // process as an agent either.
-    let mailbox = connect(&mut bench, 903, Tier::Agent, &[TERMINAL]);
-    register(&mut bench, mailbox, "cli", json!({"agent": "cli"})).unwrap();
-    assert!(bench.call(0, other, "channel.leave", json!({"name": "c902"})).is_ok());
 }

@@ -6,6 +6,7 @@ use messaging_core::ids::{Address, ClientKind, Ulid};
 use messaging_core::limits::DELEGATION_DEPTH;
 use messaging_core::random;
 use messaging_core::receipt::ReceiptStage;
+use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::params::msg::{OnBehalfOf, Send};
 use messaging_ipc::params::worker::Spawn;
@@ -15,6 +16,8 @@ use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, TurnRole, WorkerSco
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
+use crate::agents::offers;
+use crate::agents::tasks::executor::{self, Report};
 use crate::agents::workers::view;
 use crate::clients::sessions::{self, NewWorker};
 use crate::clients::{causal_budget, lineage};
@@ -23,6 +26,7 @@ use crate::events::LogEvent;
 use crate::handlers::repeat::Repeat;
 use crate::handlers::{Answer, Call, Handled, group, msg, no_session};
 use crate::store::sessions::{self as session_rows, SessionRow};
+use crate::store::tasks::TaskRow;
 use crate::store::workers::{self, WorkerRow};
 use crate::store::{groups, inbox};
 use crate::transport::receipts;
@@ -48,6 +52,8 @@ pub(in crate::handlers) fn spawn(
             row.ok_or_else(|| Halt::refused(Code::NotFound, "the worker of this key was deleted"))?;
         return Ok(Answer::Now(Spawned { worker: view(engine, cx.tx, row)?, repeated: true }));
     }
+    let offered =
+        parent.is_offer().then(|| offered_task(engine, cx, &parent, &params)).transpose()?;
     let above = nearest_worker(cx.tx, &parent)?;
     let depth = check_limits(engine.config.max_workers, cx.tx, above.as_ref())?;
     let widest = parent.tree.scope.unwrap_or(WorkerScope::Team);
@@ -69,6 +75,7 @@ pub(in crate::handlers) fn spawn(
     };
     let session = sessions::add_worker(cx, new)?;
     let executed = above.filter(|row| row.session == parent.id).map(|row| row.task);
+    let executed = offered.as_ref().map(|task| task.id).or(executed);
     let (task, request) = match request(engine, cx, call, &parent, &params, executed) {
         Ok(SendResult { task_id: Some(task), envelope_id, code: None, .. }) => (task, envelope_id),
         refused => {
@@ -109,11 +116,33 @@ pub(in crate::handlers) fn spawn(
         params.prompt.as_deref().unwrap_or_default(),
     )?;
     repeat.remember(cx, &task)?;
+    if let Some(offered) = offered {
+        let report = Report { state: Some((TaskState::Working, None)), ..Report::default() };
+        executor::report(engine, cx, offered, report, executor::DAEMON)?;
+    }
     row.keeper.into_iter().for_each(|keeper| engine.ipc.add_host(keeper));
     engine.workers.added(cx.mono());
     engine.presence.changed();
     cx.log(LogEvent::WorkerSpawned { name: session.name });
     Ok(Answer::Now(Spawned { worker: view(engine, cx.tx, row)?, repeated: false }))
+}
+
+/// Returns the offer's task that the idempotency key names.
+///
+/// Errors: `invalid_state` unless that task may start now.
+fn offered_task(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    offer: &SessionRow,
+    params: &Spawn,
+) -> CallResult<TaskRow> {
+    let key = params.idempotency_key.as_ref().map(|key| key.as_str());
+    let ready = offers::screen(engine, cx, offer)?.ready;
+    let named = ready.iter().find(|task| Some(task.spawn_key().as_str()) == key);
+    let task = named.map(|task| executor::of(cx, &task.id)).transpose()?.flatten();
+    task.ok_or_else(|| {
+        Halt::refused(Code::InvalidState, "no task of this offer is ready under that key")
+    })
 }
 
 fn base36(byte: u8) -> Option<char> {

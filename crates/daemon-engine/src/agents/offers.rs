@@ -1,0 +1,205 @@
+//! Decides which of an offer's tasks get a worker, and when.
+//! Spec: §11 "Offers"
+//!
+//! An offer is a session that outlives its client, `messaging offer serve`. That client starts the
+//! workers. Requesters are authorized by device id, because a team admin can admit a device under
+//! any person's name.
+
+use messaging_core::consent::{Arrived, ConsentClass, Decision};
+use messaging_core::delegation::DelegationGrant;
+use messaging_core::ids::{MachineId, SessionName};
+use messaging_core::task::TaskState;
+use messaging_core::time::Ms;
+use messaging_ipc::results::offer::{OfferTask, OfferTasks};
+use messaging_ipc::shapes::TaskRole;
+use messaging_store::{StoreError, Tx, View};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::addresses::{self, Known};
+use super::tasks::executor;
+use crate::clients::lineage;
+use crate::engine::DaemonEngine;
+use crate::people::consent;
+use crate::people::notices::{self, Alert};
+use crate::realm::Recipient;
+use crate::store::sessions::{self, SessionRow};
+use crate::store::tasks::{self, TaskRow};
+use crate::store::{kv, workers};
+use crate::turn::ctx::Ctx;
+
+/// How many tasks may wait for a worker.
+const QUEUE: u64 = 20;
+/// How many workers an offer starts in an hour. Each worker has a fresh causal budget, so that
+/// budget does not limit them.
+const PER_HOUR: u64 = 30;
+const HOUR_MS: u64 = 3_600_000;
+/// How long a task waits for the presence that shows whether a terminal sent it. A new mailbox's
+/// first task can arrive before that presence.
+const PRESENCE_WAIT_MS: u64 = 30_000;
+
+const UNLISTED: &str = "this offer does not accept tasks from your device, or from a device that passed the task on; its owner lists devices with --from";
+const UNTRUSTED: &str = "this offer accepts tasks only from people whom its owner trusts";
+const NO_AGENTS: &str =
+    "this offer accepts tasks only from a person's terminal; its owner admits agents with --agents";
+const FULL: &str = "20 tasks are waiting for this offer; send the task again later";
+const DELISTED: &str = "your device may no longer use this offer";
+
+/// Who may use an offer.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Policy {
+    pub(crate) devices: Vec<MachineId>,
+    pub(crate) agents: bool,
+    /// How many workers run at once.
+    pub(crate) max: u64,
+}
+
+impl Policy {
+    /// Stores an offer's policy.
+    pub(crate) fn store(&self, tx: &mut Tx<'_>, name: &SessionName) -> Result<(), StoreError> {
+        kv::set(tx, &Self::key(name), &json!(self).to_string())
+    }
+
+    /// Deletes an offer's policy.
+    pub(crate) fn delete(tx: &mut Tx<'_>, name: &SessionName) -> Result<(), StoreError> {
+        kv::delete(tx, &Self::key(name))
+    }
+
+    fn load(view: &View<'_>, name: &SessionName) -> Result<Self, StoreError> {
+        let text = kv::get(view, &Self::key(name))?.ok_or(StoreError::Corrupt)?;
+        serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)
+    }
+
+    fn key(name: &SessionName) -> String {
+        format!("{}{name}", kv::OFFER)
+    }
+
+    fn lists(&self, engine: &DaemonEngine, device: &MachineId) -> bool {
+        self.devices.contains(device) && engine.realm.device(device).is_some()
+    }
+}
+
+enum Verdict {
+    Accept,
+    /// The sender's presence has not arrived yet.
+    Wait,
+    Reject(&'static str),
+}
+
+/// Ends the tasks that an offer does not accept, and lists the others.
+pub(crate) fn screen(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    offer: &SessionRow,
+) -> Result<OfferTasks, StoreError> {
+    let policy = Policy::load(cx.tx, &offer.name)?;
+    let mut open = tasks::open(cx.tx, TaskRole::Executor)?;
+    open.retain(|task| task.session == offer.id);
+    let running = workers::running(cx.tx)?.iter().filter(|it| it.parent == offer.name).count();
+    let mut free = policy.max.saturating_sub(running as u64);
+    let mut allowance = PER_HOUR.saturating_sub(workers::started_since(
+        cx.tx,
+        &offer.name,
+        cx.wall().minus(HOUR_MS),
+    )?);
+    let mut found = OfferTasks::default();
+    for task in open {
+        let listed = OfferTask::new(task.id, task.peer_device);
+        if task.state != TaskState::Submitted {
+            match policy.lists(engine, &task.peer_device) {
+                true => found.started.push(listed),
+                false => end(engine, cx, task, TaskState::Canceled, DELISTED)?,
+            }
+            continue;
+        }
+        match judge(engine, cx.tx, &policy, &task, cx.wall())? {
+            Verdict::Reject(why) => end(engine, cx, task, TaskState::Rejected, why)?,
+            Verdict::Accept if free > 0 && allowance > 0 => {
+                free -= 1;
+                allowance -= 1;
+                found.ready.push(listed);
+            }
+            _ if found.queued >= QUEUE => end(engine, cx, task, TaskState::Rejected, FULL)?,
+            Verdict::Accept if free > 0 => {
+                found.queued += 1;
+                tell_limit(engine, cx, &offer.name)?;
+            }
+            Verdict::Accept | Verdict::Wait => found.queued += 1,
+        }
+    }
+    Ok(found)
+}
+
+fn judge(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    policy: &Policy,
+    task: &TaskRow,
+    now: Ms,
+) -> Result<Verdict, StoreError> {
+    let grants = tasks::grants(view, task)?.ok_or(StoreError::Corrupt)?;
+    let grants = Vec::<DelegationGrant>::deserialize(&grants).map_err(|_| StoreError::Corrupt)?;
+    // Every signer must be listed, or a listed device could pass on a stranger's request.
+    let sender = engine.realm.device(&task.peer_device);
+    let Some(sender) = sender.filter(|_| grants.iter().all(|it| policy.lists(engine, &it.by)))
+    else {
+        return Ok(Verdict::Reject(UNLISTED));
+    };
+    // A guarded task stays refused after the person approves it, because its text would become a
+    // prompt, outside any fence.
+    let chain = Vec::from_iter(grants.iter().map(|grant| grant.from.person()));
+    let consent =
+        consent::judge(engine, view, &task.peer_person, &Arrived::Ask { chain: &chain }, now)?;
+    if !matches!(
+        consent,
+        Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. }
+    ) {
+        return Ok(Verdict::Reject(UNTRUSTED));
+    }
+    let from = Recipient::of(sender, Some(task.peer_agent.clone()));
+    // The mailbox must be older than the request, or an agent may have had its name then.
+    let is_typed = |known: &Known<'_>| {
+        known.is_terminal() && matches!(&grants[..], [only] if known.session.since <= only.ts)
+    };
+    Ok(match addresses::listed_at(engine, view, &from)? {
+        _ if policy.agents => Verdict::Accept,
+        Some(known) if is_typed(&known) => Verdict::Accept,
+        None if now < task.created_at.plus(PRESENCE_WAIT_MS) => Verdict::Wait,
+        _ => Verdict::Reject(NO_AGENTS),
+    })
+}
+
+fn end(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    task: TaskRow,
+    state: TaskState,
+    why: &str,
+) -> Result<(), StoreError> {
+    executor::end(engine, cx, task, state, Some(json!([{"text": why}])))
+}
+
+/// Tells the person that an offer has reached its hourly limit. The alert's id repeats within an
+/// hour, so it is shown once.
+fn tell_limit(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    name: &SessionName,
+) -> Result<(), StoreError> {
+    let at = cx.wall();
+    let source = format!("offer_{name}_{}", at.0 / HOUR_MS);
+    let text = format!(
+        "The offer {name} has started {PER_HOUR} workers in an hour, which is its limit. Further tasks wait."
+    );
+    notices::alert(engine, cx, Alert { source, person: None, device: None, text, at })
+}
+
+/// Whether a session is an offer's worker, or runs below one.
+pub(crate) fn is_below_offer(view: &View<'_>, session: &SessionRow) -> Result<bool, StoreError> {
+    if session.tree.parent.is_none() {
+        return Ok(false);
+    }
+    let root = lineage::ancestors(view, session.id)?.pop();
+    let root = root.map(|id| sessions::get(view, id)).transpose()?.flatten();
+    Ok(root.is_some_and(|root| root.is_offer()))
+}

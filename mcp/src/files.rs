@@ -10,12 +10,10 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
 use messaging_harness::attach::{Attachable, Refusal};
-use messaging_harness::save::{Folder, defuse, plan};
+use messaging_harness::save::{Folder, SAVED, defuse, plan};
 use messaging_ipc::shapes::A2aObject;
 use messaging_tools::link::{Attachment, LinkError};
 
-/// The folder of saved files, below the working folder. Most build and test tools skip a dot-folder.
-const SAVED: &str = ".messaging-files";
 /// How long a tool call waits for an upload. MCP hosts give up on a call after a minute.
 const UPLOAD_WAIT: Duration = Duration::from_secs(20);
 

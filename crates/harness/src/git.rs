@@ -175,9 +175,18 @@ impl<'a> Git<'a> {
         args: impl IntoIterator<Item: AsRef<OsStr>>,
         input: &[u8],
     ) -> io::Result<String> {
+        Ok(String::from_utf8_lossy(&self.bytes(args, input)?).into_owned())
+    }
+
+    /// Does the same as [`feed`](Self::feed), for output that need not be UTF-8.
+    pub(crate) fn bytes(
+        &self,
+        args: impl IntoIterator<Item: AsRef<OsStr>>,
+        input: &[u8],
+    ) -> io::Result<Vec<u8>> {
         let output = self.output(args, input)?;
         match output.status.success() {
-            true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+            true => Ok(output.stdout),
             false => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim())),
         }
     }

@@ -13,6 +13,7 @@ use messaging_client::Place;
 use messaging_client::files::{self, Error, Observer};
 use messaging_core::code::Code;
 use messaging_core::file::{Hex, Layout, SEGMENT_BYTES, StoredFile, size_text};
+use messaging_core::ids::Ulid;
 use messaging_core::peer_text::{one_line, terminal_safe};
 use messaging_core::{b64, output, random};
 use messaging_ipc::shapes::{A2aObject, Content, Part};
@@ -104,6 +105,45 @@ pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
             .unwrap_or_default();
         entries.push(Entry { name, is_file: ending == "bin", body });
     }
+    Ok(entries)
+}
+
+/// The folder of saved files, below the working folder. Most build and test tools skip a dot-folder.
+pub const SAVED: &str = ".messaging-files";
+
+/// Lists the paths at which [`attachments`] saves the parts of a message, relative to its `root`.
+///
+/// Errors: as [`plan`].
+pub fn attachment_paths(id: &Ulid, message: &A2aObject) -> Result<Vec<String>, Error> {
+    Ok(attached(message)?.iter().map(|entry| format!("{SAVED}/{id}/{}", entry.name)).collect())
+}
+
+/// Saves every part but the texts for an agent that works in `root`, where git ignores them. Files
+/// that an earlier call saved are kept.
+///
+/// Errors: as [`plan`] and [`Folder::save`].
+pub fn attachments(
+    root: &Path,
+    id: &Ulid,
+    message: &A2aObject,
+    place: &Place,
+) -> Result<(), Error> {
+    let mut entries = attached(message)?;
+    if entries.is_empty() {
+        return Ok(());
+    }
+    let ignore_all = Body::Inline(b"*\n".into());
+    entries.push(Entry { name: ".gitignore".to_owned(), is_file: true, body: ignore_all });
+    let folder = Folder::open(root)?.child(SAVED)?.child(id.as_str())?;
+    entries.retain(|entry| !folder.0.has(&entry.name));
+    folder.save(&entries, place, &mut |_| {})
+}
+
+fn attached(message: &A2aObject) -> Result<Vec<Entry>, Error> {
+    let parts = plan(message)?.into_iter().zip(message.parts());
+    let others = parts.filter(|(_, (content, _))| !matches!(content, Content::Text(_)));
+    let mut entries = Vec::from_iter(others.map(|(entry, _)| entry));
+    defuse(&mut entries);
     Ok(entries)
 }
 

@@ -23,16 +23,16 @@ use std::process::{ExitCode, Stdio};
 
 use messaging_client::{ClientError, Place};
 use messaging_core::code::Code;
-use messaging_core::ids::{ClientKind, GroupName, SessionName};
+use messaging_core::ids::{ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_core::random;
 use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
-use messaging_ipc::shapes::WorkerScope;
+use messaging_ipc::shapes::{A2aObject, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::group::{self, KEEPER};
-use messaging_runtime::{files, program};
+use messaging_runtime::{files, follow, program};
 use serde::{Deserialize, Serialize};
 
 use crate::seat;
@@ -95,6 +95,19 @@ pub struct Request {
     pub peek: bool,
     /// An idempotency key. A repeated request returns the first worker.
     pub key: Option<Printable<1, 128>>,
+    /// Set for the worker of an offer.
+    pub offered: Option<Offered>,
+}
+
+/// What an offer adds to a request. Its worker also starts if the caller dies meanwhile.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Offered {
+    /// The worker's `PATH`, because a service does not have the person's.
+    pub path: OsString,
+    /// The requester's task.
+    pub task: Ulid,
+    /// The requester's message, whose attachments are saved in the worker's folder.
+    pub message: A2aObject,
 }
 
 impl Request {
@@ -116,6 +129,7 @@ impl Request {
             groups: Vec::new(),
             peek: false,
             key: None,
+            offered: None,
         }
     }
 }
@@ -171,6 +185,8 @@ struct Plan {
     limit_seconds: Option<u64>,
     #[serde(default)]
     no_ask: bool,
+    #[serde(default)]
+    offered: Option<Offered>,
 }
 
 /// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
@@ -194,11 +210,13 @@ pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
 
 /// Does the same as [`spawn`], and also returns notes for the person.
 pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
-    let plan = serde_json::to_string(&plan(place, request)?).map_err(std::io::Error::other)?;
+    let plan = plan(place, request)?;
     let mut command = program::this_program()?;
+    command.envs(plan.offered.as_ref().map(|offered| ("PATH", &offered.path)));
+    let plan = serde_json::to_string(&plan).map_err(std::io::Error::other)?;
     program::will_detach(&mut command);
     // A nested worker has its own keeper, so it is not in its parent's process group.
-    command.env_remove(group::VARIABLE);
+    command.env_remove(group::VARIABLE).env_remove(follow::VARIABLE);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut keeper = command.spawn()?;
     let mut input = keeper.stdin.take();
@@ -224,9 +242,11 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             (preset.program().into(), Some(checked(prompt)?), Some(*preset))
         }
     };
-    if program::find(&program, &cwd).is_none()
-        || (request.worktree && !worktree::has_program(&cwd, &program))
-    {
+    let found = match &request.offered {
+        Some(offered) => program::find_in(&offered.path, &program, &cwd),
+        None => program::find(&program, &cwd),
+    };
+    if found.is_none() || (request.worktree && !worktree::has_program(&cwd, &program)) {
         let why = if request.worktree {
             "is not executable, or is not committed"
         } else {
@@ -270,7 +290,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         idempotency_key: request.key,
         external: None,
     };
-    let Request { job, limit_seconds, no_ask, .. } = request;
+    let Request { job, limit_seconds, no_ask, offered, .. } = request;
     Ok(Plan {
         daemon: Daemon::at(place),
         spawn,
@@ -279,6 +299,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         worktree,
         limit_seconds,
         no_ask,
+        offered,
     })
 }
 

@@ -20,11 +20,16 @@ pub fn on_path(path: &OsStr, name: &str) -> Option<PathBuf> {
 /// Finds the file that would run in `folder`: by its path, or by its name on this process's `PATH`.
 #[must_use]
 pub fn find(program: &OsStr, folder: &Path) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+    find_in(&std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into()), program, folder)
+}
+
+/// Does the same as [`find`], with another value of `PATH`.
+#[must_use]
+pub fn find_in(path: &OsStr, program: &OsStr, folder: &Path) -> Option<PathBuf> {
     let folders = match Path::new(program).components().count() {
         2.. => vec![folder.to_owned()],
         // An empty entry is the working folder on Unix, and only a stray semicolon on Windows.
-        _ => std::env::split_paths(&path)
+        _ => std::env::split_paths(path)
             .filter(|listed| cfg!(unix) || !listed.as_os_str().is_empty())
             .map(|listed| folder.join(listed))
             .collect(),

@@ -75,11 +75,13 @@ pub(super) fn run() -> ExitCode {
     });
     lock(&keeper.transcript).log = Log::create(&plan.daemon.place(), &worker.task);
     keeper.background(Keeper::watch);
-    keeper.background(|keeper| {
-        // The caller keeps this pipe open until it has its answer.
-        let _ = io::copy(&mut io::stdin(), &mut io::sink());
-        keeper.is_abandoned.store(true, Ordering::SeqCst);
-    });
+    if plan.offered.is_none() {
+        keeper.background(|keeper| {
+            // The caller keeps this pipe open until it has its answer.
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            keeper.is_abandoned.store(true, Ordering::SeqCst);
+        });
+    }
     keeper.keep(plan, &worker, &received)
 }
 

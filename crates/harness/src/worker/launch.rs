@@ -15,10 +15,10 @@ use tempfile::NamedTempFile;
 use super::gate::{self, Order};
 use super::preset::Invocation;
 use super::transcript::EventReader;
-use super::{GATE, Job, Plan, Refused, Worktree};
-use crate::git;
+use super::{GATE, Job, Offered, Plan, Refused, Worktree};
 use crate::seat::Record;
 use crate::seat::worker::{self, WorkerSeat};
+use crate::{git, save};
 
 /// A command that has been started.
 pub(super) struct Launched {
@@ -39,6 +39,10 @@ pub(super) fn launch(
     worktree: Option<&Worktree>,
 ) -> io::Result<Launched> {
     let in_worktree = worktree.is_some();
+    if let Some(Offered { task, message, .. }) = &plan.offered {
+        save::attachments(plan.cwd.as_ref(), task, message, &plan.daemon.place())
+            .map_err(|error| io::Error::other(error.message))?;
+    }
     let seat = take_seat(&plan)?;
     let Plan { daemon, spawn, job, cwd, no_ask, .. } = plan;
     let (invocation, input) = match job {

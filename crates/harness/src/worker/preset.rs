@@ -52,7 +52,9 @@ impl Preset {
         }
     }
 
-    pub(super) const fn program(self) -> &'static str {
+    /// Returns the name of the harness's program.
+    #[must_use]
+    pub const fn program(self) -> &'static str {
         self.harness().row().command
     }
 

@@ -33,6 +33,15 @@ pub(in crate::worker) struct Draft {
     base: String,
 }
 
+impl Worktree {
+    /// Checks that a worktree can be made from `cwd`, and creates nothing.
+    ///
+    /// Errors: `invalid_request` unless `cwd` is in a repository with a commit.
+    pub fn check_source(cwd: &Path, name: &SessionName) -> Result<(), Refused> {
+        Draft::new(cwd, name).map(drop)
+    }
+}
+
 impl Draft {
     /// Chooses the folder and the branch, and creates nothing.
     ///

@@ -35,6 +35,13 @@ impl Worktree {
     ///
     /// Errors: git's message.
     pub fn diff(&self, cwd: &Path) -> io::Result<String> {
+        Ok(String::from_utf8_lossy(&self.patch(cwd)?).into_owned())
+    }
+
+    /// Returns [`diff`](Self::diff) as exact bytes, for files in any encoding.
+    ///
+    /// Errors: git's message.
+    pub fn patch(&self, cwd: &Path) -> io::Result<Vec<u8>> {
         let origin = self.origin()?;
         let now = match self.is_filled() {
             true => self.snapshot(&self.git(&origin, None)?, &origin)?.tree,
@@ -45,7 +52,7 @@ impl Worktree {
         let head = self.head();
         let is_new = git.resolve(&head).is_some_and(|tip| !git.is_ancestor(&tip, "HEAD"));
         let start = git.fork_point(if is_new { "HEAD" } else { &origin.base }, &head);
-        git.feed(patch.into_iter().chain([&start, &now, "--"]), &[])
+        git.bytes(patch.into_iter().chain([&start, &now, "--"]), &[])
     }
 
     /// Whether the worktree's branch has commits that are neither in one of the person's branches

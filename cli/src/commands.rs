@@ -31,6 +31,7 @@ mod mail;
 mod mailbox;
 mod man;
 mod notices;
+mod offer;
 mod people;
 mod read;
 mod replace;
@@ -102,6 +103,8 @@ pub(crate) enum Command {
     Workers(workers::Workers),
     Group(group::Group),
     #[command(subcommand)]
+    Offer(offer::Offer),
+    #[command(subcommand)]
     Team(team::Team),
     #[command(subcommand)]
     Tau(tau::Tau),
@@ -138,7 +141,7 @@ pub(crate) enum Command {
 impl Command {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 52] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 53] = [
         ("init", init::Init::augment_args),
         ("uninstall", uninstall::Uninstall::augment_args),
         ("status", status::Status::augment_args),
@@ -168,6 +171,7 @@ impl Command {
         ("spawn", spawn::Spawn::augment_args),
         ("workers", workers::Workers::augment_args),
         ("group", group::Group::augment_args),
+        ("offer", offer::Offer::augment_subcommands),
         ("team", team::Team::augment_subcommands),
         ("tau", tau::Tau::augment_subcommands),
         ("scp", scp::Scp::augment_subcommands),
@@ -225,6 +229,7 @@ impl Command {
             Self::Spawn(command) => command.run(context).await,
             Self::Workers(command) => command.run(context).await,
             Self::Group(command) => command.run(context).await,
+            Self::Offer(command) => command.run(context).await,
             Self::Team(command) => command.run(context).await,
             Self::Tau(command) => command.run(context).await,
             // `serve` is handled earlier, before the async runtime starts.

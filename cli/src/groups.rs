@@ -11,7 +11,7 @@ const GROUPS: [(&str, &[&str]); 10] = [
         "Agents and tasks",
         &["send", "ask", "inbox", "read", "reply", "sent", "task", "agents", "mail"],
     ),
-    ("Workers", &["spawn", "workers", "away", "group"]),
+    ("Workers", &["spawn", "workers", "offer", "away", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),
     ("Other networks", &["tau", "scp"]),

@@ -89,7 +89,10 @@ pub(crate) struct Spawn {
     mailbox: SessionName,
 }
 
-fn presets() -> impl TypedValueParser<Value = Preset> {
+/// Codex's flag that runs hooks which the person has not trusted.
+pub(super) const BYPASS_HOOK_TRUST: &str = "--dangerously-bypass-hook-trust";
+
+pub(super) fn presets() -> impl TypedValueParser<Value = Preset> {
     crate::input::harness(Harness::runs_unattended)
         .try_map(|it| Preset::parse(it.name()).ok_or("unknown harness"))
 }
@@ -117,7 +120,7 @@ impl Spawn {
         let request = self.request(&caller, prompt).await?;
         let warning = match &request.job {
             Job::Harness { preset, extra, .. }
-                if !extra.iter().any(|it| it == "--dangerously-bypass-hook-trust") =>
+                if !extra.iter().any(|it| it == BYPASS_HOOK_TRUST) =>
             {
                 let why = super::doctor::missing_hooks(context, preset.harness(), &request.cwd);
                 why.map(|why| {

@@ -1,0 +1,290 @@
+//! `messaging offer add`.
+//! Spec: §11 "Offers"
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use messaging_client::{Socket, hello};
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::keys::fingerprint;
+use messaging_core::peer_text::one_line;
+use messaging_harness::worker::{Preset, Worktree};
+use messaging_ipc::call;
+use messaging_ipc::params::offer::SetOffer;
+use messaging_ipc::params::people::OnePerson;
+use messaging_ipc::scalars::{Count, List};
+use messaging_ipc::shapes::{Relation, WorkerScope};
+use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::family::Family;
+use messaging_runtime::{files, program};
+
+use super::file::{Offer, Offers, Requester};
+use crate::address::Recipient;
+use crate::commands::{doctor, spawn, workers};
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::render::Report;
+
+const MAX_OFFERS: usize = 16;
+/// The longest name. A worker's name adds seven characters, and its worktree's some more.
+const NAME_CHARS: usize = 40;
+/// How long the harness may take to print its version.
+const START_WAIT: Duration = Duration::from_secs(60);
+
+/// Create an address at which each task starts a worker on this device
+///
+/// The listed devices can then run an agent here. They choose only the prompt and its attachments. Permission prompts go
+/// to you, not to them. Adding a name again replaces that offer.
+///
+/// Examples:
+///   messaging offer add tests --harness codex --cwd ~/shop --worktree --from me@laptop
+///   messaging offer add review --harness claude-code --agents --max 3 --from me@laptop --from bob@desk -- --model sonnet
+///
+/// See also: messaging task send, messaging offer list, messaging device approver add
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Add {
+    /// The name in the offer's address
+    #[arg(value_name = "NAME")]
+    name: SessionName,
+    /// More arguments for the harness
+    #[arg(last = true, value_name = "ARGUMENTS")]
+    arguments: Vec<String>,
+    /// Run this coding harness for each task
+    #[arg(long, value_name = "HARNESS", value_parser = spawn::presets())]
+    harness: Preset,
+    /// Accept tasks from this device; repeat it for more
+    #[arg(long, value_name = "PERSON@LABEL", required = true, value_delimiter = ',')]
+    from: Vec<String>,
+    /// Also accept tasks from the agents of those devices
+    #[arg(long)]
+    agents: bool,
+    /// Run the workers in this folder [default: the current one]
+    #[arg(long, value_name = "DIR")]
+    cwd: Option<PathBuf>,
+    /// Run each worker in a new git worktree, and send its changes back as a patch
+    #[arg(long)]
+    worktree: bool,
+    /// Run at most this many workers at once
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=16))]
+    max: u64,
+    /// Limit whom the workers exchange messages with
+    #[arg(long, value_name = "SCOPE", default_value = "tree", value_parser = workers::scopes())]
+    scope: WorkerScope,
+    /// Stop a worker after this time
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = messaging_core::input::seconds(1, 31_536_000))]
+    limit: u64,
+}
+
+impl Add {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        let home = context.home()?;
+        let name = self.name.clone();
+        let preset = self.harness;
+        let earlier = Offers::read(&home)?.offers;
+        if name.as_str().len() > NAME_CHARS || name.as_str() == crate::mailbox::DEFAULT {
+            let why = format!("an offer cannot be named \"{name}\"");
+            return Err(Fault::usage(why, "choose another name, of at most 40 characters."));
+        }
+        if earlier.len() >= MAX_OFFERS && !earlier.contains_key(&name) {
+            return Err(Fault::new(Code::TooLarge, "a device has at most 16 offers")
+                .next("remove one with `messaging offer remove`."));
+        }
+        let (offer, mut warnings) = self.resolve(&link).await?;
+        warnings.extend(check_harness(context, preset, &offer).await?);
+        let devices = List::new(offer.from.iter().map(|it| it.device).collect())
+            .map_err(|_| Fault::usage("too many devices", "list at most 32 with --from."))?;
+        context.tell(&plan(&name, preset, &offer, &warnings));
+        if !context
+            .confirm(&format!("Let these devices run an agent here, through the offer {name}."))
+            .await?
+        {
+            return Ok(Report::declined());
+        }
+        let params = SetOffer {
+            offer_key: offer.key.clone(),
+            name: name.clone(),
+            devices,
+            agents: offer.agents,
+            max: Count::clamped(offer.max),
+        };
+        // The file changes first, because the call restarts the server, which reads it.
+        let replaced = Offers::change(&home, |offers| offers.insert(name.clone(), offer.clone()))?;
+        let set = match link.call::<call::OfferSet>(&params).await {
+            Ok(set) => set,
+            Err(fault) => {
+                Offers::change(&home, |offers| match replaced {
+                    Some(earlier) => offers.insert(name, earlier),
+                    None => offers.remove(&name),
+                })?;
+                return Err(fault.next_if(
+                    Code::InvalidState,
+                    "choose a name that `messaging agents` does not list.",
+                ));
+            }
+        };
+        for device in
+            offer.from.iter().filter(|it| !offer.agents && set.outdated.contains(&it.device))
+        {
+            context.tell(&format!(
+                "Warning: {} has not been seen with version 0.2.0 or later. Until it is upgraded, its agents can pose as its terminal.\n",
+                device.name
+            ));
+        }
+        let status = link.call::<call::DaemonStatus>(&messaging_ipc::params::Nothing {}).await?;
+        let label = status.identity.map(|me| me.label.to_string()).unwrap_or_default();
+        let next = format!(
+            "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A teammate writes your name for `me`."
+        );
+        Ok(Report::of(&offer.shown(&name), format!("the offer {name} is live\n")).noting(next))
+    }
+
+    /// Resolves the folder and the devices. Also returns warnings.
+    async fn resolve(self, link: &Link<'_>) -> Result<(Offer, Vec<String>), Fault> {
+        let typed = self.cwd.unwrap_or_else(|| ".".into());
+        let cwd = files::real(&typed).ok().filter(|cwd| cwd.is_dir() && cwd.to_str().is_some());
+        let cwd = cwd.ok_or_else(|| {
+            let why = format!("there is no folder {}", one_line(&typed.to_string_lossy(), 4_096));
+            Fault::new(Code::NotFound, why).next("check --cwd.")
+        })?;
+        if self.worktree {
+            Worktree::check_source(&cwd, &self.name).map_err(|refused| {
+                Fault::new(refused.code, refused.message)
+                    .next("check --cwd, or leave out --worktree.")
+            })?;
+        }
+        let mut from = Vec::<Requester>::new();
+        let mut warnings = Vec::new();
+        for text in &self.from {
+            let (requester, warning) = requester(link, text).await?;
+            if from.iter().all(|known| known.device != requester.device) {
+                from.push(requester);
+                warnings.extend(warning);
+            }
+        }
+        let key = messaging_harness::seat::fresh_key(&mut SystemRandom);
+        let offer = Offer {
+            key: key.ok_or_else(|| Fault::new(Code::Internal, "no key could be made"))?,
+            harness: self.harness.name().to_owned(),
+            arguments: self.arguments,
+            cwd,
+            worktree: self.worktree,
+            scope: self.scope,
+            limit_seconds: self.limit,
+            path: std::env::var("PATH").unwrap_or_default(),
+            from,
+            agents: self.agents,
+            max: self.max,
+        };
+        Ok((offer, warnings))
+    }
+}
+
+/// Finds the device `PERSON@LABEL`. Also returns a warning if its person is not trusted.
+async fn requester(link: &Link<'_>, text: &str) -> Result<(Requester, Option<String>), Fault> {
+    let text = messaging_core::input::value(text);
+    let shown = one_line(text, 200);
+    let (person, label) = text.rsplit_once('@').ok_or_else(|| {
+        Fault::usage(
+            format!("invalid --from \"{shown}\""),
+            "name a person and a device, as in me@laptop; `messaging device list` shows yours.",
+        )
+    })?;
+    let one = OnePerson { person: Recipient::parse(person)?.person(link).await? };
+    let detail = link.call::<call::PeopleGet>(&one).await?;
+    let mut devices = detail.devices.iter().filter(|device| device.current);
+    let labels = Vec::from_iter(devices.clone().map(|device| device.label.as_str())).join(", ");
+    let device =
+        devices.find(|it| it.label.as_str().eq_ignore_ascii_case(label)).ok_or_else(|| {
+            Fault::new(Code::NotFound, format!("there is no device \"{shown}\""))
+                .next(format!("use one of these labels: {labels}."))
+        })?;
+    let person = one_line(person, 200);
+    let is_trusted = detail.person.relation == Relation::Own
+        || detail.grant.is_some_and(|grant| grant.trusted_until.is_some());
+    let warning = (!is_trusted).then(|| {
+        format!("tasks from {person} are rejected until you run `messaging grant trust {person}`")
+    });
+    Ok((Requester { device: device.device, name: format!("{person}@{}", device.label) }, warning))
+}
+
+/// Checks that the harness starts with the daemon's variables and the stored `PATH`, as its
+/// workers will. Returns warnings.
+async fn check_harness(
+    context: &Context,
+    preset: Preset,
+    offer: &Offer,
+) -> Result<Vec<String>, Fault> {
+    let name = preset.program();
+    let missing = |why: &str| {
+        Fault::new(Code::NotFound, format!("the program \"{name}\" {why}")).next(format!(
+            "install {}, and check that `{name} --version` works.",
+            preset.harness().title()
+        ))
+    };
+    let file = program::find_in(offer.path.as_ref(), name.as_ref(), &offer.cwd)
+        .ok_or_else(|| missing("is not on PATH"))?;
+    let daemon = hello(&context.place()?, Socket::Admin).await?.pid;
+    let variables = Family::of(daemon).map(|family| family.me.variables()).unwrap_or_default();
+    let mut command = tokio::process::Command::from(program::command(file.as_os_str()));
+    // Some systems do not show another process's variables.
+    if !variables.is_empty() {
+        command.env_clear().envs(variables.iter().cloned());
+    }
+    command.arg("--version").env("PATH", &offer.path).current_dir(&offer.cwd).kill_on_drop(true);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let status = context
+        .step("starting the harness", tokio::time::timeout(START_WAIT, command.status()))
+        .await;
+    if !matches!(status, Ok(Ok(status)) if status.success()) {
+        return Err(missing("does not start with the daemon's environment"));
+    }
+    let keys = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let keys =
+        keys.filter(|key| key.ends_with("_API_KEY") && variables.iter().all(|it| it.0 != *key));
+    let mut warnings = Vec::from_iter(
+        keys.map(|key| format!("the workers do not get this shell's {}", one_line(&key, 80))),
+    );
+    warnings.extend(hooks_warning(context, preset, &offer.arguments, &offer.cwd));
+    Ok(warnings)
+}
+
+fn hooks_warning(
+    context: &Context,
+    preset: Preset,
+    arguments: &[String],
+    cwd: &Path,
+) -> Option<String> {
+    let why = doctor::missing_hooks(context, preset.harness(), cwd)
+        .filter(|_| !arguments.iter().any(|it| it == spawn::BYPASS_HOOK_TRUST))?;
+    Some(format!("the workers cannot be steered or ask for approval, because {why}"))
+}
+
+fn plan(name: &SessionName, preset: Preset, offer: &Offer, warnings: &[String]) -> String {
+    let place = if offer.worktree { "a new worktree of" } else { "the folder" };
+    let mut lines = vec![format!(
+        "Each task for {name} starts {} in {place} {}, with that harness's permissions.",
+        preset.harness().title(),
+        offer.cwd.display(),
+    )];
+    lines.extend(
+        (!offer.arguments.is_empty()).then(|| format!("Arguments: {}", offer.arguments.join(" "))),
+    );
+    lines.push("It accepts tasks from these devices. `messaging identity show` there must show the same fingerprint.".to_owned());
+    lines.extend(offer.from.iter().map(|it| format!("- {}  {}", it.name, fingerprint(&it.device))));
+    lines.push(match offer.agents {
+        true => "Their agents can send tasks without asking anyone, so this offer is a way out of their sandboxes.",
+        false => "Only a person's terminal or paired browser can send a task, not an agent.",
+    }.to_owned());
+    lines.push(format!(
+        "The workers get the daemon's variables and this shell's PATH. No API key is stored: run `{}` here once, and sign in.",
+        preset.program()
+    ));
+    lines.extend(
+        warnings.iter().map(|warning| format!("Warning: {}.", warning.trim_end_matches('.'))),
+    );
+    lines.iter().map(|line| crate::render::line(line) + "\n").collect()
+}

@@ -1,0 +1,147 @@
+"""Offers: a task from a second device starts a real worker, and its result and patch come back."""
+
+import os
+import pathlib
+import signal
+import subprocess
+
+import pytest
+
+from harnesses import ClaudeCode, Codex
+from lab import Person, until
+from test_approvals import kinds, prompts, touch, trusted
+from test_workers import install
+
+OFFER = "me/tests@desk"
+
+
+def git(person, *args):
+    identity = ["-c", "user.name=Lab", "-c", "user.email=lab@example.org"]
+    subprocess.run(["git", *identity, *args], cwd=person.work, env=person.env, check=True, capture_output=True)
+
+
+def second_device(lab, label="laptop"):
+    """Another device of bob's, with a clone of his repository."""
+    device = Person(lab, label)
+    device.cli("team", "join", "--label", label, stdin=lab.alice.cli("team", "invite", "bob")["ticket"] + "\n")
+    assert until(lambda: label in lab.bob.run("device", "list").stdout)
+    return device
+
+
+def offer(lab, kind, *flags):
+    """Returns the harness that bob's desk offers to his laptop, and the laptop."""
+    server = lab.bob
+    laptop = second_device(lab)
+    (agent,) = install(server, kind)
+    git(server, "commit", "--allow-empty", "-m", "Start")
+    git(laptop, "pull", server.work)
+    server.cli("daemon", "restart", "--yes")  # The stand-in model's address is in the variables.
+    add = ["offer", "add", "tests", "--harness", agent.name, "--from", "me@laptop", "--yes", *flags]
+    server.cli(*add, "--", *trusted(agent))
+    assert laptop.knows("bob/tests")
+    return agent, laptop
+
+
+def give(device, text, *flags):
+    return device.cli("task", "send", OFFER, text, *flags)["taskId"]
+
+
+def reaches(device, task, words):
+    """Waits until `task show` has these words, and returns its text."""
+    assert until(lambda: words in device.run("task", "show", task).stdout, 60), device.run("task", "show", task)
+    return device.run("task", "show", task).stdout
+
+
+def workers(lab):
+    return lab.bob.cli("workers", "--all")["workers"]
+
+
+def apply_patch(device, task):
+    device.cli("task", "show", task, "--save", str(device.home / task))
+    git(device, "apply", device.home / task / "changes.patch")
+
+
+def kill(lab, *words):
+    """Kills the lab's processes that have all these arguments."""
+    found = []
+    for pid in lab.processes():
+        try:
+            if set(words) <= set(pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")):
+                found.append(pid)
+        except OSError:
+            continue
+    assert found, words
+    for pid in found:
+        os.kill(pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("kind", [ClaudeCode, Codex], ids=["claude-code", "long_codex"])
+def test_a_task_is_steered_and_its_patch_applies_and_the_next_is_canceled(lab, kind):
+    agent, laptop = offer(lab, kind, "--worktree")
+    assert "task send" in laptop.run("send", OFFER, "Hello.").stderr
+    (laptop.work / "AGENTS.md").write_text("An attachment.")
+    first = give(laptop, "Fix the flaky test.", "--file", "AGENTS.md")
+    second = give(laptop, "Update the docs.")
+    turn = agent.model.next(60)
+    (worker,) = workers(lab)
+    tree = pathlib.Path(worker["cwd"])
+    saved = f".messaging-files/{first}/AGENTS.md.saved"
+    assert "Fix the flaky test." in turn.text and saved in turn.text and (tree / saved).read_text() == "An attachment."
+
+    laptop.cli("task", "reply", first, "Use the staging database.")
+    assert until(lambda: lab.bob.unread(worker["name"]) == 1)
+    turn = turn.call(*agent.write(tree / "fixed.txt", "Fixed.\n"))
+    assert "Use the staging database." in turn.new
+    (tree / "latin1.txt").write_bytes(b"caf\xe9\n")
+    (tree / "big.bin").write_bytes(os.urandom(600_000) if kind is Codex else b"")
+    assert "submitted" in laptop.run("task", "show", second).stdout
+    turn.say("The test passes now.")
+    assert "The test passes now." in reaches(laptop, first, "completed")
+    apply_patch(laptop, first)
+    for name in ("fixed.txt", "latin1.txt", "big.bin"):
+        assert (laptop.work / name).read_bytes() == (tree / name).read_bytes()
+    assert not (laptop.work / ".messaging-files").exists()
+
+    assert "Update the docs." in agent.model.next(60).text
+    laptop.cli("task", "cancel", second)
+    reaches(laptop, second, "canceled")
+    assert until(lambda: workers(lab)[1].get("result", {}).get("reason") == "stopped")
+
+
+@kinds(ClaudeCode)
+def test_long_kills_in_mid_task_leave_one_worker_and_one_result(lab, kind):
+    agent, laptop = offer(lab, kind)
+    task = give(laptop, "Work.")
+    turn = agent.model.next(60)
+    kill(lab, "offer", "serve")
+    for device in (lab.bob, laptop):
+        os.kill(device.cli("daemon", "start")["pid"], signal.SIGKILL)
+        device.cli("daemon", "start")
+    lab.start_relay()
+    turn.start(touch(agent, "f-once"))
+    reaches(laptop, task, "waits for the offer's owner")
+    assert prompts(laptop, 0) == []
+    lab.bob.cli("request", "once", prompts(lab.bob)[0]["id"], "--yes")
+    turn = agent.model.next()
+    kill(lab, "offer", "serve")
+    turn.say("All done.")
+    assert reaches(laptop, task, "completed").count("All done.") == 1
+    assert len(workers(lab)) == 1 and (lab.bob.work / "f-once").exists()
+
+
+def test_long_only_a_terminal_of_a_listed_device_starts_a_worker(lab):
+    agent, laptop = offer(lab, ClaudeCode)
+    tablet = second_device(lab, "tablet")
+    assert "--from" in reaches(tablet, give(tablet, "Work."), "rejected")
+    line = f"messaging task send {OFFER} Work.; exec sleep inf"
+    laptop.cli("spawn", "--name", "agent", "--scope", "own", "--", "sh", "-c", line)
+    tasks = until(lambda: [one for one in laptop.cli("task", "list", "--all")["tasks"] if one["session"] == "agent"])
+    assert "--agents" in reaches(laptop, tasks[0]["id"], "rejected")
+    assert workers(lab) == []
+
+    give(laptop, "Work.")
+    turn = agent.use(agent.model.next(60), "send", to="me/tests", text="Again.")
+    assert "cannot write to an offer" in turn.new
+    lab.bob.cli("offer", "remove", "tests")
+    assert until(lambda: [one["state"] for one in workers(lab)] == ["ended"])
+    assert lab.bob.cli("offer", "list") == {"offers": []}

@@ -1,4 +1,4 @@
-//! Runs the servers for tau, SCP and offers, and a hosted relay, as child processes, so that a fault
+//! Runs the servers for tau, SCP, offers and the phone page, and a hosted relay, as child processes, so that a fault
 //! in one never stops local mail.
 
 use std::collections::BTreeMap;
@@ -16,7 +16,8 @@ use messaging_runtime::hosting::Hosting;
 use messaging_runtime::log::Logger;
 use messaging_runtime::{follow, program};
 use serde_json::Value;
-use tokio::process::{Child, Command};
+use tokio::io::AsyncWriteExt as _;
+use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -37,9 +38,14 @@ pub(crate) enum Server {
     Service(Service),
 }
 
-/// The process ids of the running services, by which the daemon recognizes their connections.
+/// The daemon's links to its running services.
 #[derive(Clone, Default)]
-pub(crate) struct Services(Arc<Mutex<BTreeMap<Service, u32>>>);
+pub(crate) struct Services {
+    /// The process ids, by which the daemon recognizes the services' connections.
+    pids: Arc<Mutex<BTreeMap<Service, u32>>>,
+    /// The latest notification, as a line for the standard input of the page's server.
+    pub(crate) notification: watch::Sender<String>,
+}
 
 impl Services {
     /// Returns the service that runs as this process.
@@ -50,7 +56,10 @@ impl Services {
     /// Starts a server. The lock is held meanwhile, so that its first connection is recognized.
     fn start(&self, server: &Server, arguments: &[OsString], home: &Path) -> Option<Child> {
         let mut running = self.lock();
-        let child = start(server, arguments, home).ok()?;
+        let mut child = start(server, arguments, home).ok()?;
+        if let Some(input) = child.stdin.take() {
+            tokio::spawn(forward(self.notification.subscribe(), input));
+        }
         if let Server::Service(service) = server {
             running.extend(child.id().map(|pid| (*service, pid)));
         }
@@ -65,7 +74,7 @@ impl Services {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Service, u32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pids.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -79,9 +88,22 @@ impl Server {
             Self::Tau => is_enabled(home).then(|| in_home(&["tau", "hub"])),
             Self::Scp(protocol) => Some(in_home(&["scp", "serve", "--protocol", protocol])),
             Self::Relay => Some(Hosting::read(home)?.arguments(home)),
+            Self::Service(Service::Page) => {
+                home.join("web/settings.json").exists().then(|| in_home(&["web", "serve"]))
+            }
             Self::Service(Service::Offers) => {
                 home.join("offers.json").exists().then(|| in_home(&["offer", "serve"]))
             }
+        }
+    }
+}
+
+/// Writes each new line to a child, until the child is gone.
+async fn forward(mut lines: watch::Receiver<String>, mut input: ChildStdin) {
+    while lines.changed().await.is_ok() {
+        let line = format!("{}\n", *lines.borrow_and_update());
+        if input.write_all(line.as_bytes()).await.is_err() {
+            return;
         }
     }
 }
@@ -145,6 +167,7 @@ async fn keep_running(
             Server::Relay => LogEvent::HostedRelayEnded { seconds },
             Server::Scp(_) => LogEvent::ScpEnded { seconds },
             Server::Service(Service::Offers) => LogEvent::OffersEnded { seconds },
+            Server::Service(Service::Page) => LogEvent::PageEnded { seconds },
         };
         log::write(log, &ended);
         sleep(pause).await;
@@ -179,5 +202,7 @@ fn start(server: &Server, arguments: &[OsString], home: &Path) -> std::io::Resul
         }
     }
     command.args(arguments).env(follow::VARIABLE, std::process::id().to_string());
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(errors).kill_on_drop(true).spawn()
+    let is_page = matches!(server, Server::Service(Service::Page));
+    command.stdin(if is_page { Stdio::piped() } else { Stdio::null() });
+    command.stdout(Stdio::null()).stderr(errors).kill_on_drop(true).spawn()
 }

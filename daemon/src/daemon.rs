@@ -73,6 +73,7 @@ pub struct Daemon {
     deployment: Option<Deployment>,
     /// The child servers that may run. Empty under a supervising host.
     servers: Vec<Server>,
+    services: Services,
 }
 
 impl Daemon {
@@ -117,6 +118,7 @@ impl Daemon {
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
         let mut servers = vec![Server::Tau, Server::Relay, Server::Service(Service::Offers)];
+        servers.push(Server::Service(Service::Page));
         servers.extend(config.scp.clone().map(Server::Scp));
         let deployment = config.deployment;
         let notify = config.notify.clone();
@@ -160,8 +162,9 @@ impl Daemon {
         };
         let at = home.root().to_path_buf();
         let waker = Waker::new(Handle::current(), inbox.clone(), environment, at);
+        let services = Services::default();
         let owner = Owner {
-            notifier: Notifier::start(notify, waker.places(), &log),
+            notifier: Notifier::start(notify, services.notification.clone(), waker.places(), &log),
             waker,
             web: Web::new(Handle::current(), inbox.clone(), ways.clone()),
             engine,
@@ -183,6 +186,7 @@ impl Daemon {
             tau_reloads: watch::Sender::new(()),
             relay_reloads: watch::Sender::new(()),
             offer_reloads: watch::Sender::new(()),
+            page_reloads: watch::Sender::new(()),
             file_access,
         };
         owner.lend_file_access();
@@ -201,6 +205,7 @@ impl Daemon {
             health: health_seen,
             deployment,
             servers: if supervision.is_none() { servers } else { Vec::new() },
+            services,
         })
     }
 
@@ -230,8 +235,8 @@ impl Daemon {
             health,
             deployment,
             servers,
+            services,
         } = self;
-        let services = Services::default();
         let never = tokio::sync::watch::Sender::new(());
         let supervise = crate::children::supervise;
         let start = |server| {
@@ -239,6 +244,7 @@ impl Daemon {
                 Server::Tau => &owner.tau_reloads,
                 Server::Relay => &owner.relay_reloads,
                 Server::Service(Service::Offers) => &owner.offer_reloads,
+                Server::Service(Service::Page) => &owner.page_reloads,
                 Server::Scp(_) => &never,
             };
             tokio::spawn(supervise(

@@ -1,4 +1,4 @@
-//! Delivers notifications to the desktop and to the command that the person configured.
+//! Delivers notifications to the desktop, the person's command and the phone page's server.
 //!
 //! Spec: §8.5
 //!
@@ -18,7 +18,7 @@ use messaging_daemon_engine::events::LogEvent;
 use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
 use messaging_runtime::log::Logger;
 use serde_json::json;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use crate::log;
 use crate::wake::command::{self, Limits};
@@ -34,9 +34,15 @@ struct Slot {
 
 impl Notifier {
     /// Starts a task for each destination. Must be called in a tokio runtime.
-    pub(crate) fn start(settings: Notify, places: &Arc<Places>, log: &Logger) -> Self {
+    pub(crate) fn start(
+        settings: Notify,
+        page: watch::Sender<String>,
+        places: &Arc<Places>,
+        log: &Logger,
+    ) -> Self {
         let desktop = settings.desktop.then_some(Destination::Desktop);
         let destinations = desktop.into_iter().chain(settings.command.map(Destination::Command));
+        let destinations = destinations.chain([Destination::Page(page)]);
         let start = |destination: Destination| {
             let shared = Arc::new((destination, Arc::clone(places), log.clone()));
             serve(move |burst| {
@@ -99,6 +105,14 @@ impl Burst {
         }
     }
 
+    /// Formats the burst as one line of JSON.
+    fn line(&self) -> String {
+        let Notification { kind, id, from, at, .. } = &self.lead;
+        let line = json!({"kind": kind, "id": id, "from": from, "title": self.title(),
+            "text": self.text(), "count": self.count, "at": at});
+        line.to_string()
+    }
+
     fn text(&self) -> Option<&str> {
         self.lead.text.as_ref().map(PeerText::as_untrusted)
     }
@@ -107,6 +121,7 @@ impl Burst {
 enum Destination {
     Desktop,
     Command(Vec<String>),
+    Page(watch::Sender<String>),
 }
 
 impl Destination {
@@ -118,12 +133,8 @@ impl Destination {
                 let text = burst.text().unwrap_or_default();
                 ("desktop", desktop::command(&places.environment, &title, text), String::new())
             }
-            Self::Command(argv) => {
-                let Notification { kind, id, from, at, .. } = &burst.lead;
-                let line = json!({"kind": kind, "id": id, "from": from, "title": burst.title(),
-                    "text": burst.text(), "count": burst.count, "at": at});
-                ("command", Some(argv.clone()), line.to_string())
-            }
+            Self::Command(argv) => ("command", Some(argv.clone()), burst.line()),
+            Self::Page(page) => return drop(page.send_replace(burst.line())),
         };
         let limits = Limits { time: LIMIT, output_bytes: 0 };
         let ended = match argv {

@@ -132,6 +132,8 @@ pub(crate) struct Owner {
     pub(crate) relay_reloads: watch::Sender<()>,
     /// Tells the supervisor of the offers' server to restart it.
     pub(crate) offer_reloads: watch::Sender<()>,
+    /// Changes with each `web.reload`.
+    pub(crate) page_reloads: watch::Sender<()>,
     /// The relay address and credentials for file transfers.
     pub(crate) file_access: watch::Sender<Option<Access>>,
 }
@@ -298,6 +300,7 @@ impl Owner {
             Out::ReloadTau => self.tau_reloads.send_replace(()),
             Out::ReloadRelay => self.relay_reloads.send_replace(()),
             Out::Reload(Service::Offers) => self.offer_reloads.send_replace(()),
+            Out::Reload(Service::Page) => self.page_reloads.send_replace(()),
             Out::Notify(notification) => self.notifier.send(&notification),
             Out::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);

@@ -91,6 +91,8 @@ pub struct Config {
     pub judge: Option<Judge>,
     /// How the person is notified.
     pub notify: Notify,
+    /// Whether the phone page sends pushes to loopback addresses.
+    pub push_local: bool,
     /// `scp.serve`: the protocol of the SCP server that the daemon runs.
     pub scp: Option<String>,
     /// The limits on mail between this daemon's own sessions.

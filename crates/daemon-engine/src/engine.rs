@@ -33,6 +33,7 @@ use crate::membership::flows::{self, Flows};
 use crate::membership::key_directory::{self, KeyDirectory};
 use crate::membership::rotation::{self, Rotation};
 use crate::people::approvers::Approvers;
+use crate::people::browsers::Page;
 use crate::people::chats::Pace;
 use crate::people::consent::Consent;
 use crate::people::notices::{self, Alert};
@@ -92,6 +93,7 @@ pub struct DaemonEngine {
     pub(crate) activities: Activities,
     pub(crate) approvals: Approvals,
     pub(crate) approvers: Approvers,
+    pub(crate) page: Page,
     pub(crate) warnings: Warnings,
     store_health: StoreHealth,
 }
@@ -181,6 +183,7 @@ impl DaemonEngine {
             activities: Activities::default(),
             approvals: Approvals::default(),
             approvers: Approvers::default(),
+            page: Page::default(),
             warnings: Warnings::default(),
             store_health: StoreHealth::default(),
         })

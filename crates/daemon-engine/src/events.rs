@@ -279,6 +279,8 @@ log_events! {
     GrantSkipped "grant.skipped" Warn { device: MachineId, code: Code }
     /// A device was added to the approvers, or removed from them.
     ApproverSet "approver.set" Info { device: MachineId, action: &'static str }
+    /// A browser was paired with the phone page, or removed.
+    BrowserSet "web.browser" Info { name: SessionName, action: &'static str }
     /// An offer was added, changed or removed.
     OfferSet "offer.set" Info { name: SessionName, action: &'static str }
     /// Another device answered a permission prompt, and the hook was given the answer.
@@ -311,6 +313,8 @@ log_events! {
     TauEnded "tau.ended" Warn { seconds: u64 }
     /// The SCP server exited unexpectedly, and restarts after `seconds`.
     ScpEnded "scp.ended" Warn { seconds: u64 }
+    /// The phone page's server exited unexpectedly, and restarts after `seconds`.
+    PageEnded "web.ended" Warn { seconds: u64 }
     /// The server of the offers exited unexpectedly, and restarts after `seconds`.
     OffersEnded "offers.ended" Warn { seconds: u64 }
     /// The relay that this device hosts exited unexpectedly, and restarts after `seconds`.

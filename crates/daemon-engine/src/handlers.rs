@@ -49,6 +49,7 @@ mod team;
 #[cfg(test)]
 mod tests;
 mod wake;
+mod web;
 mod worker;
 
 use messaging_core::code::Code;

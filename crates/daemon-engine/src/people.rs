@@ -3,6 +3,7 @@
 //! Owns `pace` and `consent`.
 
 pub(crate) mod approvers;
+pub(crate) mod browsers;
 pub(crate) mod chats;
 pub(crate) mod consent;
 pub(crate) mod notices;

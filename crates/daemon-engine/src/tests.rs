@@ -6,6 +6,7 @@ mod approvals;
 mod approvers;
 mod archive;
 pub(crate) mod bench;
+mod browsers;
 mod budget;
 mod chats;
 mod clocks;

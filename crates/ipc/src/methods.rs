@@ -220,6 +220,24 @@ macro_rules! for_each_method {
                 $crate::params::offer::RemoveOffer => $crate::results::Done, offer::remove, "ours, §11";
             OfferTasks "offer.tasks" [Human] Local Key Grant Any Device
                 $crate::params::KeyOnly => $crate::results::offer::OfferTasks, offer::tasks, "ours, §11";
+            WebReload "web.reload" [Human] Local Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::Done, web::reload, "ours, §11";
+            WebPair "web.pair" [Human] Local Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::web::PairingCode, web::pair, "ours, §11";
+            WebList "web.list" [Human] View Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::web::Browsers, web::list, "ours, §11";
+            WebRemove "web.remove" [Human] Local Free Grant Any Anyone
+                $crate::params::web::OneBrowser => $crate::results::Done, web::remove, "ours, §11";
+            WebReport "web.report" [Human] Local Free Grant Any Anyone
+                $crate::params::web::ReportServer => $crate::results::Done, web::report, "ours, §11";
+            WebRedeem "web.redeem" [Human] Local Free Grant Any Anyone
+                $crate::params::web::Redeem => $crate::results::web::Redeemed, web::redeem, "ours, §11";
+            WebAuthenticate "web.authenticate" [Human] Local Free Grant Any Anyone
+                $crate::params::web::Authenticate => $crate::results::web::Browser, web::authenticate, "ours, §11";
+            WebSetPush "web.setPush" [Human] Local Free Grant Any Anyone
+                $crate::params::web::SetPush => $crate::results::Done, web::set_push, "ours, §11";
+            WebSubscriptions "web.subscriptions" [Human] Local Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::web::Subscriptions, web::subscriptions, "ours, §11";
             SessionNote "session.note" [Agent] Local Key Grant Any Kept
                 $crate::params::peek::SetNote => $crate::results::peek::Note, peek::note, "ours, §11";
             SessionTurn "session.turn" [Agent] Local Key Grant Any Kept
@@ -568,6 +586,15 @@ mod tests {
                 "offer.set",
                 "offer.remove",
                 "offer.tasks",
+                "web.reload",
+                "web.pair",
+                "web.list",
+                "web.remove",
+                "web.report",
+                "web.redeem",
+                "web.authenticate",
+                "web.setPush",
+                "web.subscriptions",
                 "session.note",
                 "session.turn",
                 "agents.peek",

@@ -25,6 +25,7 @@ pub mod scope;
 pub mod session;
 pub mod task;
 pub mod team;
+pub mod web;
 pub mod worker;
 
 use messaging_core::json::{self, Misshape};

@@ -22,6 +22,7 @@ pub mod scope;
 pub mod session;
 pub mod task;
 pub mod team;
+pub mod web;
 pub mod worker;
 
 use schemars::JsonSchema;

@@ -93,6 +93,14 @@ fn example(method: Method) -> Value {
         }
         OfferRemove => json!({"name": "tests"}),
         OfferTasks => json!({"key": key}),
+        WebReload | WebPair | WebList | WebSubscriptions => json!({}),
+        WebRemove => json!({"name": "phone"}),
+        WebReport => json!({"error": "e", "portTaken": true}),
+        WebRedeem => json!({"code": "c", "name": "phone"}),
+        WebAuthenticate => json!({"token": key}),
+        WebSetPush => {
+            json!({"name": "phone", "subscription": {"endpoint": "e", "p256dh": "p", "auth": "a"}})
+        }
         ApproverList => json!({}),
         ApproverSet => json!({"device": MACHINE, "listed": true}),
         ApprovalAway => json!({"away": true}),

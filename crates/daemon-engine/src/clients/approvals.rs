@@ -185,7 +185,7 @@ impl Approvals {
         let now = cx.mono();
         self.give_up(cx, |prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now));
         for prompt in &mut self.open {
-            if prompt.notify_at.take_if(|at| *at <= now).is_some() && notify.is_on() {
+            if prompt.notify_at.take_if(|at| *at <= now).is_some() {
                 cx.emit(notification(&prompt.view, notify));
             }
         }

@@ -12,6 +12,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::reply::{error_line, result_line};
 use messaging_ipc::request::RequestId;
 use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::TypedIn;
 use messaging_store::StoreError;
 use serde::Serialize;
 
@@ -205,18 +206,22 @@ impl Ipc {
         self.hosts.contains(process)
     }
 
-    /// Whether the client was identified as the person at a terminal.
-    pub(crate) fn is_typed(&self, conn: ConnId) -> bool {
-        let connection = self.connections.get(&conn);
-        connection.is_some_and(|it| it.tier == Tier::Admin && it.lineage.is_typed)
-            && !self.is_in_agents_shell(conn)
+    /// Returns where the person types, if the client was identified as the person.
+    pub(crate) fn typed_in(&self, conn: ConnId) -> Option<TypedIn> {
+        let connection = self.connections.get(&conn).filter(|it| it.tier == Tier::Admin)?;
+        if connection.lineage.service == Some(Service::Page) {
+            return Some(TypedIn::Browser);
+        }
+        (connection.lineage.is_typed && !self.is_in_agents_shell(conn)).then_some(TypedIn::Terminal)
     }
 
     /// Whether the client uses the admin socket, was not started by an agent, and has a terminal or
-    /// a visible parent process.
+    /// a visible parent process. The page's server counts too.
     pub(crate) fn is_positively_person(&self, conn: ConnId) -> bool {
-        let is_seen = |it: &Connection| it.lineage.has_terminal || it.lineage.host.is_some();
-        self.connections.get(&conn).is_some_and(|it| it.tier == Tier::Admin && is_seen(it))
+        let is_seen = |it: &Lineage| {
+            it.has_terminal || it.host.is_some() || it.service == Some(Service::Page)
+        };
+        self.connections.get(&conn).is_some_and(|it| it.tier == Tier::Admin && is_seen(&it.lineage))
             && !self.is_in_agents_shell(conn)
     }
 

@@ -70,6 +70,7 @@ impl<'a> Reader<'a> {
                 fails_closed: self.word(key::JUDGE_FAIL) == "closed",
                 timeout_seconds: self.number(key::JUDGE_TIMEOUT),
             }),
+            push_local: self.switch(key::WEB_PUSH_LOCAL),
             notify: Notify {
                 desktop: self.switch(key::NOTIFY_DESKTOP),
                 command: self.command(key::NOTIFY_COMMAND),

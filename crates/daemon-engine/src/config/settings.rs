@@ -168,6 +168,8 @@ settings! {
     NOTIFY_COMMAND = "notify.command", "null", Other(r#"a program's absolute path and its arguments, such as '["/opt/notify"]'"#);
     /// Whether a notification has the start of its message.
     NOTIFY_PREVIEW = "notify.preview", "false", Switch;
+    /// Whether the [phone page](phone.md) sends pushes to loopback addresses instead of public ones. For tests.
+    WEB_PUSH_LOCAL = "web.pushLocal", "false", Switch;
     /// The protocol of the [SCP server](scp.md) that the daemon runs.
     SCP_SERVE = "scp.serve", r#""off""#, Words(&["off", "kyora-relay/1", "scp/1"]);
     /// How long to keep read items.

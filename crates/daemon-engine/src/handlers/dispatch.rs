@@ -16,7 +16,7 @@ use super::{
     Answer, Call, Handled, activity, agents, approval, approver, card, channel, collision, contact,
     contacts, conv, daemon, device, directory, events, grant, group, identity, inbox, item, mail,
     msg, news, no_session, notice, offer, peek, people, person, reminders, request, scope, screen,
-    search, sent, session, task, tau, team, wake, worker,
+    search, sent, session, task, tau, team, wake, web, worker,
 };
 use crate::clients::ipc::{Ipc, Reply};
 use crate::clients::sessions;

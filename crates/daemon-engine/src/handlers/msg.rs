@@ -18,7 +18,7 @@ use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Room, Target};
 use messaging_ipc::shapes::{
-    DelegationSummary, Expect, REPLY_EXTENSION, SendResult, TaskOrMessage, TypedIn,
+    DelegationSummary, Expect, REPLY_EXTENSION, SendResult, TaskOrMessage,
 };
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
@@ -99,7 +99,8 @@ pub(super) fn send(
         About::Nothing | About::NewTask { .. } => &address.person,
     };
     key_directory::check(engine, cx, [addressee])?;
-    let is_typed = session.is_cli() && engine.ipc.is_typed(call.conn());
+    let typed_in = engine.ipc.typed_in(call.conn()).filter(|_| session.is_cli());
+    let is_typed = typed_in.is_some();
     prepare_own(engine, cx, address, is_typed)?;
     let pinned =
         answered.as_ref().map(|answered| answered.pin(engine, address)).transpose()?.flatten();
@@ -136,8 +137,8 @@ pub(super) fn send(
     if row.stage.is_final() {
         news::forget_sent(cx.tx, &row)?;
     }
-    if is_typed && engine.is_me(&to.device) {
-        inbox::set_typed(cx.tx, &row.id, TypedIn::Terminal)?;
+    if let Some(place) = typed_in.filter(|_| engine.is_me(&to.device)) {
+        inbox::set_typed(cx.tx, &row.id, place)?;
     }
     if params.metadata.as_ref().is_some_and(|it| it.members().contains_key(REPLY_EXTENSION)) {
         reminders::set_asks(cx.tx, &row.id)?;

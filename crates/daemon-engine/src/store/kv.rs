@@ -17,6 +17,8 @@ pub(crate) const REALM_ID: &str = "realm.id";
 pub(crate) const AWAY: &str = "approvals.away";
 /// The ids of the devices that may answer permission prompts, as a JSON list.
 pub(crate) const APPROVERS: &str = "approvals.approvers";
+/// The browsers that are paired with the phone page, as a JSON list.
+pub(crate) const BROWSERS: &str = "web.browsers";
 /// The prefix of an offer's policy, which is JSON. The offer's name follows.
 pub(crate) const OFFER: &str = "offer.";
 /// The last presence sequence number used.

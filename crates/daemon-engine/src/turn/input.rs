@@ -73,6 +73,8 @@ pub struct Lineage {
 pub enum Service {
     /// `messaging offer serve`.
     Offers,
+    /// `messaging web serve`, which acts as the person for a paired browser.
+    Page,
 }
 
 /// Identifies one connection attempt to a relay, so that a late event cannot affect its successor.

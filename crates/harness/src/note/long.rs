@@ -169,13 +169,12 @@ fn mail(
             let lineage = parent.unwrap_or(Lineage { relation: "person", key: Some(key) });
             let text =
                 fence_with(text, address(&item.from), FenceKind::Message, Some(lineage), rng);
-            let device =
-                if place == TypedIn::Approver { " on another of their devices" } else { "" };
-            format!(
-                "- from your person's terminal{device}, id {}: {text}{rest} {}",
-                item.id,
-                expected(item, true)
-            )
+            let place = match place {
+                TypedIn::Approver => "your person, typed on another of their devices",
+                TypedIn::Browser => "your person's paired browser",
+                _ => "your person's terminal",
+            };
+            format!("- from {place}, id {}: {text}{rest} {}", item.id, expected(item, true))
         }
         _ => format!(
             "{}: {}",

@@ -224,8 +224,10 @@ pub struct A2aObject(Map<String, Value>);
 pub enum TypedIn {
     /// A terminal of this device.
     Terminal,
-    /// A terminal of an approver device.
+    /// A terminal or a paired browser of an approver device.
     Approver,
+    /// A browser that is paired with this device.
+    Browser,
 }
 
 impl TypedIn {

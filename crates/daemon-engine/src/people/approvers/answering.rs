@@ -233,7 +233,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
         if prompt.caller.as_ref().is_some_and(|(_, until)| *until <= now) {
             prompt.refuse(cx, Code::RelayUnavailable, UNCONFIRMED);
         }
-        if prompt.notify_at.take_if(|at| *at <= now).is_some() && notify.is_on() {
+        if prompt.notify_at.take_if(|at| *at <= now).is_some() {
             cx.emit(notification(&prompt.view, notify));
         }
     }

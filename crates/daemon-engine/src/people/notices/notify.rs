@@ -26,7 +26,8 @@ pub(super) fn of(
     now: Ms,
 ) -> Result<Option<Notification>, StoreError> {
     let settings = &engine.config.notify;
-    if !settings.is_on() {
+    // Skip the queries if nothing would deliver the notification.
+    if !settings.is_on() && engine.page.server.is_none() {
         return Ok(None);
     }
     let from = row.person.clone();

@@ -1,0 +1,218 @@
+//! `web.*`. The person calls the first four, and only the page's server the others.
+//! Spec: §11 "The phone page"
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::{b64, random};
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::web::{Authenticate, OneBrowser, Redeem, ReportServer, SetPush};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::web::{Browser, Browsers, PairingCode, Redeemed, Subscriptions};
+use messaging_ipc::scalars::{Secret, SessionKey};
+use messaging_store::StoreError;
+
+use super::worker::refuse_under_host;
+use super::{Answer, Call, Handled, not_found};
+use crate::clients::ipc::Ipc;
+use crate::clients::sessions::key_hash;
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::people::browsers::{self, CODE_MS, Page, Paired};
+use crate::people::notices::{self, Alert};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::input::{Out, Service};
+
+const MAX_BROWSERS: usize = 16;
+/// How often a token's use is stored. Every write wakes the open pages, which then use their tokens.
+const USE_MS: u64 = 3_600_000;
+
+/// Starts, restarts or stops the server, and responds without waiting.
+pub(super) fn reload(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    _: Nothing,
+) -> Handled<Done> {
+    refuse_under_host(engine)?;
+    engine.page = Page::default();
+    cx.emit(Out::Reload(Service::Page));
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Makes a pairing code.
+pub(super) fn pair(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    _: Nothing,
+) -> Handled<PairingCode> {
+    refuse_under_host(engine)?;
+    if !engine.ipc.is_positively_person(call.conn()) {
+        let words = "a paired browser can run commands here, so the caller needs a terminal or visible parent processes";
+        return Err(Halt::refused(Code::Forbidden, words));
+    }
+    if !is_serving(engine) {
+        return Err(Halt::refused(Code::InvalidState, "the page is not being served"));
+    }
+    if browsers::load(cx.tx, cx.wall())?.len() >= MAX_BROWSERS {
+        return Err(Halt::refused(Code::TooLarge, "a device has at most 16 paired browsers"));
+    }
+    let now = cx.mono();
+    let code = Secret::parse(&engine.page.new_code(cx.rng, now)).map_err(|_| StoreError::Other)?;
+    Ok(Answer::Now(PairingCode { code, expires: cx.wall().plus(CODE_MS) }))
+}
+
+/// Lists the browsers.
+pub(super) fn list(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    _: Nothing,
+) -> Handled<Browsers> {
+    let mut found = Browsers::default();
+    found.serving = is_serving(engine);
+    found.error.clone_from(&engine.page.error);
+    found.browsers.extend(browsers::load(cx.tx, cx.wall())?.into_iter().map(|it| it.view));
+    Ok(Answer::Now(found))
+}
+
+/// Ends a browser's token and its push subscription.
+pub(super) fn remove(
+    _: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    OneBrowser { name }: OneBrowser,
+) -> Handled<Done> {
+    let mut all = browsers::load(cx.tx, cx.wall())?;
+    all.remove(position(&all, &name)?);
+    browsers::store(cx.tx, &all)?;
+    cx.log(LogEvent::BrowserSet { name, action: "remove" });
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Records how the server started.
+pub(super) fn report(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    ReportServer { error, port_taken }: ReportServer,
+) -> Handled<Done> {
+    require_server(&engine.ipc, call)?;
+    if port_taken && !browsers::load(cx.tx, cx.wall())?.is_empty() {
+        browsers::store(cx.tx, &[])?;
+        let text = "Another program has the phone page's port, and may have collected its tokens. Every browser was unpaired.";
+        alert(engine, cx, text.to_owned())?;
+    }
+    engine.page.server = error.is_none().then_some(call.conn());
+    engine.page.error = error.map(|error| error.into_string());
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Pairs a browser.
+pub(super) fn redeem(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    Redeem { code, name }: Redeem,
+) -> Handled<Redeemed> {
+    require_server(&engine.ipc, call)?;
+    let mut all = browsers::load(cx.tx, cx.wall())?;
+    let numbered =
+        (2..=MAX_BROWSERS).filter_map(|it| SessionName::parse(&format!("{name}-{it}")).ok());
+    let free =
+        [name.clone()].into_iter().chain(numbered).find(|name| position(&all, name).is_err());
+    let name = free.ok_or_else(|| Halt::refused(Code::InvalidState, "the name is in use"))?;
+    if !engine.page.redeem(code.expose(), cx.mono()) {
+        return Err(Halt::refused(Code::Forbidden, "the code is wrong, used or expired"));
+    }
+    let token = SessionKey::parse(&b64::encode(&random::bytes::<32>(cx.rng)));
+    let token = token.map_err(|_| StoreError::Other)?;
+    let view = Browser::new(name.clone(), cx.wall());
+    all.push(Paired { view, token_hash: key_hash(&token)?, subscription: None });
+    browsers::store(cx.tx, &all)?;
+    let text = format!(
+        "The browser {name} was paired, and can act as you. If that was not you, run `messaging web remove {name}`."
+    );
+    alert(engine, cx, text)?;
+    cx.log(LogEvent::BrowserSet { name, action: "add" });
+    Ok(Answer::Now(Redeemed { token }))
+}
+
+/// Returns the browser that has a token.
+pub(super) fn authenticate(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    Authenticate { token }: Authenticate,
+) -> Handled<Browser> {
+    require_server(&engine.ipc, call)?;
+    let hash = key_hash(&token)?;
+    let now = cx.wall();
+    let mut all = browsers::load(cx.tx, now)?;
+    let found = all.iter_mut().find(|browser| browser.token_hash == hash);
+    let found = &mut found.ok_or_else(|| not_found("this browser is not paired"))?.view;
+    let view = found.clone();
+    if found.used_at.0.abs_diff(now.0) >= USE_MS {
+        found.used_at = now;
+        browsers::store(cx.tx, &all)?;
+    }
+    Ok(Answer::Now(view))
+}
+
+/// Replaces or deletes a browser's push subscription.
+pub(super) fn set_push(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    SetPush { name, subscription }: SetPush,
+) -> Handled<Done> {
+    require_server(&engine.ipc, call)?;
+    let mut all = browsers::load(cx.tx, cx.wall())?;
+    position(&all, &name)?;
+    for browser in &mut all {
+        // A browser that was paired twice must not get each push twice.
+        if browser.view.name == name || browser.subscription == subscription {
+            browser.subscription = subscription.clone().filter(|_| browser.view.name == name);
+            browser.view.push = browser.subscription.is_some();
+        }
+    }
+    browsers::store(cx.tx, &all)?;
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Lists the push subscriptions.
+pub(super) fn subscriptions(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    _: Nothing,
+) -> Handled<Subscriptions> {
+    require_server(&engine.ipc, call)?;
+    let all = browsers::load(cx.tx, cx.wall())?.into_iter();
+    let subscriptions = all.filter_map(|it| Some((it.view.name, it.subscription?))).collect();
+    Ok(Answer::Now(Subscriptions { subscriptions }))
+}
+
+fn is_serving(engine: &DaemonEngine) -> bool {
+    engine.page.server.is_some_and(|conn| engine.ipc.tier(conn).is_some())
+}
+
+fn require_server(ipc: &Ipc, call: &Call) -> CallResult<()> {
+    match ipc.is_service(call.conn(), Service::Page) {
+        true => Ok(()),
+        false => {
+            Err(Halt::refused(Code::Forbidden, "only the daemon's own page server may call this"))
+        }
+    }
+}
+
+fn position(all: &[Paired], name: &SessionName) -> CallResult<usize> {
+    let found = all.iter().position(|browser| browser.view.name == *name);
+    found.ok_or_else(|| not_found("no paired browser has that name"))
+}
+
+fn alert(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, text: String) -> Result<(), StoreError> {
+    let source = format!("web_{}", cx.ulid());
+    let at = cx.wall();
+    notices::alert(engine, cx, Alert { source, person: None, device: None, text, at })
+}

@@ -1,0 +1,102 @@
+//! Keeps the browsers that are paired with the phone page, and the code that pairs the next one.
+//! Spec: §11 "The phone page"
+
+use messaging_core::random::{self, Random};
+use messaging_core::time::{Mono, Ms};
+use messaging_ipc::params::web::Subscription;
+use messaging_ipc::results::web::Browser;
+use messaging_store::{StoreError, Tx, View};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::store::kv;
+use crate::turn::input::ConnId;
+
+/// How long a pairing code is valid.
+pub(crate) const CODE_MS: u64 = 120_000;
+/// How many wrong codes end a pairing.
+const TRIES: u8 = 5;
+/// Crockford's base 32, which has no letters that look like digits.
+const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+/// How long a token lasts without use.
+const UNUSED_MS: u64 = 30 * 86_400_000;
+
+/// The page's state that is kept in memory only.
+#[derive(Default)]
+pub(crate) struct Page {
+    /// The connection on which the server reported that it listens.
+    pub(crate) server: Option<ConnId>,
+    /// Why the server could not start.
+    pub(crate) error: Option<String>,
+    pairing: Option<Pairing>,
+}
+
+impl std::fmt::Debug for Page {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Page(…)")
+    }
+}
+
+struct Pairing {
+    code: String,
+    until: Mono,
+    tries_left: u8,
+}
+
+impl Page {
+    /// Replaces the pairing code with a new one of 50 bits, and returns it in two groups.
+    pub(crate) fn new_code(&mut self, rng: &mut (impl Random + ?Sized), now: Mono) -> String {
+        let mut group = || {
+            let letter = |byte: u8| ALPHABET.get(usize::from(byte % 32)).copied().map(char::from);
+            String::from_iter(random::bytes::<5>(rng).into_iter().filter_map(letter))
+        };
+        let shown = format!("{}-{}", group(), group());
+        let code = normalized(&shown);
+        self.pairing = Some(Pairing { code, until: now.plus(CODE_MS), tries_left: TRIES });
+        shown
+    }
+
+    /// Uses up the code if it is right, and one try if it is not.
+    pub(crate) fn redeem(&mut self, typed: &str, now: Mono) -> bool {
+        let Some(mut pairing) = self.pairing.take().filter(|it| now < it.until) else {
+            return false;
+        };
+        let is_right = pairing.code == normalized(typed);
+        pairing.tries_left -= 1;
+        self.pairing = Some(pairing).filter(|it| !is_right && it.tries_left > 0);
+        is_right
+    }
+}
+
+/// Drops separators, and corrects case and look-alike letters.
+fn normalized(code: &str) -> String {
+    let letters = code.chars().filter(char::is_ascii_alphanumeric);
+    let corrected = letters.map(|letter| match letter.to_ascii_uppercase() {
+        'O' => '0',
+        'I' | 'L' => '1',
+        other => other,
+    });
+    corrected.collect()
+}
+
+/// A stored browser.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Paired {
+    pub(crate) view: Browser,
+    pub(crate) token_hash: String,
+    pub(crate) subscription: Option<Subscription>,
+}
+
+/// Returns the browsers whose token has not expired.
+pub(crate) fn load(view: &View<'_>, now: Ms) -> Result<Vec<Paired>, StoreError> {
+    let Some(text) = kv::get(view, kv::BROWSERS)? else { return Ok(Vec::new()) };
+    let mut all: Vec<Paired> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+    all.retain(|browser| now < browser.view.used_at.plus(UNUSED_MS));
+    Ok(all)
+}
+
+/// Replaces the list of browsers.
+pub(crate) fn store(tx: &mut Tx<'_>, browsers: &[Paired]) -> Result<(), StoreError> {
+    kv::set(tx, kv::BROWSERS, &json!(browsers).to_string())
+}

@@ -1,0 +1,109 @@
+//! Paired browsers: who may pair, how long a code and a token last, and whose words they carry.
+
+use serde_json::{Value, json};
+
+use super::approvals::{PERSON, SHELL};
+use super::bench::{Bench, CONN};
+use crate::turn::input::{ConnId, In, Lineage, Service, Tier};
+
+const PAGE: u64 = 9_000;
+const DAY_MS: u64 = 86_400_000;
+
+fn serving(mut bench: Bench) -> Bench {
+    bench.admin(0);
+    let person = Lineage { host: Some(SHELL), ..Lineage::default() };
+    let page = Lineage { service: Some(Service::Page), ..Lineage::default() };
+    for (conn, lineage) in [(PERSON, person), (PAGE, page)] {
+        bench.input(0, In::IpcOpened { conn: ConnId(conn), tier: Tier::Admin, lineage });
+    }
+    bench.call(0, PAGE, "web.report", json!({})).unwrap();
+    bench
+}
+
+fn code(bench: &mut Bench) -> String {
+    bench.call(0, PERSON, "web.pair", json!({})).unwrap()["code"].as_str().unwrap().to_owned()
+}
+
+fn redeem(bench: &mut Bench, code: &str) -> Result<Value, String> {
+    bench.call(0, PAGE, "web.redeem", json!({"code": code, "name": "phone"}))
+}
+
+fn pair(bench: &mut Bench) -> Value {
+    let code = code(bench);
+    redeem(bench, &code).unwrap()
+}
+
+fn is_paired(bench: &mut Bench, token: &Value) -> bool {
+    bench.call(0, PAGE, "web.authenticate", token.clone()).is_ok()
+}
+
+#[test]
+fn a_code_is_good_for_two_minutes_one_use_and_five_tries() {
+    let mut bench = serving(Bench::homeless());
+    for (wrong_tries, wait_ms, pairs) in [(4, 119_000, true), (5, 0, false), (0, 120_000, false)] {
+        let code = code(&mut bench);
+        (0..wrong_tries).for_each(|_| assert!(redeem(&mut bench, "wrong").is_err()));
+        bench.advance(wait_ms);
+        let typed = code.to_lowercase().replace('-', " ").replace('0', "o").replace('1', "l");
+        assert_eq!(redeem(&mut bench, &typed).is_ok(), pairs, "{wrong_tries} {wait_ms}");
+        assert!(redeem(&mut bench, &code).is_err());
+    }
+}
+
+#[test]
+fn only_the_person_makes_a_code_and_only_the_server_uses_one() {
+    let mut bench = serving(Bench::homeless());
+    assert_eq!(bench.call(0, CONN, "web.pair", json!({})).unwrap_err(), "forbidden");
+    let token = pair(&mut bench);
+    for (method, params) in [
+        ("web.redeem", json!({"code": code(&mut bench), "name": "x"})),
+        ("web.authenticate", token),
+        ("web.report", json!({})),
+        ("web.setPush", json!({"name": "phone"})),
+        ("web.subscriptions", json!({})),
+    ] {
+        assert_eq!(bench.call(0, PERSON, method, params).unwrap_err(), "forbidden", "{method}");
+    }
+}
+
+#[test]
+fn a_token_is_stored_as_a_hash_and_ends_unused_removed_or_with_a_taken_port() {
+    let mut bench = serving(Bench::homeless());
+    let used = pair(&mut bench);
+    let unused = pair(&mut bench);
+    let text = used["token"].as_str().unwrap();
+    assert_eq!(bench.count(0, &format!("SELECT count(*) FROM kv WHERE instr(value, '{text}')")), 0);
+    assert_eq!(bench.daemons[0].notified.len(), 2);
+    for _ in 0..2 {
+        bench.skip(16 * DAY_MS);
+        assert!(is_paired(&mut bench, &used));
+    }
+    assert!(!is_paired(&mut bench, &unused));
+
+    let subscription = json!({"endpoint": "e", "p256dh": "p", "auth": "a"});
+    bench
+        .call(0, PAGE, "web.setPush", json!({"name": "phone", "subscription": subscription}))
+        .unwrap();
+    let other = pair(&mut bench);
+    bench.call(0, PERSON, "web.remove", json!({"name": "phone"})).unwrap();
+    assert!(!is_paired(&mut bench, &used) && is_paired(&mut bench, &other));
+    let left = bench.call(0, PAGE, "web.subscriptions", json!({})).unwrap();
+    assert_eq!(left["subscriptions"], json!({}));
+
+    bench.call(0, PAGE, "web.report", json!({"error": "taken", "portTaken": true})).unwrap();
+    assert!(!is_paired(&mut bench, &other));
+    let notices = bench.call(0, PERSON, "notice.list", json!({})).unwrap().to_string();
+    assert!(notices.contains("Every browser was unpaired"), "{notices}");
+}
+
+#[test]
+fn what_the_server_sends_is_marked_as_typed_in_a_browser() {
+    let mut bench = serving(Bench::connected(&[("alice", "desk")]));
+    let agent = bench.session(0, "api", json!({}));
+    let key = "k".repeat(32);
+    bench.call(0, PAGE, "session.register", json!({"key": key, "agent": "cli"})).unwrap();
+    let send = json!({"key": key, "to": "alice/api", "parts": [{"text": "Stop."}]});
+    let id = bench.call(0, PAGE, "msg.send", send).unwrap()["results"][0]["envelopeId"].take();
+    let got = bench.ask(&agent, "inbox.get", json!({"id": id, "message": true})).unwrap();
+    assert_eq!(got["message"]["metadata"]["urn:messaging:ext:provenance:v1"]["typedIn"], "browser");
+}

@@ -5,10 +5,13 @@ mod agents;
 use std::path::PathBuf;
 
 use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::stage::Stage;
 use messaging_harness::worker::Preset;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{ConvEntry, PeerRef, RequestView, TaskListItem, TaskRole, TmuxPane};
+use messaging_ipc::shapes::{
+    ConvEntry, Direction, PeerRef, RequestView, TaskListItem, TaskRole, TmuxPane,
+};
 use messaging_tau::Address;
 use messaging_tau_hub::acts::accept_sentence;
 use serde::{Deserialize, Serialize};
@@ -145,6 +148,31 @@ pub(crate) fn bindings(
             overview.task(*id).map(|it| task(overview, it, content)).unwrap_or_default()
         }
         Subject::Thread(thread, _) => conversation(overview, thread, content, message),
+    }
+}
+
+/// Returns the action that marks a shown conversation as read, if it is the person's own.
+pub(crate) fn reading(thread: &Thread, content: &Content) -> Option<Act> {
+    match (thread, content) {
+        (Thread::Room(room), Content::Lines { lines, .. }) => {
+            let newest = lines.iter().rfind(|line| line.direction == Direction::In);
+            newest.map(|line| Act::ReadRoom(room.clone(), line.seq))
+        }
+        (Thread::Mail { session, .. }, Content::Mail { entries, .. })
+            if session.as_str() == MAILBOX =>
+        {
+            let unread = entries.iter().filter_map(|(entry, _)| match *entry {
+                ConvEntry::Mail {
+                    id,
+                    direction: Direction::In,
+                    stage: Stage::Delivered | Stage::HandedToAgent,
+                    ..
+                } => Some(id),
+                _ => None,
+            });
+            Some(Vec::from_iter(unread)).filter(|ids| !ids.is_empty()).map(Act::ReadMail)
+        }
+        _ => None,
     }
 }
 

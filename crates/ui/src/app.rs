@@ -4,20 +4,18 @@
 mod keys;
 
 use messaging_core::ids::Ulid;
-use messaging_core::stage::Stage;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_ipc::params::consent::Answer;
-use messaging_ipc::shapes::{ConvEntry, Direction};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
 use crate::actions::{self, Act, Binding, Purpose, Surroundings};
 use crate::backend::Update;
-use crate::content::{Content, Hit, Thread, Wanted};
+use crate::content::{Content, Hit, Wanted};
 use crate::detail::Writer;
 use crate::editor::Editor;
 use crate::lists::{Builder, Lists, Subject, View};
-use crate::overview::{MAILBOX, Overview};
+use crate::overview::Overview;
 use crate::pane::Pane;
 use crate::theme::{BAD, GOOD, WARN};
 use crate::time::Clock;
@@ -349,27 +347,8 @@ impl App {
             return;
         }
         let act = match (&self.shown, self.loaded()) {
-            (
-                Some(Subject::Thread(Thread::Room(room), None)),
-                Some(Content::Lines { lines, .. }),
-            ) => {
-                let newest = lines.iter().rfind(|line| line.direction == Direction::In);
-                newest.map(|line| Act::ReadRoom(room.clone(), line.seq))
-            }
-            (
-                Some(Subject::Thread(Thread::Mail { session, .. }, None)),
-                Some(Content::Mail { entries, .. }),
-            ) if session.as_str() == MAILBOX => {
-                let unread = entries.iter().filter_map(|(entry, _)| match *entry {
-                    ConvEntry::Mail {
-                        id,
-                        direction: Direction::In,
-                        stage: Stage::Delivered | Stage::HandedToAgent,
-                        ..
-                    } => Some(id),
-                    _ => None,
-                });
-                Some(Vec::from_iter(unread)).filter(|ids| !ids.is_empty()).map(Act::ReadMail)
+            (Some(Subject::Thread(thread, None)), Some(content)) => {
+                actions::reading(thread, content)
             }
             _ => None,
         };

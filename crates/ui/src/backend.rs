@@ -1,40 +1,32 @@
-//! Makes all daemon calls, concurrently with the draw loop, and reports the results as updates.
+//! Calls the daemon for the screen, concurrently with the draw loop, and reports the results as updates.
 
-use std::borrow::Cow;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use messaging_client::{Client, ClientError};
+use messaging_client::Client;
 use messaging_core::code::Code;
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::Ulid;
 use messaging_core::{b64, random};
 use messaging_ipc::call;
-use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
-use messaging_ipc::params::conv::{MarkRead, PersonSend};
-use messaging_ipc::params::group::Resolve;
-use messaging_ipc::params::inbox::{Ack, AckStage};
-use messaging_ipc::params::msg;
 use messaging_ipc::params::notice::AckNotices;
 use messaging_ipc::params::people::OneMessage;
 use messaging_ipc::params::session::Register;
-use messaging_ipc::params::task::CancelAny;
-use messaging_ipc::params::worker::StopWorkers;
-use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
-use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
+use messaging_ipc::scalars::{List, Str};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::Address;
 use messaging_tau_hub::{Node, Variables, acts};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-use crate::actions::{Act, Recipient, Source};
+use crate::actions::{Act, Source};
+use crate::calls::{self, Failure, INVALID, checked};
 use crate::content::{self, Bodies, Content, Hit, Wanted};
 use crate::feed::Feed;
 use crate::names::Names;
 use crate::overview::Overview;
 use crate::saver::Saver;
-use crate::words::{self, counted};
+use crate::words;
 use crate::workers::{self, apart};
 
 /// An update from the backend to the screen.
@@ -70,41 +62,8 @@ pub(crate) struct Actor {
     unsent: Option<(Act, String)>,
 }
 
-/// Why an action failed, as a sentence for the person.
-pub(crate) struct Failure {
-    why: Cow<'static, str>,
-    is_daemon_away: bool,
-}
-
-impl Failure {
-    fn new(why: impl Into<Cow<'static, str>>) -> Self {
-        Self { why: why.into(), is_daemon_away: false }
-    }
-}
-
-impl From<ClientError> for Failure {
-    fn from(error: ClientError) -> Self {
-        Self {
-            why: error.message().into_owned().into(),
-            is_daemon_away: error.code() == Code::DaemonUnavailable,
-        }
-    }
-}
-
-impl From<std::io::Error> for Failure {
-    fn from(error: std::io::Error) -> Self {
-        Self::new(error.to_string())
-    }
-}
-
-/// Converts a violated limit of an IPC type into a failure.
-fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
-    value.map_err(|_| Failure::new(why))
-}
-
 /// The shortest time between two reads of a worker's output or patch.
 const REFRESH: Duration = Duration::from_millis(500);
-const INVALID: &str = "the daemon would not accept this request";
 
 impl Backend {
     /// Serves the screen until it stops sending actions. Actions that are already queued still run.
@@ -185,19 +144,6 @@ impl Actor {
                     checked(Str::new(text.clone()), "the search has more than 256 characters")?;
                 return Ok(Update::Found(text.clone(), content::search(client, query).await?));
             }
-            &Act::Answer(id, answer) => {
-                client
-                    .call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false })
-                    .await?;
-                match answer {
-                    Answer::Once => "Approved.",
-                    Answer::Always => "Approved, now and in future.",
-                    Answer::Accept => "Accepted.",
-                    Answer::Decline => "Declined.",
-                    Answer::Block => "Blocked.",
-                }
-                .to_owned()
-            }
             Act::Tau(address, answer) => self
                 .answer_tau(address, *answer)
                 .map_err(|error| Failure::new(error.message))?
@@ -208,42 +154,8 @@ impl Actor {
                 client.call::<call::NoticeAck>(&AckNotices { ids }).await?;
                 "Dismissed.".to_owned()
             }
-            Act::ReadRoom(room, up_to) => {
-                let mark = MarkRead { conversation: room.clone(), up_to: *up_to };
-                client.call::<call::ConvMarkRead>(&mark).await?;
-                String::new()
-            }
-            Act::ReadMail(ids) => {
-                let key = self.mailbox(client).await?;
-                for ids in ids.chunks(100) {
-                    let ids = checked(List::new(ids.to_vec()), INVALID)?;
-                    let ack = Ack { key: key.clone(), ids, stage: AckStage::Read };
-                    client.call::<call::InboxAck>(&ack).await?;
-                }
-                String::new()
-            }
-            Act::Allow(id, done) => {
-                client
-                    .call::<call::ApprovalAnswer>(&AnswerApproval {
-                        id: *id,
-                        allow: true,
-                        reason: None,
-                    })
-                    .await?;
-                done.clone()
-            }
-            Act::Deny(id, reason, done) => {
-                client
-                    .call::<call::ApprovalAnswer>(&AnswerApproval {
-                        id: *id,
-                        allow: false,
-                        reason: Str::cut(reason),
-                    })
-                    .await?;
-                done.clone()
-            }
             Act::Spawn(preset, cwd, prompt) => {
-                let parent = self.mailbox(client).await?;
+                let parent = calls::register(client, &self.mailbox).await?;
                 let spawn = {
                     let place = self.saver.place.clone();
                     let preset = *preset;
@@ -263,12 +175,6 @@ impl Actor {
                 apart(move || workers::discard(&cwd)).await?
             }
             Act::Jump(pane) => workers::jump(pane)?,
-            Act::Stop(name) => self.stop(client, name).await?,
-            &Act::Cancel(task_id) => {
-                let cancel = CancelAny { task_id, reason: None };
-                let sent = client.call::<call::AgentsCancelTask>(&cancel).await?.sent;
-                if sent { "Cancel sent." } else { "The task had already ended." }.to_owned()
-            }
             Act::Save(source, folder) => {
                 self.saver.start(act.clone(), folder.clone(), Self::parts(client, *source).await?);
                 String::new()
@@ -278,10 +184,11 @@ impl Actor {
                     Some((unsent, key)) if unsent == *act => key,
                     _ => b64::encode(&random::bytes::<16>(&mut SystemRandom)),
                 };
-                let sent = self.send(client, to, text, &key).await;
+                let sent = calls::send(client, &self.mailbox, to, text, &key).await;
                 self.unsent = sent.is_err().then(|| (act.clone(), key));
                 sent?
             }
+            other => calls::run(client, &self.mailbox, other).await?,
         };
         Ok(Update::Done(done))
     }
@@ -298,18 +205,6 @@ impl Actor {
             Answer::Block => acts::block(&node, address).map(|_| "Blocked."),
             _ => acts::remove(&node, address).map(|_| "Declined."),
         }
-    }
-
-    /// Registers the person's mailbox on this connection, and returns its key.
-    async fn mailbox(&self, client: &Client) -> Result<SessionKey, ClientError> {
-        Ok(client.call::<call::SessionRegister>(&self.mailbox).await?.key)
-    }
-
-    async fn stop(&self, client: &Client, name: &SessionName) -> Result<String, Failure> {
-        let names = checked(List::new(vec![name.clone()]), INVALID)?;
-        let stop = StopWorkers { key: self.mailbox(client).await?, names, all: false };
-        client.call::<call::WorkerStop>(&stop).await?;
-        Ok(format!("Stopping {name}."))
     }
 
     async fn parts(
@@ -329,73 +224,5 @@ impl Actor {
             Source::Task(id) => Some(content::task(client, id).await?.results()),
         };
         message.ok_or(Failure::new("no copy of this message was kept"))
-    }
-
-    async fn send(
-        &self,
-        client: &Client,
-        to: &Recipient,
-        text: &str,
-        key: &str,
-    ) -> Result<String, Failure> {
-        let letter = async |to: &str, key: &str| -> Result<msg::Send, Failure> {
-            let parts = checked(List::new(vec![Part::text(text)]), INVALID)?;
-            let to = checked(Target::parse(to), INVALID)?;
-            let send = msg::Send::new(self.mailbox(client).await?, to, parts);
-            Ok(msg::Send { idempotency_key: Printable::parse(key).ok(), ..send })
-        };
-        match to {
-            Recipient::Room { room, thread } => {
-                let send = PersonSend {
-                    files: None,
-                    conversation: room.clone(),
-                    text: checked(Str::new(text), "the message is too long")?,
-                    thread: *thread,
-                    client_id: Printable::parse(key).ok(),
-                };
-                client.call::<call::PersonSend>(&send).await?;
-                Ok(String::new())
-            }
-            Recipient::Agent { address, reply_to, task } => {
-                let letter = letter(address, key).await?;
-                let send = msg::Send { reply_to: *reply_to, task_id: *task, ..letter };
-                Ok(format!("Sent: {}.", deliver(client, &send).await?))
-            }
-            Recipient::Task(address) => {
-                let send =
-                    msg::Send { kind: Some(TaskOrMessage::Task), ..letter(address, key).await? };
-                Ok(format!("Task sent: {}.", deliver(client, &send).await?))
-            }
-            Recipient::All => {
-                let resolve = Resolve { key: self.mailbox(client).await?, to: Broadcast::All };
-                let members = client.call::<call::GroupResolve>(&resolve).await?.members;
-                let mut missed = Vec::new();
-                for member in &members {
-                    let letter =
-                        letter(member.as_str(), &format!("{key}-{}", member.session())).await?;
-                    let send = msg::Send { context_id: Printable::parse(key).ok(), ..letter };
-                    if let Err(Failure { why, .. }) = deliver(client, &send).await {
-                        missed.push(format!("{} missed it: {why}", member.session()));
-                    }
-                }
-                if !missed.is_empty() {
-                    return Err(Failure::new(missed.join("; ")));
-                }
-                Ok(format!("Sent to {}.", counted(members.len() as u64, "agent")))
-            }
-        }
-    }
-}
-
-/// Sends one message and describes the outcome. A rejection is a failure.
-async fn deliver(client: &Client, send: &msg::Send) -> Result<String, Failure> {
-    let sent = client.call::<call::MsgSend>(send).await?;
-    let result = sent.results.first().ok_or(ClientError::Unreadable)?;
-    match result.code {
-        Some(code) => Err(Failure::new(format!("the message was rejected ({code})"))),
-        None if result.expect == Some(Expect::NextPrompt) => {
-            Ok(format!("{}, but the agent sees it only at its next prompt", result.stage.as_str()))
-        }
-        None => Ok(result.stage.as_str().to_owned()),
     }
 }

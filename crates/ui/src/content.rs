@@ -18,7 +18,7 @@ use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Room, Str};
 use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, EntryCursor, TaskRecord};
 
-use crate::backend::Failure;
+use crate::calls::Failure;
 use crate::overview::MAILBOX;
 use crate::{words, workers};
 
@@ -79,7 +79,8 @@ pub(crate) struct Hit {
 /// body costs one call.
 pub(crate) type Bodies = HashMap<(Ulid, Ms), Vec<Body>>;
 
-const PAGE: u64 = 50;
+/// The number of messages in a page.
+pub(crate) const PAGE: u64 = 50;
 /// The maximum length of a message's displayed text, in UTF-16 units. Wrapping more would delay the
 /// response to keys.
 const SHOWN: usize = 20_000;
@@ -149,7 +150,8 @@ pub(crate) async fn task(client: &Client, task_id: Ulid) -> Result<TaskRecord, C
     Ok(client.call::<call::AgentsTask>(&GetAny { task_id }).await?.task)
 }
 
-async fn lines(
+/// Loads the last pages of a chat.
+pub(crate) async fn lines(
     client: &Client,
     room: &Room,
     before: Option<PageCursor>,
@@ -175,7 +177,8 @@ async fn lines(
     Ok(Content::Lines { lines: all, more: has_more })
 }
 
-async fn mail(
+/// Loads the last pages of a conversation between two agents.
+pub(crate) async fn mail(
     client: &Client,
     mut read: ReadAgent,
     pages: usize,

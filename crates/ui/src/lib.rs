@@ -13,6 +13,8 @@
 //! implements the actions that need git or a process.
 //! # Drawing
 //! `lists` builds the rows of each view, `detail` the text beside them, `pane` scrolls that text, `draw` lays out a frame.
+//! # The phone page
+//! [`page`] builds the page's views from the same overview, and `calls` performs the actions that both offer.
 //! # Shared with the command line
 //! [`editor`] and [`keyboard`] read what is typed; [`text`], [`time`], [`names`] and [`words`] format what is shown;
 //! [`watch`] turns changes into events.
@@ -21,6 +23,7 @@
 mod actions;
 mod app;
 mod backend;
+mod calls;
 mod content;
 mod detail;
 mod drafts;
@@ -31,6 +34,7 @@ pub mod keyboard;
 mod lists;
 pub mod names;
 pub mod overview;
+pub mod page;
 mod pane;
 mod paste;
 mod run;
@@ -44,4 +48,5 @@ pub mod watch;
 pub mod words;
 mod workers;
 
+pub use calls::Failure;
 pub use run::{End, Options, Save, run};

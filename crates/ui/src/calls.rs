@@ -1,0 +1,187 @@
+//! Performs the actions that need only the daemon. The terminal and the phone page share them.
+
+use std::borrow::Cow;
+
+use messaging_client::{Client, ClientError};
+use messaging_core::code::Code;
+use messaging_ipc::call;
+use messaging_ipc::params::activity::AnswerApproval;
+use messaging_ipc::params::consent::{Answer, AnswerRequest};
+use messaging_ipc::params::conv::{MarkRead, PersonSend};
+use messaging_ipc::params::group::Resolve;
+use messaging_ipc::params::inbox::{Ack, AckStage};
+use messaging_ipc::params::msg;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::params::task::CancelAny;
+use messaging_ipc::params::worker::StopWorkers;
+use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
+use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
+
+use crate::actions::{Act, Recipient};
+use crate::words::counted;
+
+pub(crate) const INVALID: &str = "the daemon would not accept this request";
+
+/// Why an action failed, as a sentence for the person.
+#[derive(Debug)]
+pub struct Failure {
+    /// The sentence.
+    pub why: Cow<'static, str>,
+    /// Whether the daemon could not be reached.
+    pub is_daemon_away: bool,
+}
+
+impl Failure {
+    pub(crate) fn new(why: impl Into<Cow<'static, str>>) -> Self {
+        Self { why: why.into(), is_daemon_away: false }
+    }
+}
+
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Self {
+        Self {
+            why: error.message().into_owned().into(),
+            is_daemon_away: error.code() == Code::DaemonUnavailable,
+        }
+    }
+}
+
+impl From<std::io::Error> for Failure {
+    fn from(error: std::io::Error) -> Self {
+        Self::new(error.to_string())
+    }
+}
+
+/// Converts a violated limit of an IPC type into a failure.
+pub(crate) fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
+    value.map_err(|_| Failure::new(why))
+}
+
+/// Performs an action, and returns the text that reports it.
+pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Result<String, Failure> {
+    Ok(match act {
+        &Act::Answer(id, answer) => {
+            client.call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false }).await?;
+            match answer {
+                Answer::Once => "Approved.",
+                Answer::Always => "Approved, now and in future.",
+                Answer::Accept => "Accepted.",
+                Answer::Decline => "Declined.",
+                Answer::Block => "Blocked.",
+            }
+            .to_owned()
+        }
+        Act::ReadRoom(room, up_to) => {
+            let mark = MarkRead { conversation: room.clone(), up_to: *up_to };
+            client.call::<call::ConvMarkRead>(&mark).await?;
+            String::new()
+        }
+        Act::ReadMail(ids) => {
+            let key = register(client, mailbox).await?;
+            for ids in ids.chunks(100) {
+                let ids = checked(List::new(ids.to_vec()), INVALID)?;
+                let ack = Ack { key: key.clone(), ids, stage: AckStage::Read };
+                client.call::<call::InboxAck>(&ack).await?;
+            }
+            String::new()
+        }
+        Act::Allow(id, done) => {
+            let answer = AnswerApproval { id: *id, allow: true, reason: None };
+            client.call::<call::ApprovalAnswer>(&answer).await?;
+            done.clone()
+        }
+        Act::Deny(id, reason, done) => {
+            let answer = AnswerApproval { id: *id, allow: false, reason: Str::cut(reason) };
+            client.call::<call::ApprovalAnswer>(&answer).await?;
+            done.clone()
+        }
+        Act::Stop(name) => {
+            let names = List::first(vec![name.clone()]);
+            let stop = StopWorkers { key: register(client, mailbox).await?, names, all: false };
+            client.call::<call::WorkerStop>(&stop).await?;
+            format!("Stopping {name}.")
+        }
+        &Act::Cancel(task_id) => {
+            let cancel = CancelAny { task_id, reason: None };
+            let sent = client.call::<call::AgentsCancelTask>(&cancel).await?.sent;
+            if sent { "Cancel sent." } else { "The task had already ended." }.to_owned()
+        }
+        _ => return Err(Failure::new("this action needs the terminal interface")),
+    })
+}
+
+/// Registers the person's mailbox on this connection, and returns its key.
+pub(crate) async fn register(
+    client: &Client,
+    mailbox: &Register,
+) -> Result<SessionKey, ClientError> {
+    Ok(client.call::<call::SessionRegister>(mailbox).await?.key)
+}
+
+/// Sends a text. `key` makes a repeated call send nothing.
+pub(crate) async fn send(
+    client: &Client,
+    mailbox: &Register,
+    to: &Recipient,
+    text: &str,
+    key: &str,
+) -> Result<String, Failure> {
+    let letter = async |to: &str, key: &str| -> Result<msg::Send, Failure> {
+        let parts = checked(List::new(vec![Part::text(text)]), INVALID)?;
+        let to = checked(Target::parse(to), INVALID)?;
+        let send = msg::Send::new(register(client, mailbox).await?, to, parts);
+        Ok(msg::Send { idempotency_key: Printable::parse(key).ok(), ..send })
+    };
+    match to {
+        Recipient::Room { room, thread } => {
+            let send = PersonSend {
+                files: None,
+                conversation: room.clone(),
+                text: checked(Str::new(text), "the message is too long")?,
+                thread: *thread,
+                client_id: Printable::parse(key).ok(),
+            };
+            client.call::<call::PersonSend>(&send).await?;
+            Ok(String::new())
+        }
+        Recipient::Agent { address, reply_to, task } => {
+            let letter = letter(address, key).await?;
+            let send = msg::Send { reply_to: *reply_to, task_id: *task, ..letter };
+            Ok(format!("Sent: {}.", deliver(client, &send).await?))
+        }
+        Recipient::Task(address) => {
+            let send = msg::Send { kind: Some(TaskOrMessage::Task), ..letter(address, key).await? };
+            Ok(format!("Task sent: {}.", deliver(client, &send).await?))
+        }
+        Recipient::All => {
+            let resolve = Resolve { key: register(client, mailbox).await?, to: Broadcast::All };
+            let members = client.call::<call::GroupResolve>(&resolve).await?.members;
+            let mut missed = Vec::new();
+            for member in &members {
+                let letter =
+                    letter(member.as_str(), &format!("{key}-{}", member.session())).await?;
+                let send = msg::Send { context_id: Printable::parse(key).ok(), ..letter };
+                if let Err(Failure { why, .. }) = deliver(client, &send).await {
+                    missed.push(format!("{} missed it: {why}", member.session()));
+                }
+            }
+            if !missed.is_empty() {
+                return Err(Failure::new(missed.join("; ")));
+            }
+            Ok(format!("Sent to {}.", counted(members.len() as u64, "agent")))
+        }
+    }
+}
+
+/// Sends one message and describes the outcome. A rejection is a failure.
+async fn deliver(client: &Client, send: &msg::Send) -> Result<String, Failure> {
+    let sent = client.call::<call::MsgSend>(send).await?;
+    let result = sent.results.first().ok_or(ClientError::Unreadable)?;
+    match result.code {
+        Some(code) => Err(Failure::new(format!("the message was rejected ({code})"))),
+        None if result.expect == Some(Expect::NextPrompt) => {
+            Ok(format!("{}, but the agent sees it only at its next prompt", result.stage.as_str()))
+        }
+        None => Ok(result.stage.as_str().to_owned()),
+    }
+}

@@ -1,0 +1,273 @@
+//! The views of the phone page, and the fixed list of its actions.
+//! Spec: §11 "The phone page"
+//!
+//! The page draws these types and knows nothing of the daemon's. Every text in them may be a
+//! peer's, so [`Reader::read`] writes out invisible characters, and the page sets them only as text.
+
+mod cards;
+mod detail;
+mod rows;
+
+use messaging_client::Client;
+use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
+use messaging_core::peer_text::terminal_safe;
+use messaging_core::time::Ms;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::scalars::{Printable, Room};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::actions::{Act, Recipient};
+use crate::calls::{self, Failure};
+use crate::content::Bodies;
+use crate::names::Names;
+use crate::overview::Overview;
+use crate::words;
+
+/// What the page shows in place of a list.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub enum Open {
+    /// A chat.
+    Room(Room),
+    /// The person's conversation with an agent.
+    Agent(SessionAddress),
+    /// A conversation of a session of this device with an agent.
+    Mail(SessionName, PersonId, SessionName),
+    /// A task.
+    Task(Ulid),
+}
+
+/// Everything that a paired browser can do.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub enum Action {
+    /// Allows a permission prompt.
+    Allow(Ulid),
+    /// Denies a permission prompt. The text is the reason.
+    Deny(Ulid),
+    /// Approves a request once.
+    Once(Ulid),
+    /// Declines a request.
+    Decline(Ulid),
+    /// Writes to a chat.
+    Chat(Room),
+    /// Writes to an agent, in reply to a message or not.
+    Write(SessionAddress, Option<Ulid>),
+    /// Gives an agent a task.
+    Task(SessionAddress),
+    /// Follows up a task.
+    FollowUp(SessionAddress, Ulid),
+    /// Cancels a task.
+    Cancel(Ulid),
+    /// Stops a worker.
+    Stop(SessionName),
+    /// Marks a chat as read, up to a sequence number.
+    ReadRoom(Room, u64),
+    /// Marks the person's mail as read.
+    ReadMail(Vec<Ulid>),
+}
+
+/// An action, with what the person typed for it.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Command {
+    action: Action,
+    #[serde(default)]
+    text: String,
+    /// Makes a repeated send do nothing.
+    key: Printable<1, 64>,
+}
+
+impl Command {
+    /// Performs the action as the person, and returns the sentence that reports it.
+    ///
+    /// Errors: the daemon's refusal.
+    pub async fn run(self, client: &Client, mailbox: &Register) -> Result<String, Failure> {
+        let Self { action, text, key } = self;
+        let send = async |to| match text.trim().is_empty() {
+            true => Err(Failure::new("the text is empty")),
+            false => calls::send(client, mailbox, &to, &text, key.as_str()).await,
+        };
+        let agent = |address: SessionAddress, reply_to, task| Recipient::Agent {
+            address: address.to_string(),
+            reply_to,
+            task,
+        };
+        let act = match action {
+            Action::Chat(room) => return send(Recipient::Room { room, thread: None }).await,
+            Action::Write(to, reply_to) => return send(agent(to, reply_to, None)).await,
+            Action::FollowUp(to, task) => return send(agent(to, None, Some(task))).await,
+            Action::Task(to) => return send(Recipient::Task(to.to_string())).await,
+            Action::Allow(id) => Act::Allow(id, answered(client, id, true).await?),
+            Action::Deny(id) => Act::Deny(id, text.clone(), answered(client, id, false).await?),
+            Action::Once(id) => Act::Answer(id, Answer::Once),
+            Action::Decline(id) => Act::Answer(id, Answer::Decline),
+            Action::Cancel(id) => Act::Cancel(id),
+            Action::Stop(name) => Act::Stop(name),
+            Action::ReadRoom(room, up_to) => Act::ReadRoom(room, up_to),
+            Action::ReadMail(ids) => Act::ReadMail(ids),
+        };
+        calls::run(client, mailbox, &act).await
+    }
+}
+
+/// Returns the sentence for after an answer. It is made first, because the answer ends the prompt.
+async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Failure> {
+    let all = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
+    Ok(all.iter().find(|it| it.id == id).map(|it| words::answered(it, allow)).unwrap_or_default())
+}
+
+/// Reads the page's state repeatedly, with caches that last as long as one connection.
+#[derive(Debug, Default)]
+pub struct Reader {
+    names: Names,
+    bodies: Bodies,
+}
+
+impl Reader {
+    /// Reads the lists, and the last `pages` pages of what is open.
+    ///
+    /// Errors: the daemon cannot be used.
+    pub async fn read(
+        &mut self,
+        client: &Client,
+        open: Option<&Open>,
+        pages: usize,
+    ) -> Result<Value, Failure> {
+        let overview = Overview::read(client, &mut self.names).await?;
+        let detail = match open {
+            Some(open) => {
+                Some(detail::load(client, &overview, open, pages, &mut self.bodies).await?)
+            }
+            None => None,
+        };
+        let mut state = json!(State {
+            device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
+            needs: cards::needs_you(&overview),
+            agents: rows::agents(&overview),
+            conversations: rows::conversations(&overview),
+            detail,
+        });
+        escape(&mut state);
+        Ok(state)
+    }
+}
+
+/// Writes out control and invisible characters in every text, as the terminal does.
+fn escape(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = terminal_safe(text),
+        Value::Array(items) => items.iter_mut().for_each(escape),
+        Value::Object(members) => members.values_mut().for_each(escape),
+        _ => {}
+    }
+}
+
+#[derive(Serialize)]
+struct State {
+    device: Option<String>,
+    needs: Vec<Card>,
+    agents: Vec<Section>,
+    conversations: Vec<Section>,
+    detail: Option<Detail>,
+}
+
+/// A word that names a kind or a state, and its colour.
+#[derive(Clone, Default, Serialize)]
+struct Tag {
+    text: String,
+    tone: Tone,
+}
+
+#[derive(Clone, Copy, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+enum Tone {
+    #[default]
+    Plain,
+    Good,
+    Busy,
+    Warn,
+    Bad,
+}
+
+impl Tag {
+    fn new(text: impl Into<String>, tone: Tone) -> Self {
+        Self { text: text.into(), tone }
+    }
+}
+
+/// One thing that the person reads whole, and may answer.
+#[derive(Default, Serialize)]
+struct Card {
+    id: String,
+    tag: Tag,
+    title: String,
+    at: Option<Ms>,
+    /// Short values, each after its label.
+    facts: Vec<(&'static str, String)>,
+    warnings: Vec<String>,
+    /// Long texts, each below its label.
+    texts: Vec<(String, String)>,
+    /// Whether the texts are commands or paths.
+    code: bool,
+    /// Whether the person or their agent wrote it, in a conversation.
+    mine: bool,
+    buttons: Vec<Button>,
+    open: Option<Open>,
+}
+
+#[derive(Serialize)]
+struct Button {
+    label: &'static str,
+    action: Action,
+    tone: Tone,
+    /// The question to ask first.
+    confirm: Option<String>,
+    /// The label of an optional text that is asked for with the question.
+    input: Option<&'static str>,
+}
+
+impl Button {
+    const fn new(label: &'static str, action: Action, tone: Tone) -> Self {
+        Self { label, action, tone, confirm: None, input: None }
+    }
+
+    fn asking(self, question: impl Into<String>) -> Self {
+        Self { confirm: Some(question.into()), ..self }
+    }
+}
+
+#[derive(Serialize)]
+struct Section {
+    title: &'static str,
+    /// The text that is shown when there is no row.
+    empty: &'static str,
+    rows: Vec<Row>,
+}
+
+#[derive(Serialize)]
+struct Row {
+    title: String,
+    note: String,
+    tag: Option<Tag>,
+    at: Option<Ms>,
+    open: Open,
+}
+
+/// An open conversation or task.
+#[derive(Default, Serialize)]
+struct Detail {
+    title: String,
+    head: Option<Card>,
+    messages: Vec<Card>,
+    /// Whether there are older messages.
+    more: bool,
+    /// The ways to send a typed text.
+    sends: Vec<Button>,
+    /// The action that marks the messages as read.
+    read: Option<Action>,
+}

@@ -1,0 +1,229 @@
+//! Loads the conversation or task that is open on the page.
+
+use messaging_client::{Client, ClientError};
+use messaging_core::code::Code;
+use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
+use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_ipc::params::people::ReadAgent;
+use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, LineState, TaskRole};
+
+use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows};
+use crate::actions::{self, Act, peer_name};
+use crate::calls::{Failure, INVALID, checked};
+use crate::content::{self, Bodies, Body, Content, PAGE, Thread};
+use crate::overview::{MAILBOX, Overview};
+use crate::words;
+
+/// Loads what is open. Something that no longer exists gives a card that says so.
+pub(super) async fn load(
+    client: &Client,
+    overview: &Overview,
+    open: &Open,
+    pages: usize,
+    bodies: &mut Bodies,
+) -> Result<Detail, Failure> {
+    let (thread, address) = match open.clone() {
+        Open::Task(id) => return or_notice(task(client, overview, id).await),
+        Open::Room(room) => (Thread::Room(room), None),
+        Open::Mail(session, person, agent) => (Thread::Mail { session, person, agent }, None),
+        Open::Agent(address) => {
+            let session = checked(SessionName::parse(MAILBOX), INVALID)?;
+            let person = checked(PersonId::parse(address.person()), INVALID)?;
+            let agent = checked(SessionName::parse(address.session()), INVALID)?;
+            (Thread::Mail { session, person, agent }, Some(address))
+        }
+    };
+    let loaded = match &thread {
+        Thread::Room(room) => content::lines(client, room, None, pages).await,
+        Thread::Mail { session, .. } => {
+            let conversation = Some(thread.with());
+            let limit = Count::clamped(PAGE);
+            let read = ReadAgent { agent: session.clone(), conversation, before: None, limit };
+            match content::mail(client, read, pages, bodies).await {
+                // The person's mailbox exists only after its first use.
+                Err(error) if error.code() == Code::NotFound => {
+                    Ok(Content::Mail { entries: Vec::new(), more: false })
+                }
+                loaded => loaded,
+            }
+        }
+    };
+    or_notice(loaded.map(|content| conversation(overview, &thread, &content, address)))
+}
+
+fn or_notice(loaded: Result<Detail, ClientError>) -> Result<Detail, Failure> {
+    match loaded {
+        Err(error) if error.code() != Code::DaemonUnavailable => {
+            let title = format!("This cannot be shown: {}.", error.message());
+            let head = Card { tag: Tag::new("Missing", Tone::Bad), title, ..Card::default() };
+            Ok(Detail { title: "Not found".to_owned(), head: Some(head), ..Detail::default() })
+        }
+        loaded => Ok(loaded?),
+    }
+}
+
+fn conversation(
+    overview: &Overview,
+    thread: &Thread,
+    content: &Content,
+    address: Option<SessionAddress>,
+) -> Detail {
+    let mut detail = Detail { title: overview.title(thread), ..Detail::default() };
+    let is_unread = overview.threads.iter().any(|it| it.thread == *thread && it.unread > 0);
+    detail.read = match actions::reading(thread, content).filter(|_| is_unread) {
+        Some(Act::ReadRoom(room, up_to)) => Some(Action::ReadRoom(room, up_to)),
+        Some(Act::ReadMail(ids)) => Some(Action::ReadMail(ids)),
+        _ => None,
+    };
+    match (thread, content) {
+        (Thread::Room(room), Content::Lines { lines, more }) => {
+            detail.messages.extend(lines.iter().map(|line| chat_line(overview, line)));
+            detail.more = *more;
+            detail.sends.push(Button::new("Send", Action::Chat(room.clone()), Tone::Good));
+        }
+        (Thread::Mail { session, .. }, Content::Mail { entries, more }) => {
+            detail.messages.extend(
+                entries.iter().map(|(entry, bodies)| mail(overview, session, entry, bodies)),
+            );
+            detail.more = *more;
+            // The person cannot speak as their agent.
+            let latest = || entries.last().and_then(|(entry, _)| entry.peer().address.clone());
+            if let Some(address) = address.or_else(latest).filter(|_| session.as_str() == MAILBOX) {
+                add_agent(&mut detail, overview, address);
+            }
+        }
+        _ => {}
+    }
+    detail
+}
+
+/// Adds an agent's state, and the ways to write to it.
+fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) {
+    detail.title = overview.names.address(&address);
+    let entry = overview.directory.iter().find(|entry| entry.address == address);
+    let worker = entry.filter(|it| it.own.is_some()).and_then(|it| overview.worker(&it.agent));
+    detail.head = entry.map(|entry| {
+        let row = rows::agent(overview, entry);
+        let stop = worker.map(|it| {
+            Button::new("Stop worker", Action::Stop(it.name.clone()), Tone::Bad)
+                .asking(format!("Stop the worker {}, and every worker that it started?", it.name))
+        });
+        Card {
+            tag: row.tag.unwrap_or_default(),
+            title: row.note,
+            facts: vec![("Sees mail", words::reach(entry.expect).to_owned())],
+            buttons: Vec::from_iter(stop),
+            ..Card::default()
+        }
+    });
+    let client = entry.map(|entry| entry.client.as_str());
+    let is_offer = client == Some(OFFER_CLIENT);
+    if worker.is_none() && client != Some(MAILBOX) {
+        let tone = if is_offer { Tone::Good } else { Tone::Plain };
+        detail.sends.push(Button::new("Send as task", Action::Task(address.clone()), tone));
+    }
+    if !is_offer {
+        let mut questions = overview.attention.questions.iter();
+        let question = questions.find(|item| item.from.address.as_ref() == Some(&address));
+        let label = if question.is_some() { "Reply" } else { "Send" };
+        detail.sends.push(Button::new(
+            label,
+            Action::Write(address, question.map(|it| it.id)),
+            Tone::Good,
+        ));
+    }
+}
+
+fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
+    let mine = line.direction == Direction::Out;
+    let title = match &line.agent {
+        _ if line.notice.is_some() => "(channel)".to_owned(),
+        Some(agent) => overview.agent_name(&line.person, agent),
+        None if mine => "you".to_owned(),
+        None => overview.names.short(&line.person),
+    };
+    let tag = match line.state {
+        None => Tag::default(),
+        Some(LineState::Sent) => Tag::new("sending", Tone::Plain),
+        Some(LineState::Held) => Tag::new("waiting for approval", Tone::Warn),
+        Some(LineState::Delivered) => Tag::new("delivered", Tone::Plain),
+        Some(LineState::Refused) => Tag::new("refused", Tone::Bad),
+    };
+    let mut card =
+        Card { id: line.id.to_string(), tag, title, at: Some(line.at), mine, ..Card::default() };
+    card.texts.push((String::new(), line.text.as_untrusted().to_owned()));
+    add_body(&mut card, "", &Body::of(&line.attachments()));
+    card
+}
+
+fn mail(overview: &Overview, session: &SessionName, entry: &ConvEntry, bodies: &[Body]) -> Card {
+    let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
+        *entry;
+    let mine = direction == Direction::Out;
+    let (tag, open) = match entry {
+        ConvEntry::Task { state, .. } => (rows::task_tag(*state), Some(Open::Task(id))),
+        ConvEntry::Mail { code: Some(code), .. } => {
+            (Tag::new(format!("rejected: {code}"), Tone::Bad), None)
+        }
+        ConvEntry::Mail { stage, .. } if mine => {
+            (Tag::new(stage.as_str().replace('_', " "), Tone::Plain), None)
+        }
+        ConvEntry::Mail { .. } => (Tag::default(), None),
+    };
+    let title = if mine { overview.own_name(session) } else { peer_name(overview, entry.peer()) };
+    let mut card =
+        Card { id: id.to_string(), tag, title, at: Some(at), mine, open, ..Card::default() };
+    bodies.iter().zip(["", "Status"]).for_each(|(body, label)| add_body(&mut card, label, body));
+    card
+}
+
+async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, ClientError> {
+    let task = content::task(client, id).await?;
+    let is_open = !task.status.state.is_terminal();
+    let own = overview.own_name(&task.session);
+    let peer = overview.names.peer(&task.peer);
+    let is_requester = task.role == TaskRole::Requester;
+    let cancel =
+        Button::new("Cancel task", Action::Cancel(task.id), Tone::Bad).asking("Cancel this task?");
+    let mut head = Card {
+        tag: rows::task_tag(task.status.state),
+        title: if is_requester { format!("{own} → {peer}") } else { format!("{peer} → {own}") },
+        at: Some(task.updated_at),
+        buttons: Vec::from_iter(is_open.then_some(cancel)),
+        ..Card::default()
+    };
+    for (at, message) in task.history.iter().enumerate() {
+        add_body(&mut head, if at == 0 { "Request" } else { "Follow-up" }, &Body::of(message));
+    }
+    for artifact in &task.artifacts {
+        add_body(
+            &mut head,
+            &format!("Result: {}", words::artifact_name(artifact)),
+            &Body::of(artifact),
+        );
+    }
+    task.status
+        .message
+        .iter()
+        .for_each(|message| add_body(&mut head, "Status", &Body::of(message)));
+    if !head.facts.is_empty() {
+        head.facts.push(("To save", format!("messaging task show {} --save DIR", task.id)));
+    }
+    let is_persons = is_requester && task.session.as_str() == MAILBOX;
+    let address = task.peer.address.filter(|_| is_open && is_persons);
+    let reply = address.map(|to| Button::new("Reply", Action::FollowUp(to, task.id), Tone::Good));
+    Ok(Detail {
+        title: "Task".to_owned(),
+        head: Some(head),
+        sends: Vec::from_iter(reply),
+        ..Detail::default()
+    })
+}
+
+fn add_body(card: &mut Card, label: &str, body: &Body) {
+    card.texts.extend((!body.text.is_empty()).then(|| (label.to_owned(), body.text.clone())));
+    card.warnings
+        .extend(body.is_cut.then(|| "The rest is not shown. Read it on the computer.".to_owned()));
+    card.facts.extend(body.attachments.iter().map(|it| ("Attached", crate::text::line(it))));
+}

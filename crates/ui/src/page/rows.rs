@@ -1,0 +1,93 @@
+//! Builds the lists of "Agents" and "Conversations".
+
+use messaging_core::task::TaskState;
+use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_ipc::shapes::{Activity, DirectoryEntry};
+
+use super::{Open, Row, Section, Tag, Tone};
+use crate::actions::parties;
+use crate::content::Thread;
+use crate::overview::{MAILBOX, Overview};
+use crate::{lists, words};
+
+/// How many tasks are listed.
+const TASKS: usize = 20;
+
+pub(super) fn agents(overview: &Overview) -> Vec<Section> {
+    let mut entries =
+        Vec::from_iter(overview.directory.iter().filter(|it| it.client.as_str() != MAILBOX));
+    entries.sort_by_key(|entry| &entry.address);
+    let rows = |is_own: bool| {
+        let listed = entries.iter().filter(|entry| entry.own.is_some() == is_own);
+        listed.map(|entry| agent(overview, entry)).collect()
+    };
+    vec![
+        Section { title: "On this computer", empty: "No agent is running.", rows: rows(true) },
+        Section { title: "On other devices", empty: "None.", rows: rows(false) },
+    ]
+}
+
+pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
+    let local = overview.session(&entry.agent).filter(|_| entry.own.is_some());
+    let activity = local.and_then(|_| overview.attention.activities.get(&entry.agent));
+    let state = match local {
+        _ if entry.online && entry.client.as_str() == OFFER_CLIENT => "offer".into(),
+        Some(session) => lists::state(session, activity).content,
+        None => lists::presence(entry).content,
+    };
+    let tone = match &*state {
+        "approval" | "blocked" => Tone::Warn,
+        "working" | "busy" => Tone::Busy,
+        "offer" => Tone::Good,
+        _ => Tone::Plain,
+    };
+    let said =
+        local.and_then(|it| it.status.as_ref().and_then(|it| it.note.clone()).or(it.title.clone()));
+    let doing = activity.and_then(Activity::call).or(said).or(entry.doing.clone());
+    Row {
+        title: local
+            .map_or_else(|| overview.names.address(&entry.address), |it| it.agent.to_string()),
+        note: doing.map_or_else(|| entry.client.to_string(), |text| text.one_line(200)),
+        tag: Some(Tag::new(state, tone)),
+        at: None,
+        open: Open::Agent(entry.address.clone()),
+    }
+}
+
+pub(super) fn conversations(overview: &Overview) -> Vec<Section> {
+    let threads = overview.threads.iter().map(|listed| Row {
+        title: overview.title(&listed.thread),
+        note: String::new(),
+        tag: (listed.unread > 0).then(|| Tag::new(format!("{} new", listed.unread), Tone::Busy)),
+        at: listed.last_at,
+        open: match listed.thread.clone() {
+            Thread::Room(room) => Open::Room(room),
+            Thread::Mail { session, person, agent } => Open::Mail(session, person, agent),
+        },
+    });
+    let tasks = overview.tasks.iter().take(TASKS).map(|task| {
+        let (from, to) = parties(overview, task);
+        Row {
+            title: task.title.one_line(120),
+            note: format!("{from} → {to}"),
+            tag: Some(task_tag(task.status.state)),
+            at: Some(task.updated_at),
+            open: Open::Task(task.id),
+        }
+    });
+    vec![
+        Section { title: "Messages", empty: "No conversations yet.", rows: threads.collect() },
+        Section { title: "Recent tasks", empty: "No tasks yet.", rows: tasks.collect() },
+    ]
+}
+
+pub(super) fn task_tag(state: TaskState) -> Tag {
+    let tone = match state {
+        TaskState::Submitted | TaskState::Working => Tone::Busy,
+        TaskState::InputRequired | TaskState::AuthRequired => Tone::Warn,
+        TaskState::Completed => Tone::Good,
+        TaskState::Failed | TaskState::Rejected => Tone::Bad,
+        TaskState::Canceled => Tone::Plain,
+    };
+    Tag::new(words::task_state(state), tone)
+}

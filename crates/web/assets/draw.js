@@ -1,0 +1,131 @@
+// Turns the server's views (crates/ui/src/page.rs) into elements. Every text becomes a text node.
+
+/** @typedef {{text: string, tone: string}} Tag */
+/** @typedef {{label: string, action: unknown, tone: string, confirm?: string | null, input?: string | null}} Button */
+/**
+ * @typedef {object} Card
+ * @property {string} id
+ * @property {Tag} tag
+ * @property {string} title
+ * @property {number | null} at
+ * @property {[string, string][]} facts
+ * @property {string[]} warnings
+ * @property {[string, string][]} texts
+ * @property {boolean} code
+ * @property {boolean} mine
+ * @property {Button[]} buttons
+ * @property {unknown} open
+ */
+/** @typedef {{title: string, note: string, tag: Tag | null, at: number | null, open: unknown}} Row */
+/** @typedef {{title: string, empty: string, rows: Row[]}} Section */
+/** @typedef {(button: Button, element: HTMLElement) => void} Press */
+
+/**
+ * @param {string} name
+ * @param {string} className
+ * @param {(Node | string | null)[]} children
+ */
+export function element(name, className, ...children) {
+  const made = document.createElement(name)
+  if (className) made.className = className
+  made.append(...children.filter((child) => child !== null))
+  return made
+}
+
+/**
+ * @param {unknown} open
+ * @param {string} className
+ * @param {(Node | string | null)[]} children
+ */
+function link(open, className, ...children) {
+  const made = element("a", className, ...children)
+  made.setAttribute("href", `#open/${encodeURIComponent(JSON.stringify(open))}`)
+  return made
+}
+
+/** @param {Tag | null} of */
+const tag = (of) => (of?.text ? element("span", `tag ${of.tone}`, of.text) : null)
+
+/** @param {number | null} at */
+function time(at) {
+  if (at === null) return null
+  const date = new Date(at)
+  const isToday = date.toDateString() === new Date().toDateString()
+  const text = date.toLocaleString([], isToday ? { timeStyle: "short" } : { month: "short", day: "numeric" })
+  return element("time", "", text)
+}
+
+/**
+ * @param {Button} of
+ * @param {Press} press
+ */
+export function button(of, press) {
+  const made = element("button", of.tone, of.label)
+  made.addEventListener("click", () => press(of, made))
+  return made
+}
+
+/**
+ * @param {Card} of
+ * @param {Press} press
+ * @param {boolean} isMessage
+ */
+export function card(of, press, isMessage) {
+  const title = element("h2", "", of.title)
+  const top = element("div", "top", isMessage ? title : null, tag(of.tag), time(of.at))
+  const facts = of.facts.flatMap(([label, value]) => [element("dt", "", label), element("dd", "", value)])
+  const texts = of.texts.map(([label, text]) =>
+    element("div", "", label ? element("p", "label", label) : null, element("p", "text", text)),
+  )
+  const classes = [isMessage && "message", of.mine && "mine", of.code && "code"]
+  const made = element(
+    "article",
+    classes.filter(Boolean).join(" "),
+    top,
+    isMessage ? null : title,
+    ...texts,
+    facts.length ? element("dl", "", ...facts) : null,
+    ...of.warnings.map((text) => element("p", "warning", text)),
+    of.buttons.length ? element("div", "buttons", ...of.buttons.map((one) => button(one, press))) : null,
+    of.open ? link(of.open, "more", isMessage ? "Open task" : "Open") : null,
+  )
+  made.dataset.id = of.id
+  made.tabIndex = -1
+  made.ariaLabel = `${of.tag.text} ${of.title}`.trim()
+  return made
+}
+
+/** @param {Section} of */
+export function section(of) {
+  const rows = of.rows.map((row) => {
+    const words = element("div", "", element("strong", "", row.title), element("span", "note", row.note))
+    return element("li", "", link(row.open, "", words, tag(row.tag), time(row.at)))
+  })
+  const list = rows.length ? element("ul", "", ...rows) : element("p", "empty", of.empty)
+  return element("section", "", element("h2", "", of.title), list)
+}
+
+/** @type {WeakMap<Element, string>} */
+const sources = new WeakMap()
+
+/**
+ * Makes `parent` show these items, and returns whether anything changed. The element of an unchanged item stays, with its
+ * focus and its selected text.
+ *
+ * @param {Element} parent
+ * @param {[unknown, () => Element][]} items the data of each item, and how to draw it
+ */
+export function update(parent, items) {
+  const before = [...parent.children]
+  const known = new Map(before.map((child) => [sources.get(child), child]))
+  const after = items.map(([data, draw]) => {
+    const source = JSON.stringify(data)
+    const child = known.get(source) ?? draw()
+    known.delete(source)
+    sources.set(child, source)
+    return child
+  })
+  known.forEach((child) => child.remove())
+  after.forEach((child, at) => parent.children[at] === child || parent.insertBefore(child, parent.children[at] ?? null))
+  return before.length !== after.length || after.some((child, at) => child !== before[at])
+}

@@ -1,0 +1,48 @@
+// Shows pushes, and keeps the page's own files so that it opens while the computer is off. It never sees a message.
+
+const worker = /** @type {ServiceWorkerGlobalScope} */ (/** @type {unknown} */ (self))
+const CACHE = "files"
+const FILES = ["/", "/app.css", "/app.js", "/draw.js", "/manifest.json", "/icon.svg", "/icon.png"]
+/** A tunnel to a sleeping computer may never answer. */
+const PATIENCE_MS = 3_000
+
+worker.addEventListener("install", (event) => {
+  event.waitUntil(caches.open(CACHE).then((cache) => cache.addAll(FILES)).then(() => worker.skipWaiting()))
+})
+
+/**
+ * Prefers the computer's copy of a file, so that an upgrade shows at once.
+ *
+ * @param {string} path
+ */
+async function load(path) {
+  const cache = await caches.open(CACHE)
+  const fresh = await fetch(path, { signal: AbortSignal.timeout(PATIENCE_MS) }).catch(() => null)
+  if (!fresh?.ok) return (await cache.match(path)) ?? fresh ?? Response.error()
+  await cache.put(path, fresh.clone())
+  return fresh
+}
+
+worker.addEventListener("fetch", (event) => {
+  const { pathname } = new URL(event.request.url)
+  if (event.request.method === "GET" && FILES.includes(pathname)) event.respondWith(load(pathname))
+})
+
+// A notification has no buttons, because it cannot show the whole command. It is shown even while the page is open.
+worker.addEventListener("push", (event) => {
+  const { kind, id, title, text } = event.data?.json() ?? {}
+  const data = kind === "request" || kind === "alarm" ? `#needs/${id.replace(/^r_/, "")}` : "#conversations"
+  event.waitUntil(worker.registration.showNotification(title ?? "messaging", { body: text ?? "", tag: id, icon: "/icon.png", data }))
+})
+
+/** @param {string} hash */
+async function show(hash) {
+  const [page] = await worker.clients.matchAll({ type: "window", includeUncontrolled: true })
+  page?.postMessage(hash)
+  await (page ? page.focus() : worker.clients.openWindow(`/${hash}`))
+}
+
+worker.addEventListener("notificationclick", (event) => {
+  event.notification.close()
+  event.waitUntil(show(event.notification.data))
+})

@@ -42,6 +42,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "man",
             "offer serve",
             "version",
+            "web serve",
         ],
     ),
     (
@@ -178,6 +179,9 @@ const TABLE: &[(Access, &[&str])] = &[
             "team revoke",
             "team role",
             "watch",
+            "web list",
+            "web pair",
+            "web remove",
             "workers scope",
         ],
     ),
@@ -204,6 +208,8 @@ const TABLE: &[(Access, &[&str])] = &[
             "team relay",
             "ui",
             "uninstall",
+            "web start",
+            "web stop",
         ],
     ),
 ];

@@ -52,6 +52,7 @@ pub(crate) mod ui;
 mod uninstall;
 mod version;
 mod watch;
+mod web;
 mod workers;
 
 use clap::{Args as _, Subcommand};
@@ -70,6 +71,8 @@ pub(crate) enum Command {
     Uninstall(uninstall::Uninstall),
     Status(status::Status),
     Ui(ui::Ui),
+    #[command(subcommand)]
+    Web(web::Web),
     Watch(watch::Watch),
     Send(send::Send),
     Ask(ask::Ask),
@@ -141,11 +144,12 @@ pub(crate) enum Command {
 impl Command {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 53] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 54] = [
         ("init", init::Init::augment_args),
         ("uninstall", uninstall::Uninstall::augment_args),
         ("status", status::Status::augment_args),
         ("ui", ui::Ui::augment_args),
+        ("web", web::Web::augment_subcommands),
         ("watch", watch::Watch::augment_args),
         ("send", send::Send::augment_args),
         ("ask", ask::Ask::augment_args),
@@ -204,6 +208,7 @@ impl Command {
             Self::Init(command) => command.run(context).await,
             Self::Status(command) => command.run(context).await,
             Self::Ui(command) => command.run(context).await,
+            Self::Web(command) => command.run(context).await,
             Self::Watch(command) => command.run(context).await,
             Self::Send(command) => command.run(context).await,
             Self::Ask(command) => command.run(context).await,

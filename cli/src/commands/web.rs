@@ -1,0 +1,297 @@
+//! `messaging web`.
+//! Spec: §11 "The phone page"
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::one_line;
+use messaging_core::{input, url};
+use messaging_daemon_engine::config::Config;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::web::OneBrowser;
+use messaging_runtime::follow;
+use messaging_web::{Listen, Options, Settings};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::{Cell, Report, Table, when};
+use crate::{qr, screen};
+
+const PORT: u16 = 7_424;
+const POLL: Duration = Duration::from_millis(25);
+
+/// Serve a page on which your phone answers and steers your agents
+///
+/// This computer serves the page, and the relay has no part in it. A paired browser acts as you.
+///
+/// Examples:
+///   messaging web start
+///   messaging web pair
+///
+/// See also: messaging ui, messaging offer, messaging device approver
+#[derive(Debug, clap::Subcommand)]
+#[command(verbatim_doc_comment)]
+pub(crate) enum Web {
+    Start(Start),
+    /// Stop serving the page; browsers stay paired
+    ///
+    /// Examples:
+    ///   messaging web stop
+    ///   messaging web stop --json
+    ///
+    /// See also: messaging web start, messaging web remove
+    #[command(verbatim_doc_comment)]
+    Stop,
+    /// Show a QR code, and a code to type, that pair one browser
+    ///
+    /// The browser can then allow any command that an agent asks for. The code is good for two minutes.
+    ///
+    /// Examples:
+    ///   messaging web pair
+    ///   messaging web pair --json
+    ///
+    /// See also: messaging web list, messaging web remove
+    #[command(verbatim_doc_comment)]
+    Pair,
+    /// Show the page's address, and list the paired browsers
+    ///
+    /// Examples:
+    ///   messaging web list
+    ///   messaging web list --json
+    ///
+    /// See also: messaging web pair, messaging web remove
+    #[command(alias = "ls", verbatim_doc_comment)]
+    List,
+    /// Unpair a browser at once
+    ///
+    /// Examples:
+    ///   messaging web remove iphone
+    ///   messaging web rm android-2
+    ///
+    /// See also: messaging web list
+    #[command(alias = "rm", verbatim_doc_comment)]
+    Remove {
+        /// The browser's name, from `messaging web list`
+        #[arg(value_name = "NAME")]
+        name: SessionName,
+    },
+    /// Serve the page; only the daemon runs this
+    #[command(hide = true)]
+    Serve,
+}
+
+/// Serve the page, now and after every restart
+///
+/// It listens on this computer only. A phone reaches it through a tunnel that ends here, such as `tailscale serve`.
+///
+/// Examples:
+///   messaging web start
+///   messaging web start --socket ~/.messaging/web/page.sock --origin https://desk.example.ts.net
+///
+/// See also: messaging web pair, messaging web stop
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Start {
+    /// Listen on this port of 127.0.0.1 [default: 7424]
+    #[arg(long, value_name = "N", conflicts_with = "socket", value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// Listen on this Unix socket, which no other program can take over if it is in the home
+    #[arg(long, value_name = "PATH", requires = "origin")]
+    socket: Option<PathBuf>,
+    /// The https address at which your tunnel shows the page
+    #[arg(long, value_name = "URL")]
+    origin: Option<String>,
+}
+
+impl Web {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let home = context.home()?;
+        match self {
+            Self::Start(start) => start.run(context, &home).await,
+            Self::Stop => {
+                apply(&context.connect().await?, &home, None).await?;
+                Ok(Report::new(json!({"serving": false}), "the page is off\n"))
+            }
+            Self::Pair => pair(context, &home).await,
+            Self::List => list(context, &home).await,
+            Self::Remove { name } => {
+                let link = context.connect().await?;
+                let removed =
+                    link.call::<call::WebRemove>(&OneBrowser { name: name.clone() }).await;
+                removed
+                    .map_err(|fault| fault.next_if(Code::NotFound, "see `messaging web list`."))?;
+                Ok(Report::new(json!({"removed": name}), format!("{name} is no longer paired\n")))
+            }
+            Self::Serve => serve(context, home).await,
+        }
+    }
+}
+
+impl Start {
+    async fn run(self, context: &Context, home: &Path) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        let earlier = Settings::read(home).unwrap_or_default();
+        let has_flags = self.port.is_some() || self.origin.is_some();
+        let settings = match earlier.clone().filter(|_| !has_flags) {
+            Some(earlier) => earlier,
+            None => self.settings()?,
+        };
+        apply(&link, home, Some(&settings)).await?;
+        if let Err(fault) = served(context, &link).await {
+            // Do not return to the address that just failed.
+            apply(&link, home, earlier.as_ref().filter(|it| it.listen != settings.listen)).await?;
+            return Err(fault);
+        }
+        let is_exposed = match &settings.listen {
+            Listen::Port(_) => settings.origin.is_some(),
+            Listen::Socket(path) => !path.starts_with(home),
+        };
+        if is_exposed {
+            context.note("Warning: while the page is down, another program here could take its place and collect the browsers' tokens. Prefer --socket with a path in the messaging home.");
+        }
+        let url = settings.url();
+        Ok(Report::new(json!({"url": url}), format!("the page is served at {url}\n"))
+            .noting("Next: `messaging web pair` pairs a browser."))
+    }
+
+    fn settings(self) -> Result<Settings, Fault> {
+        let listen = match self.socket {
+            Some(_) if cfg!(windows) => {
+                return Err(Fault::usage("--socket needs a Unix socket", "use --port on Windows."));
+            }
+            Some(path) => Listen::Socket(std::path::absolute(path).map_err(unusable)?),
+            None => Listen::Port(self.port.unwrap_or(PORT)),
+        };
+        Ok(Settings { listen, origin: self.origin.as_deref().map(origin).transpose()? })
+    }
+}
+
+/// Reads an origin as people paste it: with or without the scheme, and with a final slash.
+fn origin(typed: &str) -> Result<String, Fault> {
+    let text = input::value(typed).trim_end_matches('/');
+    let full = if text.contains("://") { text.to_owned() } else { format!("https://{text}") };
+    let is_bare = full.matches('/').count() == 2 && !full.contains(['?', '#', '@']);
+    let origin = url::origin(&full).filter(|origin| is_bare && origin.starts_with("https://"));
+    origin.ok_or_else(|| {
+        Fault::usage(
+            format!("invalid --origin \"{}\"", one_line(typed, 200)),
+            "give an https address without a path, such as https://desk.example.ts.net.",
+        )
+    })
+}
+
+/// Stores the settings, and has the daemon restart or stop the server.
+async fn apply(link: &Link<'_>, home: &Path, settings: Option<&Settings>) -> Result<(), Fault> {
+    Settings::write(home, settings).map_err(unusable)?;
+    link.call::<call::WebReload>(&Nothing {}).await.map(drop)
+}
+
+/// Waits until the server has reported to the daemon.
+async fn served(context: &Context, link: &Link<'_>) -> Result<(), Fault> {
+    let until = Instant::now() + context.timeout();
+    loop {
+        let state = link.call::<call::WebList>(&Nothing {}).await?;
+        let late =
+            || (Instant::now() >= until).then(|| "the page's server did not start".to_owned());
+        match state.error.or_else(late) {
+            _ if state.serving => return Ok(()),
+            Some(why) => {
+                return Err(Fault::new(Code::InvalidState, one_line(&why, 600))
+                    .next("fix the cause, or choose another --port or --socket."));
+            }
+            None => sleep(POLL).await,
+        }
+    }
+}
+
+async fn pair(context: &Context, home: &Path) -> Result<Report, Fault> {
+    let link = context.connect().await?;
+    let settings = Settings::read(home).map_err(unusable)?.ok_or_else(|| {
+        Fault::new(Code::InvalidState, "the page is off").next("run `messaging web start`.")
+    })?;
+    // The daemon may have just started.
+    served(context, &link).await?;
+    let pairing = link.call::<call::WebPair>(&Nothing {}).await?;
+    let code = pairing.code.expose();
+    let page = settings.url();
+    let url = format!("{page}#pair={code}");
+    let picture = screen::size().and_then(|(_, rows)| qr::picture(&context.screen, rows, &url));
+    let text = format!(
+        "{}{url}\nOr open {page} and type the code {code}\nIt pairs one browser within two minutes. That browser can then act as you.\n",
+        picture.unwrap_or_default(),
+    );
+    let report = Report::new(json!({"url": url, "code": code, "expires": pairing.expires}), text);
+    Ok(match settings.origin {
+        Some(_) => report,
+        None => report.noting("Only this computer can open that address. For a phone, see --origin in `messaging web start --help`."),
+    })
+}
+
+async fn list(context: &Context, home: &Path) -> Result<Report, Fault> {
+    let state = context.connect().await?.call::<call::WebList>(&Nothing {}).await?;
+    let url = Settings::read(home).map_err(unusable)?.map(|settings| settings.url());
+    let status = match (&url, &state.error) {
+        (None, _) => "The page is off.".to_owned(),
+        (Some(url), _) if state.serving => format!("The page is served at {url}"),
+        (Some(_), Some(why)) => format!("The page is not served: {}", one_line(why, 600)),
+        (Some(_), None) => "The page is starting.".to_owned(),
+    };
+    let mut table = Table::new(&["NAME", "PAIRED", "LAST USED", "PUSH"], "No browser is paired.");
+    for browser in &state.browsers {
+        table.row([
+            Cell::id(browser.name.as_str()),
+            Cell::new(when(&context.screen, browser.paired_at)),
+            Cell::new(when(&context.screen, browser.used_at)),
+            Cell::new(if browser.push { "on" } else { "off" }),
+        ]);
+    }
+    let mut shown = json!(state);
+    shown["url"] = json!(url);
+    Ok(Report::new(shown, format!("{status}\n{}", table.render(&context.screen))))
+}
+
+async fn serve(context: &Context, home: PathBuf) -> Result<Report, Fault> {
+    if !follow::parent_if_asked() {
+        return Err(Fault::usage(
+            "only the daemon runs this command",
+            "run `messaging web start`.",
+        ));
+    }
+    let stored = super::config::ConfigFile::read(&home)?.get(&[])?.unwrap_or_default();
+    let push_local = Config::read(&stored).is_ok_and(|(config, _)| config.push_local);
+    let mailbox = Mailbox::of(context, None)?;
+    let mailbox = Mailbox::registration(mailbox.key()?, mailbox.name)?;
+    messaging_web::serve(Options { home, place: context.place()?, mailbox, push_local }).await?;
+    Ok(Report::printed())
+}
+
+fn unusable(error: io::Error) -> Fault {
+    Fault::local(
+        format!("cannot use the page's settings: {error}"),
+        "run `messaging web start` with its flags again.",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::origin;
+
+    #[test]
+    fn an_origin_is_https_and_has_no_path() {
+        for typed in ["desk.ts.net", " https://Desk.ts.net/ ", "HTTPS://desk.ts.net:443"] {
+            assert_eq!(origin(typed).unwrap(), "https://desk.ts.net", "{typed}");
+        }
+        for typed in
+            ["", "http://desk.ts.net", "desk.ts.net/page", "me@desk.ts.net", "desk.ts.net#x"]
+        {
+            assert!(origin(typed).is_err(), "{typed}");
+        }
+    }
+}

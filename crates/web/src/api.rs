@@ -1,0 +1,203 @@
+//! Answers `POST /api/NAME`. Each request has its own connection to the daemon.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use hyper::StatusCode;
+use messaging_client::{Client, ClientError, Events, Place, Socket};
+use messaging_core::b64;
+use messaging_core::bucket::TokenBucket;
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::terminal_safe;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::params::web::{Authenticate, OneBrowser, SetPush, Subscription};
+use messaging_ipc::results::web::Browser;
+use messaging_ipc::scalars::SessionKey;
+use messaging_runtime::clock::SystemClock;
+use messaging_ui::Failure;
+use messaging_ui::page::{Command, Open, Reader};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::push::Pusher;
+
+/// How long `state` waits for a change. Proxies end an idle request after 30 s or more.
+const POLL: Duration = Duration::from_secs(25);
+/// The most pages of a conversation that are read.
+const PAGES: usize = 10;
+/// The requests a minute of one paired browser.
+const PAIRED_RATE: u64 = 600;
+/// The requests a minute of all other callers together.
+const STRANGER_RATE: u64 = 120;
+
+/// A response that is not a success.
+pub(crate) struct Refusal(pub(crate) StatusCode, pub(crate) Cow<'static, str>);
+
+impl Refusal {
+    pub(crate) const fn new(status: StatusCode, why: &'static str) -> Self {
+        Self(status, Cow::Borrowed(why))
+    }
+
+    pub(crate) const fn not_found() -> Self {
+        Self::new(StatusCode::NOT_FOUND, "there is nothing at this address")
+    }
+}
+
+impl From<Failure> for Refusal {
+    fn from(Failure { why, is_daemon_away }: Failure) -> Self {
+        let status =
+            if is_daemon_away { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::CONFLICT };
+        Self(status, terminal_safe(&why).into())
+    }
+}
+
+impl From<ClientError> for Refusal {
+    fn from(error: ClientError) -> Self {
+        Failure::from(error).into()
+    }
+}
+
+const UNPAIRED: Refusal = Refusal::new(StatusCode::UNAUTHORIZED, "this browser is not paired");
+
+/// The calls of the page.
+pub(crate) struct Api {
+    place: Place,
+    mailbox: Register,
+    pusher: Rc<Pusher>,
+    clock: SystemClock,
+    /// The rate limit of each token that was valid at its last use. `None` is for all other
+    /// requests, so that a stranger cannot use up a paired browser's.
+    buckets: RefCell<HashMap<Option<String>, TokenBucket>>,
+}
+
+/// What the page shows now.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Shown {
+    /// The version of the state that it has.
+    version: Option<String>,
+    open: Option<Open>,
+    #[serde(default)]
+    pages: usize,
+}
+
+impl Api {
+    pub(crate) fn new(place: Place, mailbox: Register, pusher: Rc<Pusher>) -> Self {
+        Self { place, mailbox, pusher, clock: SystemClock::start(), buckets: RefCell::default() }
+    }
+
+    /// Runs one call. Only `pair` needs no token.
+    pub(crate) async fn call(
+        &self,
+        name: &str,
+        token: Option<&str>,
+        body: &[u8],
+    ) -> Result<Value, Refusal> {
+        self.count(token)?;
+        let (client, events) = Client::connect(&self.place, Socket::Admin).await?;
+        if name == "pair" {
+            return Ok(json!(client.call::<call::WebRedeem>(&parse(body)?).await?));
+        }
+        let token = token.and_then(|token| SessionKey::parse(token).ok()).ok_or(UNPAIRED)?;
+        let browser = self.authenticate(&client, &token).await?;
+        let done = match name {
+            "state" => return self.state(&client, events, &token, parse(body)?).await,
+            "act" => parse::<Command>(body)?.run(&client, &self.mailbox).await?,
+            "push" => self.set_push(&client, browser.name, parse(body)?).await?,
+            "unpair" => {
+                client.call::<call::WebRemove>(&OneBrowser { name: browser.name }).await?;
+                String::new()
+            }
+            _ => return Err(Refusal::not_found()),
+        };
+        Ok(json!({"done": terminal_safe(&done)}))
+    }
+
+    fn count(&self, token: Option<&str>) -> Result<(), Refusal> {
+        let now = self.clock.now().mono;
+        let mut buckets = self.buckets.borrow_mut();
+        let known =
+            Some(token.map(str::to_owned)).filter(|token| buckets.contains_key(token)).flatten();
+        let bucket =
+            buckets.entry(known).or_insert_with(|| TokenBucket::new(STRANGER_RATE, 60_000, now));
+        bucket.take(1, now).map_err(|_| {
+            Refusal::new(StatusCode::TOO_MANY_REQUESTS, "too many requests; wait a minute")
+        })
+    }
+
+    async fn authenticate(&self, client: &Client, token: &SessionKey) -> Result<Browser, Refusal> {
+        let found =
+            client.call::<call::WebAuthenticate>(&Authenticate { token: token.clone() }).await;
+        let token = Some(token.as_str().to_owned());
+        let mut buckets = self.buckets.borrow_mut();
+        if found.as_ref().is_err_and(|error| error.code() == Code::NotFound) {
+            buckets.remove(&token);
+            return Err(UNPAIRED);
+        }
+        let browser = found?;
+        buckets
+            .entry(token)
+            .or_insert_with(|| TokenBucket::new(PAIRED_RATE, 60_000, self.clock.now().mono));
+        Ok(browser)
+    }
+
+    /// Returns the state once it differs from the page's, or `null` after [`POLL`].
+    async fn state(
+        &self,
+        client: &Client,
+        mut events: Events,
+        token: &SessionKey,
+        shown: Shown,
+    ) -> Result<Value, Refusal> {
+        let until = Instant::now() + POLL;
+        let mut reader = Reader::default();
+        loop {
+            let began = Instant::now();
+            // Watch before reading, so that no change is missed. Removing the browser is a change too.
+            client.call::<call::ChangesWatch>(&Nothing {}).await?;
+            let browser = self.authenticate(client, token).await?;
+            let mut state =
+                reader.read(client, shown.open.as_ref(), shown.pages.clamp(1, PAGES)).await?;
+            state["browser"] = json!({"name": browser.name, "push": browser.push, "key": self.pusher.public_key()});
+            let digest = ring::digest::digest(&ring::digest::SHA256, state.to_string().as_bytes());
+            let version = b64::encode(digest.as_ref());
+            if shown.version.as_ref() != Some(&version) {
+                state["version"] = version.into();
+                return Ok(state);
+            }
+            // Rest in proportion to the read, which limits the load on a busy daemon.
+            sleep((began.elapsed() * 4).min(Duration::from_secs(1))).await;
+            if Instant::now() >= until || timeout_at(until, events.next()).await.is_err() {
+                return Ok(Value::Null);
+            }
+        }
+    }
+
+    async fn set_push(
+        &self,
+        client: &Client,
+        name: SessionName,
+        subscription: Option<Subscription>,
+    ) -> Result<String, Refusal> {
+        if subscription.as_ref().is_some_and(|it| self.pusher.request(it, b"").is_none()) {
+            let why = "the push subscription is invalid, or its endpoint is not https on port 443";
+            return Err(Refusal::new(StatusCode::BAD_REQUEST, why));
+        }
+        let state = if subscription.is_some() { "on" } else { "off" };
+        client.call::<call::WebSetPush>(&SetPush { name, subscription }).await?;
+        Ok(format!("Notifications are {state}."))
+    }
+}
+
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
+    let why = "the request is not one that the page makes";
+    serde_json::from_slice(body).map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, why))
+}

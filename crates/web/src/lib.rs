@@ -1,0 +1,120 @@
+//! The server of the phone page, `messaging web serve`.
+//! Spec: §11 "The phone page"
+//!
+//! This crate is internal. The server is a client of `admin.sock`, and stores nothing but its push
+//! key: the daemon keeps the pairings, and checks the token of every request.
+//!
+//! `http` checks and routes requests, `api` answers those that need the daemon, and `push` sends
+//! notifications. The page's files are in `assets/`.
+#![forbid(unsafe_code)]
+
+mod api;
+mod http;
+mod push;
+mod settings;
+
+use std::io;
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::time::Duration;
+
+use messaging_client::{Client, ClientError, Place, Socket};
+use messaging_ipc::call;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::params::web::ReportServer;
+use messaging_ipc::scalars::Str;
+use messaging_runtime::local;
+use tokio::net::TcpListener;
+use tokio::task::LocalSet;
+
+use api::Api;
+use http::Site;
+use push::Pusher;
+pub use settings::{Listen, Settings};
+
+/// How many times a taken port is tried, 100 ms apart. The previous server may still be exiting.
+const BIND_TRIES: u32 = 20;
+
+/// What the server needs.
+pub struct Options {
+    /// The daemon's home.
+    pub home: PathBuf,
+    /// The daemon's sockets.
+    pub place: Place,
+    /// The registration of the mailbox that the person writes from.
+    pub mailbox: Register,
+    /// The setting `web.pushLocal`.
+    pub push_local: bool,
+}
+
+enum Listener {
+    Port(TcpListener),
+    Socket(local::Listener),
+}
+
+/// Serves the page until the daemon goes away. A failure to start is reported to the daemon.
+///
+/// Errors: the daemon cannot be used.
+pub async fn serve(options: Options) -> Result<(), ClientError> {
+    let (client, mut events) = Client::connect(&options.place, Socket::Admin).await?;
+    let started = start(&options).await;
+    let error = started.as_ref().err();
+    let report = ReportServer {
+        error: error.and_then(|error| Str::cut(&error.to_string())),
+        port_taken: error.is_some_and(|error| error.kind() == io::ErrorKind::AddrInUse),
+    };
+    client.call::<call::WebReport>(&report).await?;
+    let Ok((settings, listener, pusher)) = started else { return Ok(()) };
+    let pusher = Rc::new(pusher);
+    let api = Api::new(options.place, options.mailbox, Rc::clone(&pusher));
+    let site = Rc::new(Site::new(&settings, api));
+    let accepting = async {
+        match listener {
+            Listener::Port(tcp) => site.accept(async || Ok(tcp.accept().await?.0)).await,
+            Listener::Socket(socket) => site.accept(async || socket.accept().await).await,
+        }
+    };
+    let tasks = LocalSet::new();
+    tokio::select! {
+        () = tasks.run_until(accepting) => {}
+        () = pusher.forward(&client, tokio::io::stdin()) => {}
+        _ = events.next() => {}
+    }
+    Ok(())
+}
+
+async fn start(options: &Options) -> io::Result<(Settings, Listener, Pusher)> {
+    let settings = Settings::read(&options.home)?.ok_or(io::ErrorKind::NotFound)?;
+    let pusher = Pusher::open(&options.home, &settings, options.push_local)?;
+    let listener = match &settings.listen {
+        Listen::Port(port) => Listener::Port(bind(*port).await?),
+        Listen::Socket(path) => {
+            let failed = |why: &dyn std::fmt::Display| {
+                io::Error::other(format!("cannot listen on {}: {why}", path.display()))
+            };
+            if local::connect(path).await.is_ok() {
+                return Err(failed(&"another program listens there"));
+            }
+            Listener::Socket(
+                local::Listener::bind(path, 0o600, None).map_err(|error| failed(&error))?,
+            )
+        }
+    };
+    Ok((settings, listener, pusher))
+}
+
+async fn bind(port: u16) -> io::Result<TcpListener> {
+    let mut tries = 1;
+    loop {
+        match TcpListener::bind((std::net::Ipv4Addr::LOCALHOST, port)).await {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse && tries < BIND_TRIES => {}
+            bound => {
+                return bound.map_err(|error| {
+                    io::Error::new(error.kind(), format!("cannot listen on port {port}: {error}"))
+                });
+            }
+        }
+        tries += 1;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}

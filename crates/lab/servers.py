@@ -16,7 +16,7 @@ from lab import BIN, Lab, free_port, listens, until
 PASSWORD = "made-up p@ss:word"
 # PostgreSQL refuses to run as root. In this namespace the same user has another number.
 NOT_ROOT = [shutil.which("unshare"), "--user", "--map-user=65534"]
-NODE_PACKAGES = ["oidc-provider@9.16.1", "playwright-core@1.66.1"]
+NODE_PACKAGES = ["oidc-provider@9.16.1", "playwright-core@1.66.1", "http_ece@1.2.1", "axe-core@4.14.1"]
 
 
 def node_modules() -> pathlib.Path:

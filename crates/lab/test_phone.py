@@ -1,0 +1,183 @@
+"""The phone page in real Chromium: pairing, answering, pushes, hostile text, and the server's guards."""
+
+import http.client
+import json
+import pathlib
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
+from browser import HOST, Browser, tunnel
+from harnesses import ClaudeCode
+from lab import until
+from test_approvals import REASON, as_worker, ran, touch
+from test_offers import apply_patch, offer
+from test_workers import install
+
+PORT = 7424
+MARKUP = "<img src=x onerror=\"document.title='run'\"><script>document.title='run'</script>\u202e\u200b"
+
+
+def post(name, body=None, token=None, **headers):
+    """Returns the status and the text of an API call."""
+    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=40)
+    headers |= {"Authorization": f"Bearer {token}"} if token else {}
+    connection.request("POST", f"/api/{name}", json.dumps(body), headers)
+    response = connection.getresponse()
+    return response.status, response.read().decode()
+
+
+def new_token(person):
+    return json.loads(post("pair", {"code": person.cli("web", "pair")["code"], "name": "script"})[1])["token"]
+
+
+def test_a_task_from_the_page_runs_on_another_device_and_its_prompt_is_allowed_after_a_push(lab):
+    agent, laptop = offer(lab, ClaudeCode, "--worktree")
+    lab.bob.cli("device", "approver", "add", "laptop", "--yes")
+    laptop.cli("config", "set", "web.pushLocal", "true")
+    assert laptop.cli("web", "start", *tunnel(laptop)) == {"url": f"https://{HOST}/"}
+    phone = Browser(lab)
+    phone.pair(laptop)
+    phone.tap("Turn on notifications")
+    phone.shows("Turn off notifications")
+    phone.tap("Agents", "link")
+    phone.tap("bob/tests@desk", "link")
+    phone.type("Message", "Fix the flaky test.")
+    phone.tap("Send as task")
+    turn = agent.model.next(60)
+    assert "Fix the flaky test." in turn.text
+    turn.start(agent.shell("python3 -c 'print(42)' > answer.txt"))
+
+    push = phone.next_push()
+    if json.loads(push["text"])["kind"] == "alarm":  # The pairing's own, if it waited for the pause between two.
+        push = phone.next_push()
+    assert push["isSigned"] and push["key"] == phone.run("return page.evaluate(() => subscribedWith)")
+    assert push["claims"]["aud"].startswith("http://127.0.0.1:") and "answer.txt" not in push["text"]
+    assert "is waiting for your approval" in phone.tap_notification()
+    phone.shows("python3 -c 'print(42)' > answer.txt")
+    phone.check("prompt")
+    phone.tap("Allow")
+    agent.model.next().say("The test passes now.")
+    phone.tap("Conversations", "link")
+    phone.tap("Fix the flaky test", "link")
+    phone.shows("completed")
+    assert "The test passes now." in phone.text and "changes.patch" in phone.text
+    phone.check("task")
+    apply_patch(laptop, laptop.cli("task", "list")["tasks"][0]["id"])
+    assert (laptop.work / "answer.txt").read_text() == "42\n"
+
+    phone.run("service.status = 410")
+    laptop.welcome("alice")
+    lab.alice.cli("send", "bob", "Lunch?")
+    assert until(lambda: not laptop.cli("web", "list")["browsers"][0]["push"])
+
+
+def test_long_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    phone = Browser(lab)
+    phone.open(bob.cli("web", "start")["url"])
+    phone.type("Pairing code", "00000-00000")
+    phone.tap("Pair")
+    phone.shows("The code is wrong")
+    phone.check("pairing")
+    phone.type("Pairing code", bob.cli("web", "pair")["code"].lower())
+    phone.tap("Pair")
+    phone.shows("Nothing needs you.")
+    phone.check("empty")
+    assert phone.run("return cdp.send('Page.getInstallabilityErrors')") == {"installabilityErrors": []}
+
+    as_worker(lab, agent).start(touch(agent, "f-denied"))
+    phone.tap("Agents", "link")
+    phone.shows("approval")
+    phone.check("agents")
+    phone.tap("w ", "link")
+    phone.type("Message", "Mind the cache.")
+    phone.tap("Send")
+    phone.shows("delivered")
+    phone.check("agent")
+    phone.tap("Needs you", "link")
+    phone.tap("Deny")
+    phone.type("Reason", REASON)
+    phone.check("deny")
+    phone.tap("Deny")
+    turn = agent.model.next()
+    assert REASON in turn.new and ran(lab) == []
+    turn = turn.call(*agent.shell("ls"))
+    assert "your person's paired browser" in turn.text and "Mind the cache." in turn.text
+    phone.tap("Agents", "link")
+    phone.tap("w ", "link")
+    phone.tap("Stop worker")
+    phone.tap("Stop worker")
+    assert until(lambda: bob.cli("workers")["workers"] == [])
+
+    attacks = MARKUP + (pathlib.Path(__file__).parents[2] / "docs/security/injection.md").read_text()[:60_000]
+    bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
+    lab.alice.cli("send", "bob/cli", attacks)
+    lab.alice.cli("send", "bob", attacks[:3_000])
+    phone.tap("Needs you", "link")
+    phone.shows("</script>[U+202E][U+200B]")
+    phone.check("request")
+    phone.tap("Approve once")
+    phone.shows("Nothing needs you.")
+    phone.tap("Conversations", "link")
+    phone.check("conversations")
+    phone.tap("alice ", "link")
+    phone.type("Message", "No, thanks.")
+    phone.tap("Send")
+    assert until(lambda: "No, thanks." in lab.alice.run("chat", "bob").stdout)
+    phone.check("chat")
+    assert phone.run("return page.locator('#content :is(img, script)').count()") == 0
+    assert "run" not in phone.run("return page.title()")
+
+    phone.type("Message", "A draft.")
+    bob.cli("daemon", "stop", "--yes")
+    phone.run("await page.reload()")
+    phone.shows("Your computer cannot be reached")
+    phone.check("offline")
+    cached = phone.run(
+        "return page.evaluate(async () => (await (await caches.open('files')).keys()).map((it) => it.url))"
+    )
+    assert cached and not any("/api/" in url for url in cached)
+    bob.cli("daemon", "start")
+    phone.shows("No, thanks.")
+    assert phone.run("return page.inputValue('#text')") == "A draft."
+    bob.cli("web", "remove", "browser")
+    phone.shows("This browser is no longer paired.")
+    assert "No, thanks." not in phone.text
+
+
+def test_the_server_refuses_strangers_other_sites_large_requests_and_floods(lab):
+    bob = lab.bob
+    bob.cli("web", "start")
+    token = new_token(bob)
+    for name in ("state", "act", "push", "unpair", "other"):
+        assert post(name, {})[0] == post(name, {}, "k" * 43)[0] == 401
+    assert post("state", {}, token, Host="evil.example")[0] == 403
+    assert post("state", {}, token, Origin=f"http://127.0.0.1:{PORT + 1}")[0] == 403
+    assert post("state", "x" * 140_000, token)[0] == 413
+    assert post("act", {"action": {"always": "0" * 26}, "key": "k"}, token)[0] == 400
+    status, text = post("act", {"action": {"allow": "0" * 26}, "key": "k"}, token)
+    assert status == 409 and "prompt" in text, text
+    assert post("push", {"endpoint": "http://127.0.0.1:1/", "p256dh": "x", "auth": "x"}, token)[0] == 400
+    assert 429 in (post("state", {})[0] for _ in range(300))
+    version = json.loads(post("state", {}, token)[1])["version"]
+
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(lambda: until(lambda: post("state", {"version": version}, token)[0] == 401))
+        bob.cli("web", "remove", "script")
+        assert waiting.result(10)
+
+    bob.cli("web", "start")
+    new_token(bob)
+    bob.cli("web", "stop")
+    with until(lambda: taken(PORT)):
+        assert "port 7424" in bob.run("web", "start").stderr
+    assert bob.cli("web", "list")["browsers"] == [] and "unpaired" in bob.run("notices", "list").stdout
+
+
+def taken(port):
+    """Listens on a port, once it is free."""
+    try:
+        return socket.create_server(("127.0.0.1", port))
+    except OSError:
+        return None

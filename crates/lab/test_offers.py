@@ -88,6 +88,8 @@ def test_a_task_is_steered_and_its_patch_applies_and_the_next_is_canceled(lab, k
     saved = f".messaging-files/{first}/AGENTS.md.saved"
     assert "Fix the flaky test." in turn.text and saved in turn.text and (tree / saved).read_text() == "An attachment."
 
+    again = ["--harness", agent.name, "--from", "me@laptop", "--worktree", "--yes", "--", *trusted(agent)]
+    assert "replaces the offer" in lab.bob.run("offer", "add", "tests", *again).stderr
     laptop.cli("task", "reply", first, "Use the staging database.")
     assert until(lambda: lab.bob.unread(worker["name"]) == 1)
     turn = turn.call(*agent.write(tree / "fixed.txt", "Fixed.\n"))

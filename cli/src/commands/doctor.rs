@@ -127,6 +127,8 @@ impl Doctor {
             checks.extend(files::sockets(&place));
         }
         checks.push(files::config(&home));
+        checks.extend(files::offers(&home));
+        checks.extend(files::page(&home));
         checks.push(files::keys(&home));
         checks.extend(ancestry::check(context.caller()));
         let ours = greeting.is_ok_and(|hello| !hello.is_older() && hello.admit().is_ok());

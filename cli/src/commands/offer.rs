@@ -69,6 +69,11 @@ impl Offer {
     }
 }
 
+/// Checks that the home's offers can be read.
+pub(super) fn check_file(home: &std::path::Path) -> Result<(), Fault> {
+    Offers::read(home).map(drop)
+}
+
 async fn list(context: &Context) -> Result<Report, Fault> {
     let offers = Offers::read(&context.home()?)?;
     let sessions = context.connect().await?.call::<call::AgentsList>(&Nothing {}).await?.agents;

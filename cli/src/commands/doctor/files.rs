@@ -178,6 +178,20 @@ pub(super) fn config(home: &Path) -> Check {
     }
 }
 
+/// Reports an `offers.json` that cannot be read, because no offer starts a worker then.
+pub(super) fn offers(home: &Path) -> Option<Check> {
+    let fault = crate::commands::offer::check_file(home).err()?;
+    let next = "repair the file, or delete it and add the offers again.";
+    Some(Check::fail("offers", format!("no offer works: {}", fault.message), next))
+}
+
+/// Reports settings of the phone page that cannot be read, because the page is down then.
+pub(super) fn page(home: &Path) -> Option<Check> {
+    let error = messaging_web::Settings::read(home).err()?;
+    let next = "run `messaging web start` with its flags again.";
+    Some(Check::fail("web", format!("the phone page is down: {error}"), next))
+}
+
 /// Checks that the private key file is private to this user. Only its metadata is read.
 pub(super) fn keys(home: &Path) -> Check {
     let id = "keys";

@@ -85,9 +85,12 @@ impl Add {
         let name = self.name.clone();
         let preset = self.harness;
         let earlier = Offers::read(&home)?.offers;
-        if name.as_str().len() > NAME_CHARS || name.as_str() == crate::mailbox::DEFAULT {
-            let why = format!("an offer cannot be named \"{name}\"");
-            return Err(Fault::usage(why, "choose another name, of at most 40 characters."));
+        if name.as_str().len() > NAME_CHARS {
+            return Err(Fault::usage("the name is too long", "use at most 40 characters."));
+        }
+        if [crate::mailbox::DEFAULT, "mcp"].contains(&name.as_str()) {
+            let why = format!("\"{name}\" is the default name of a terminal or an agent");
+            return Err(Fault::usage(why, "choose another name."));
         }
         if earlier.len() >= MAX_OFFERS && !earlier.contains_key(&name) {
             return Err(Fault::new(Code::TooLarge, "a device has at most 16 offers")
@@ -95,6 +98,11 @@ impl Add {
         }
         let (offer, mut warnings) = self.resolve(&link).await?;
         warnings.extend(check_harness(context, preset, &offer).await?);
+        warnings.extend(
+            earlier
+                .contains_key(&name)
+                .then(|| format!("this replaces the offer {name}, and keeps none of its options")),
+        );
         let devices = List::new(offer.from.iter().map(|it| it.device).collect())
             .map_err(|_| Fault::usage("too many devices", "list at most 32 with --from."))?;
         context.tell(&plan(&name, preset, &offer, &warnings));

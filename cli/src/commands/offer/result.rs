@@ -64,7 +64,8 @@ impl Server<'_> {
             ));
         }
         let missed = missed + result.unread.len();
-        lines.extend((missed > 0).then(|| format!("Follow-ups that it never got: {missed}.")));
+        lines
+            .extend((missed > 0).then(|| format!("Follow-ups that it may have missed: {missed}.")));
         // The folder and the branch are of no use on the requester's device.
         let has_no_changes = observed.folder.take().is_some() && observed.files.total == 0;
         observed.branch = None;

@@ -239,7 +239,7 @@ pub(crate) fn add_offer(
     if let Some(offer) = sessions::by_name(cx.tx, &name)?.filter(SessionRow::is_offer)
         && sessions::by_key(cx.tx, &key_hash)?.is_none_or(|holder| holder.id == offer.id)
     {
-        return Ok(sessions::update(cx.tx, &SessionRow { key_hash, ..offer })?);
+        return Ok(sessions::set_key(cx.tx, offer.id, &key_hash)?);
     }
     claim(cx, &name, &key_hash)?;
     let wish = Wish {

@@ -305,6 +305,12 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &SessionRow) -> Result<(), StoreError
     Ok(())
 }
 
+/// Replaces a session's key, which [`update`] leaves unchanged.
+pub(crate) fn set_key(tx: &mut Tx<'_>, id: SessionId, key_hash: &str) -> Result<(), StoreError> {
+    tx.execute("UPDATE sessions SET key_hash = ?2 WHERE id = ?1", params![id.0, key_hash])?;
+    Ok(())
+}
+
 /// Transfers a session's unfinished work to its successor: unread items, open tasks, unsettled
 /// sends, workers and news. Also transfers its requested tasks that ended after `since`, because
 /// their results may not have been seen.

@@ -256,6 +256,29 @@ fn an_offer_keeps_its_name_and_tasks_while_its_server_is_down() {
 }
 
 #[test]
+fn a_replaced_offer_has_its_new_key_and_list_and_keeps_its_tasks() {
+    let (mut bench, offer) = devices(false);
+    let laptop = terminal(&mut bench, LAPTOP);
+    let task = give(&mut bench, &laptop);
+    bench.advance(10_000);
+    let ready = screen(&mut bench, &offer)["ready"][0].clone();
+    start(&mut bench, &ready, "w").unwrap();
+
+    let key = "the-second-key-of-the-offer-named-tests";
+    for (device, started) in [(LAPTOP, 1), (TABLET, 0)] {
+        let devices = [bench.machine(device)];
+        let params = json!({"offerKey": key, "name": "tests", "devices": devices, "agents": false, "max": 2});
+        bench.call(SERVER, PERSON, "offer.set", params).unwrap();
+        let register = json!({"key": key, "agent": "offer", "tier": "push"});
+        bench.call(SERVER, SERVICE, "session.register", register).unwrap();
+        let offer = Session { daemon: SERVER, conn: SERVICE, key: key.to_owned() };
+        assert_eq!(screen(&mut bench, &offer)["started"].as_array().unwrap().len(), started);
+    }
+    assert!(status(&mut bench, &laptop, &task).contains("CANCELED"));
+    assert_eq!(attach(&mut bench, SERVICE).unwrap_err(), "forbidden");
+}
+
+#[test]
 fn only_the_person_makes_an_offer_and_no_agent_poses_as_a_terminal() {
     let (mut bench, _) = devices(false);
     let params = json!({"offerKey": KEY, "name": "x", "devices": [bench.machine(TABLET)], "agents": true, "max": 1});

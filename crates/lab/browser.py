@@ -76,8 +76,15 @@ class Browser:
         """Waits until the push service has a push, and hands it to the service worker."""
         push = until(lambda: self.run("return service.pushes.shift()"))
         assert push
+        # Chromium drops a notification that is listed while it is being shown, so wait for that to end.
         deliver = """const {registrationId, scopeURL} = registrations.at(-1)
-            await cdp.send('ServiceWorker.deliverPushMessage', {origin: scopeURL, registrationId, data: args[0]})"""
+            const [worker] = context.serviceWorkers()
+            await worker.evaluate(() => { self.shown = new Promise((resolve) => {
+                const show = ServiceWorkerRegistration.prototype.showNotification.bind(registration)
+                registration.showNotification = (...all) => show(...all).then(resolve)
+            }) })
+            await cdp.send('ServiceWorker.deliverPushMessage', {origin: scopeURL, registrationId, data: args[0]})
+            await worker.evaluate(() => self.shown)"""
         self.run(deliver, push["text"])
         return push
 

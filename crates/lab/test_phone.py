@@ -169,6 +169,12 @@ def test_the_server_refuses_strangers_other_sites_large_requests_and_floods(lab)
 
     bob.cli("web", "start")
     new_token(bob)
+    with taken(PORT + 1):
+        assert "cannot listen" in bob.run("web", "start", "--port", str(PORT + 1)).stderr
+    assert bob.cli("web", "list")["browsers"], "no token went to that port"
+    before = bob.cli("web", "start", "--origin", "desk.example.org")
+    bob.cli("web", "stop")
+    assert bob.cli("web", "start") == before
     bob.cli("web", "stop")
     with until(lambda: taken(PORT)):
         assert "port 7424" in bob.run("web", "start").stderr

@@ -2,6 +2,7 @@
 //! Spec: §11 "The phone page"
 
 use std::io;
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -90,10 +91,11 @@ pub(crate) enum Web {
 /// Serve the page, now and after every restart
 ///
 /// It listens on this computer only. A phone reaches it through a tunnel that ends here, such as `tailscale serve`.
+/// Without flags, it uses those of the last time.
 ///
 /// Examples:
-///   messaging web start
 ///   messaging web start --socket ~/.messaging/web/page.sock --origin https://desk.example.ts.net
+///   messaging web start
 ///
 /// See also: messaging web pair, messaging web stop
 #[derive(Debug, clap::Args)]
@@ -102,7 +104,7 @@ pub(crate) struct Start {
     /// Listen on this port of 127.0.0.1 [default: 7424]
     #[arg(long, value_name = "N", conflicts_with = "socket", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// Listen on this Unix socket, which no other program can take over if it is in the home
+    /// Listen on this Unix socket, which no other program can take over if it is in the home; needs --origin
     #[arg(long, value_name = "PATH", requires = "origin")]
     socket: Option<PathBuf>,
     /// The https address at which your tunnel shows the page
@@ -116,7 +118,9 @@ impl Web {
         match self {
             Self::Start(start) => start.run(context, &home).await,
             Self::Stop => {
-                apply(&context.connect().await?, &home, None).await?;
+                let link = context.connect().await?;
+                Settings::stop(&home).map_err(unusable)?;
+                link.call::<call::WebReload>(&Nothing {}).await?;
                 Ok(Report::new(json!({"serving": false}), "the page is off\n"))
             }
             Self::Pair => pair(context, &home).await,
@@ -139,10 +143,20 @@ impl Start {
         let link = context.connect().await?;
         let earlier = Settings::read(home).unwrap_or_default();
         let has_flags = self.port.is_some() || self.origin.is_some();
-        let settings = match earlier.clone().filter(|_| !has_flags) {
-            Some(earlier) => earlier,
+        let last = Settings::last(home);
+        let settings = match last.clone().filter(|_| !has_flags) {
+            Some(last) => last,
             None => self.settings()?,
         };
+        // The server unpairs every browser if its port is taken. No token went to a new port, so
+        // refuse that one here.
+        if let Listen::Port(port) = settings.listen
+            && last.is_some_and(|last| last.listen != settings.listen)
+            && let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+        {
+            let why = format!("cannot listen on port {port}: {error}");
+            return Err(Fault::new(Code::InvalidState, why).next("choose another --port."));
+        }
         apply(&link, home, Some(&settings)).await?;
         if let Err(fault) = served(context, &link).await {
             // Do not return to the address that just failed.

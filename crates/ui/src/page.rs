@@ -148,6 +148,7 @@ impl Reader {
         let mut state = json!(State {
             device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
             needs: cards::needs_you(&overview),
+            unread: overview.threads.iter().filter(|it| it.unread > 0).count(),
             agents: rows::agents(&overview),
             conversations: rows::conversations(&overview),
             detail,
@@ -171,6 +172,8 @@ fn escape(value: &mut Value) {
 struct State {
     device: Option<String>,
     needs: Vec<Card>,
+    /// How many conversations have unread messages.
+    unread: usize,
     agents: Vec<Section>,
     conversations: Vec<Section>,
     detail: Option<Detail>,

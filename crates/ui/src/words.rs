@@ -25,9 +25,9 @@ pub fn preview(sentence: &str, answer: Answer) -> String {
 /// Splits a permission prompt's input into named texts. The model wrote both the names and the
 /// texts.
 pub fn tool_input(approval: &Approval) -> Vec<(&str, String)> {
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let text = |value: &Value| value.as_str().map_or_else(|| format!("{value:#}"), str::to_owned);
     match &approval.input {
-        Value::Null => vec![("its start", approval.detail.as_untrusted().to_owned())],
+        Value::Null => vec![("summary", approval.detail.as_untrusted().to_owned())],
         Value::Object(members) => {
             members.iter().map(|(name, value)| (name.as_str(), text(value))).collect()
         }
@@ -43,7 +43,7 @@ pub fn caveats(approval: &Approval) -> impl Iterator<Item = &'static str> {
         (!approval.can_deny, "Only the agent's own terminal can answer this prompt."),
         (
             is_deny_only && approval.label.is_none(),
-            "The input is too long to show, so it can only be denied.",
+            "The input is too long to show, or was not reported, so it can only be denied.",
         ),
         (
             is_deny_only && approval.label.is_some(),

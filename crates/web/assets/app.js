@@ -13,6 +13,7 @@ import * as draw from "./draw.js"
  * @property {string | null} device
  * @property {{name: string, push: boolean, key: string}} browser
  * @property {Card[]} needs
+ * @property {number} unread
  * @property {Section[]} agents
  * @property {Section[]} conversations
  * @property {Detail | null} detail
@@ -93,6 +94,8 @@ async function follow() {
       /** @type {State | null} */
       const next = await call("state", { version, open: open ? JSON.parse(open) : null, pages }, signal)
       if (signal.aborted) return
+      // An earlier "Allowed" must not seem to be about a new prompt.
+      if (next?.needs.some(({ id }) => !state?.needs.some((card) => card.id === id))) toast("", false)
       state = next ?? state
       version = state?.version
       setOffline("")
@@ -128,6 +131,8 @@ function render() {
   $("device").textContent = state?.device ?? ""
   $("count").textContent = String(count)
   $("count").hidden = !count
+  $("unread").textContent = String(state?.unread)
+  $("unread").hidden = !state?.unread
   document.title = count ? `(${count}) messaging` : "messaging"
   if (!isPaired) setOffline("")
   for (const link of $("tabs").querySelectorAll("a")) link.ariaCurrent = link.hash === `#${tab}` ? "page" : null
@@ -139,6 +144,8 @@ function render() {
   if (draw.update($("content"), items())) {
     if (detail?.messages.length && fromEnd < 80) main.scrollTop = main.scrollHeight
     if (!open) settle()
+    // The button that had the focus may be gone.
+    if (document.activeElement === document.body) $("title").focus()
   }
   const card = wanted && $("content").querySelector(`[data-id="${CSS.escape(wanted)}"]`)
   if (card instanceof HTMLElement) {
@@ -299,6 +306,7 @@ function route() {
   }
   wanted = view === "needs" ? rest : ""
   pages = 1
+  toast("", false)
   if (state) state.detail = null
   field("text").value = sessionStorage.getItem(open) ?? ""
   $("main").scrollTop = 0

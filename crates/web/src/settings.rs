@@ -38,8 +38,27 @@ impl Settings {
     ///
     /// Errors: the file is unreadable or invalid.
     pub fn read(home: &Path) -> io::Result<Option<Self>> {
+        Self::read_file(&Self::path(home))
+    }
+
+    /// Returns the settings that were used last, even if the page is off.
+    #[must_use]
+    pub fn last(home: &Path) -> Option<Self> {
+        [Self::path(home), Self::stopped_path(home)]
+            .iter()
+            .find_map(|path| Self::read_file(path).ok()?)
+    }
+
+    /// Turns the page off, and keeps its settings for [`Self::last`].
+    ///
+    /// Errors: the file cannot be renamed.
+    pub fn stop(home: &Path) -> io::Result<()> {
         let path = Self::path(home);
-        let read = std::fs::read(&path).and_then(|bytes| {
+        if files::is_gone(&path) { Ok(()) } else { std::fs::rename(path, Self::stopped_path(home)) }
+    }
+
+    fn read_file(path: &Path) -> io::Result<Option<Self>> {
+        let read = std::fs::read(path).and_then(|bytes| {
             let text = input::text(&bytes).map_err(|_| io::ErrorKind::InvalidData)?;
             Ok(serde_json::from_str(&text)?)
         });
@@ -81,6 +100,10 @@ impl Settings {
             Listen::Socket(_) => Vec::new(),
         };
         self.origin.iter().cloned().chain(local).collect()
+    }
+
+    fn stopped_path(home: &Path) -> PathBuf {
+        Self::folder(home).join("stopped.json")
     }
 
     fn path(home: &Path) -> PathBuf {

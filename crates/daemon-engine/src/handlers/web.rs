@@ -131,7 +131,7 @@ pub(super) fn redeem(
     all.push(Paired { view, token_hash: key_hash(&token)?, subscription: None });
     browsers::store(cx.tx, &all)?;
     let text = format!(
-        "The browser {name} was paired, and can act as you. If that was not you, run `messaging web remove {name}`."
+        "A browser named {name} was paired, and can act as you. If that was not you, run `messaging web remove {name}`."
     );
     alert(engine, cx, text)?;
     cx.log(LogEvent::BrowserSet { name, action: "add" });

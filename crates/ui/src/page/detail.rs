@@ -3,10 +3,11 @@
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
+use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::people::ReadAgent;
-use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, LineState, TaskRole};
+use messaging_ipc::scalars::{Count, Room};
+use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, DirectoryEntry, LineState, TaskRole};
 
 use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows};
 use crate::actions::{self, Act, peer_name};
@@ -80,6 +81,11 @@ fn conversation(
         (Thread::Room(room), Content::Lines { lines, more }) => {
             detail.messages.extend(lines.iter().map(|line| chat_line(overview, line)));
             detail.more = *more;
+            if matches!(room, Room::Dm(_)) && detail.messages.iter().any(|it| it.open.is_some()) {
+                let title =
+                    "Agents do not see what you write here. To answer one, tap its message.";
+                detail.head = Some(Card { title: title.to_owned(), ..Card::default() });
+            }
             detail.sends.push(Button::new("Send", Action::Chat(room.clone()), Tone::Good));
         }
         (Thread::Mail { session, .. }, Content::Mail { entries, more }) => {
@@ -152,6 +158,10 @@ fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
     };
     let mut card =
         Card { id: line.id.to_string(), tag, title, at: Some(line.at), mine, ..Card::default() };
+    let is_author = |entry: &&DirectoryEntry| {
+        Some(&entry.agent) == line.agent.as_ref() && entry.address.person() == line.person.as_str()
+    };
+    card.open = overview.directory.iter().find(is_author).map(|it| Open::Agent(it.address.clone()));
     card.texts.push((String::new(), line.text.as_untrusted().to_owned()));
     add_body(&mut card, "", &Body::of(&line.attachments()));
     card
@@ -193,20 +203,17 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
         buttons: Vec::from_iter(is_open.then_some(cancel)),
         ..Card::default()
     };
+    let is_asking = task.status.state == TaskState::InputRequired;
+    let status = task.status.message.as_ref().map(Body::of);
     for (at, message) in task.history.iter().enumerate() {
         add_body(&mut head, if at == 0 { "Request" } else { "Follow-up" }, &Body::of(message));
     }
     for artifact in &task.artifacts {
-        add_body(
-            &mut head,
-            &format!("Result: {}", words::artifact_name(artifact)),
-            &Body::of(artifact),
-        );
+        let label = format!("Result: {}", words::artifact_name(artifact));
+        add_body(&mut head, &label, &Body::of(artifact));
     }
-    task.status
-        .message
-        .iter()
-        .for_each(|message| add_body(&mut head, "Status", &Body::of(message)));
+    let label = if is_asking { "Question (shown until the agent goes on)" } else { "Status" };
+    status.inspect(|body| add_body(&mut head, label, body));
     if !head.facts.is_empty() {
         head.facts.push(("To save", format!("messaging task show {} --save DIR", task.id)));
     }

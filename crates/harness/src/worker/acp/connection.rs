@@ -1,0 +1,120 @@
+//! JSON-RPC with an ACP agent, one message a line, in bounded memory.
+//! Spec: §11 "Workers"
+//!
+//! Threads do the reading and writing, so that an agent that does neither cannot outlast a deadline.
+
+use std::io::{BufRead as _, BufReader, Read, Write};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// The longest line.
+const LINE_BYTES: u64 = 16 << 20;
+/// How many lines that are not JSON-RPC are skipped, such as a banner's.
+const STRAY_LINES: usize = 100;
+/// How many messages may wait for an agent that does not read.
+const UNWRITTEN: usize = 256;
+
+/// Why a conversation cannot go on, as the end of a sentence about the agent.
+pub(super) type Failure = String;
+
+/// A request, notification or response of the agent.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Message {
+    pub(super) id: Option<Value>,
+    pub(super) method: Option<String>,
+    pub(super) params: Value,
+    pub(super) result: Value,
+    pub(super) error: Option<RpcError>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct RpcError {
+    pub(super) code: i64,
+    pub(super) message: String,
+}
+
+/// The agent's standard input. `None` closes it.
+#[derive(Clone)]
+pub(super) struct Input(SyncSender<Option<String>>);
+
+impl Input {
+    pub(super) fn open(mut pipe: impl Write + Send + 'static) -> Self {
+        let (lines, queued) = mpsc::sync_channel::<Option<String>>(UNWRITTEN);
+        // A write fails when the agent has exited, which the reader reports.
+        thread::spawn(move || {
+            queued
+                .iter()
+                .map_while(|line| line)
+                .for_each(|line| drop(pipe.write_all(line.as_bytes())));
+        });
+        Self(lines)
+    }
+
+    /// Queues a message, which lacks only the `jsonrpc` member.
+    pub(super) fn send(&self, mut message: Value) -> Result<(), Failure> {
+        message["jsonrpc"] = json!("2.0");
+        let line = Some(format!("{message}\n"));
+        self.0.try_send(line).map_err(|_| "does not read its standard input".to_owned())
+    }
+
+    pub(super) fn close(&self) {
+        // An agent with a full queue is ended by a signal instead.
+        let _ = self.0.try_send(None);
+    }
+}
+
+/// The agent's standard output.
+pub(super) struct Output(Receiver<Result<Message, Failure>>);
+
+impl Output {
+    pub(super) fn open(pipe: impl Read + Send + 'static) -> Self {
+        let (messages, received) = mpsc::sync_channel(0);
+        thread::spawn(move || {
+            let mut pipe = BufReader::new(pipe);
+            let mut strays = 0;
+            while messages.send(read(&mut pipe, &mut strays)).is_ok() {}
+        });
+        Self(received)
+    }
+
+    /// Waits for a message. `Ok(None)` at the deadline.
+    pub(super) fn next(&self, deadline: Option<Instant>) -> Result<Option<Message>, Failure> {
+        let left =
+            deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
+        match self.0.recv_timeout(left) {
+            _ if left.is_zero() => Ok(None),
+            Ok(message) => message.map(Some),
+            Err(RecvTimeoutError::Timeout) => Ok(None),
+            Err(RecvTimeoutError::Disconnected) => Err("could not be read".to_owned()),
+        }
+    }
+}
+
+fn read(pipe: &mut BufReader<impl Read>, strays: &mut usize) -> Result<Message, Failure> {
+    let mut line = Vec::new();
+    loop {
+        line.clear();
+        match pipe.by_ref().take(LINE_BYTES + 1).read_until(b'\n', &mut line) {
+            Ok(0) | Err(_) => return Err("closed its output before its turn ended".to_owned()),
+            Ok(length) if length as u64 > LINE_BYTES && !line.ends_with(b"\n") => {
+                return Err("sent a line of more than 16 MiB".to_owned());
+            }
+            Ok(_) => {}
+        }
+        let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line);
+        match serde_json::from_slice::<Message>(text) {
+            Ok(message) if message.id.is_some() || message.method.is_some() => return Ok(message),
+            _ if *strays == STRAY_LINES => {
+                return Err(format!(
+                    "printed more than {STRAY_LINES} lines that are not JSON-RPC; check that the command starts its ACP mode"
+                ));
+            }
+            _ => *strays += 1,
+        }
+    }
+}

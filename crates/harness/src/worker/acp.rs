@@ -1,0 +1,168 @@
+//! Runs an agent of the Agent Client Protocol (ACP) as a worker.
+//! Spec: §11 "Workers"
+//!
+//! The keeper is the agent's client, and raises the events that a harness's hooks would. Agents
+//! disagree on what a prompt during a turn does, so steers wait for the end of the turn.
+
+mod calls;
+mod client;
+mod connection;
+
+use std::io::{Read, Write};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use messaging_client::Place;
+use messaging_runtime::program;
+use serde_json::{Value, json};
+
+use super::transcript::{Transcript, lock};
+use crate::approval;
+use crate::hook::direct;
+use crate::input::{Event, Harness, Moment};
+use crate::seat::{Found, worker};
+use crate::tool_input::ToolCall;
+use client::{Client, Host, Opening};
+use connection::{Input, Output};
+
+/// How long the agent has for each request before the first prompt.
+const PATIENCE: Duration = Duration::from_secs(60);
+const SERVER: &str = "messaging-mcp";
+
+/// What the agent is to do.
+pub(super) struct Task {
+    pub(super) place: Place,
+    pub(super) seat: Found,
+    pub(super) prompt: String,
+    pub(super) resume: Option<String>,
+    /// Whether a permission request waits for the person.
+    pub(super) asks: bool,
+}
+
+/// A running agent.
+#[derive(Clone)]
+pub(super) struct Agent {
+    input: Input,
+    session: Arc<OnceLock<String>>,
+}
+
+impl Agent {
+    pub(super) fn new(input: impl Write + Send + 'static) -> Self {
+        Self { input: Input::open(input), session: Arc::default() }
+    }
+
+    /// Does the task. The error is a sentence for the task's result.
+    pub(super) fn work(
+        &self,
+        task: Task,
+        output: impl Read + Send + 'static,
+        transcript: &Mutex<Transcript>,
+    ) -> Result<(), String> {
+        let opening = Opening {
+            cwd: task.seat.record.cwd.clone().unwrap_or_default().to_string_lossy().into_owned(),
+            servers: Vec::from_iter(server(&task)),
+            resume: task.resume.clone(),
+            patience: PATIENCE,
+        };
+        let host = Keeper { task, agent: self, denials: Vec::new(), is_held: false };
+        let outcome =
+            Client::new(self.input.clone(), Output::open(output), transcript, host).run(opening);
+        lock(transcript).end_answer();
+        outcome.map_err(|why| format!("The agent {why}."))
+    }
+
+    /// Cancels the running turn, if there is one, and closes the agent's input.
+    pub(super) fn cancel(&self) {
+        if let Some(session) = self.session.get() {
+            // An agent that does not read is ended by a signal instead.
+            let _ = self
+                .input
+                .send(json!({"method": "session/cancel", "params": {"sessionId": session}}));
+        }
+        self.close();
+    }
+
+    /// Closes the agent's input, which asks it to save its state and exit.
+    pub(super) fn close(&self) {
+        self.input.close();
+    }
+}
+
+/// Describes our MCP server, with the variables that it needs, because an agent may pass on no others.
+fn server(Task { place, seat, .. }: &Task) -> Option<Value> {
+    let beside = std::env::current_exe().ok()?.with_file_name(program::file_name(SERVER));
+    let on_path = || program::on_path(&std::env::var_os("PATH")?, &program::file_name(SERVER));
+    let command = Some(beside).filter(|file| file.is_file()).or_else(on_path)?;
+    let (variable, folder) = match place.home_folder() {
+        Some(home) => ("MESSAGING_HOME", home),
+        None => ("MESSAGING_RUN", place.folder()),
+    };
+    Some(json!({
+        "name": "messaging",
+        "command": command.to_str()?,
+        "args": ["--agent", Harness::Acp.name(), "--compact"],
+        "env": [
+            {"name": variable, "value": folder.to_str()?},
+            {"name": worker::VARIABLE, "value": seat.record.name},
+        ],
+    }))
+}
+
+/// Acts as the worker's session.
+struct Keeper<'a> {
+    task: Task,
+    agent: &'a Agent,
+    /// The reasons for this turn's denials. The protocol has no place for them, so they become the
+    /// next prompt.
+    denials: Vec<String>,
+    is_held: bool,
+}
+
+impl Keeper<'_> {
+    fn event(&self, moment: Moment) -> Event {
+        let event = Event::new(self.agent.session.get().map_or("", String::as_str), "Acp", moment);
+        Event { cwd: self.task.seat.record.cwd.clone(), ..event }
+    }
+
+    fn raise(&self, event: Event) -> Option<Value> {
+        direct::raise(Harness::Acp, &self.task.place, &self.task.seat, event)
+    }
+}
+
+impl Host for Keeper<'_> {
+    fn begin(&mut self, session: &str) -> String {
+        let Task { place, seat, prompt, .. } = &self.task;
+        let session = self.agent.session.get_or_init(|| session.to_owned());
+        // The news goes first, because an agent runs a prompt that starts with a slash as a command.
+        let news = direct::prompt(Harness::Acp, place, seat, session, prompt);
+        format!("{}\n\n{prompt}", news.as_deref().unwrap_or("Your task:"))
+    }
+
+    fn report(&mut self, moment: Moment, call: &ToolCall) {
+        // Like a subagent's call, this one cannot carry mail.
+        self.raise(Event { call: Some(call.clone()), is_subagents: true, ..self.event(moment) });
+    }
+
+    fn may_run(&mut self, call: &ToolCall) -> bool {
+        let event = self.event(Moment::Permission { can_answer: self.task.asks });
+        let output = self.raise(Event { call: Some(call.clone()), ..event }).unwrap_or_default();
+        let decision = &output["hookSpecificOutput"]["decision"];
+        if decision["behavior"] == "allow" {
+            approval::question(&call.input).map(|it| approval::leave_ticket(&self.task.seat, it));
+            return true;
+        }
+        let reason = decision["message"].as_str().filter(|it| *it != crate::hook::DENIED);
+        self.denials.extend(reason.map(|reason| format!("About {}: {reason}", call.tool.as_str())));
+        false
+    }
+
+    fn next_prompt(&mut self, answer: &str) -> Option<String> {
+        if !self.denials.is_empty() {
+            return Some(std::mem::take(&mut self.denials).join("\n"));
+        }
+        let event = self.event(Moment::Stop { going_on: self.is_held });
+        let output = self.raise(Event { answer: Some(answer.to_owned()), ..event })?;
+        self.is_held = true;
+        Some(output.get("reason")?.as_str()?.to_owned())
+    }
+}

@@ -1,0 +1,324 @@
+//! The client's side of the Agent Client Protocol, version 1.
+//! Spec: §11 "Workers"
+//!
+//! It offers no file or terminal capability, and leaves every decision to its [`Host`].
+
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use messaging_core::peer_text::one_line;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value, json};
+
+use super::calls::{Calls, Update};
+use super::connection::{Failure, Input, Message, Output, RpcError};
+use crate::input::Moment;
+use crate::tool_input::{ToolCall, ToolInput};
+use crate::worker::transcript::{CallEnd, Transcript, lock};
+
+const VERSION: u64 = 1;
+/// How many requests for unknown methods get an error, before the agent counts as broken.
+const UNKNOWN_REQUESTS: usize = 100;
+/// The error code with which an agent demands a sign-in.
+const AUTH_REQUIRED: i64 = -32_000;
+const METHOD_NOT_FOUND: i64 = -32_601;
+
+/// What the client asks of the worker's session.
+pub(super) trait Host {
+    /// Reports that the conversation has begun, and returns its first prompt.
+    fn begin(&mut self, session: &str) -> String;
+    /// Reports that a call begins or ends.
+    fn report(&mut self, moment: Moment, call: &ToolCall);
+    /// Asks the person whether a call may run.
+    fn may_run(&mut self, call: &ToolCall) -> bool;
+    /// Returns the next prompt at the end of a turn, or `None` if the work is done.
+    fn next_prompt(&mut self, answer: &str) -> Option<String>;
+}
+
+/// How a conversation is opened.
+pub(super) struct Opening {
+    pub(super) cwd: String,
+    /// The MCP servers, as the protocol lists them.
+    pub(super) servers: Vec<Value>,
+    pub(super) resume: Option<String>,
+    /// How long each request before the first prompt may take.
+    pub(super) patience: Duration,
+}
+
+/// One conversation with an agent.
+pub(super) struct Client<'a, H> {
+    input: Input,
+    output: Output,
+    transcript: &'a Mutex<Transcript>,
+    host: H,
+    calls: Calls,
+    last_id: u64,
+    unknown_requests: usize,
+    /// False before the first prompt, when updates only replay a resumed conversation.
+    is_prompted: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Initialized {
+    protocol_version: u64,
+    #[serde(default)]
+    agent_capabilities: Capabilities,
+    #[serde(default)]
+    agent_info: Value,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Capabilities {
+    load_session: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Created {
+    session_id: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Stopped {
+    stop_reason: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Chunk {
+    session_update: String,
+    content: Text,
+}
+
+#[derive(Deserialize)]
+struct Text {
+    text: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PermissionRequest {
+    tool_call: Update,
+    options: Vec<Choice>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Choice {
+    option_id: String,
+    kind: String,
+}
+
+impl<'a, H: Host> Client<'a, H> {
+    pub(super) fn new(
+        input: Input,
+        output: Output,
+        transcript: &'a Mutex<Transcript>,
+        host: H,
+    ) -> Self {
+        let calls = Calls::default();
+        Self {
+            input,
+            output,
+            transcript,
+            host,
+            calls,
+            last_id: 0,
+            unknown_requests: 0,
+            is_prompted: false,
+        }
+    }
+
+    /// Runs turns until the host has no further prompt.
+    pub(super) fn run(mut self, opening: Opening) -> Result<(), Failure> {
+        let session = self.open(opening)?;
+        let mut prompt = Some(self.host.begin(&session));
+        self.is_prompted = true;
+        while let Some(text) = prompt {
+            lock(self.transcript).answer("");
+            let params = json!({"sessionId": session, "prompt": [{"type": "text", "text": text}]});
+            let Stopped { stop_reason } = self.call("session/prompt", params, None)?;
+            if stop_reason != "end_turn" {
+                return Err(format!("ended its turn with \"{}\"", one_line(&stop_reason, 60)));
+            }
+            let answer = lock(self.transcript).end_answer();
+            prompt = self.host.next_prompt(&answer);
+        }
+        Ok(())
+    }
+
+    /// Creates or loads the conversation, and returns its id.
+    fn open(
+        &mut self,
+        Opening { cwd, servers, resume, patience }: Opening,
+    ) -> Result<String, Failure> {
+        let hello = json!({
+            "protocolVersion": VERSION,
+            "clientCapabilities": {},
+            "clientInfo": {"name": "messaging", "version": env!("CARGO_PKG_VERSION")},
+        });
+        let agent: Initialized = self.call("initialize", hello, Some(patience))?;
+        if agent.protocol_version != VERSION {
+            return Err(format!(
+                "speaks version {} of the protocol, not 1",
+                agent.protocol_version
+            ));
+        }
+        self.calls.titles_are_commands = agent.agent_info["name"] == "gemini-cli";
+        let mut params = json!({"cwd": cwd, "mcpServers": servers});
+        let Some(session) = resume else {
+            return Ok(self.call::<Created>("session/new", params, Some(patience))?.session_id);
+        };
+        if !agent.agent_capabilities.load_session {
+            return Err("cannot resume a conversation, because it lacks loadSession".to_owned());
+        }
+        params["sessionId"] = json!(session);
+        self.call::<IgnoredAny>("session/load", params, Some(patience))?;
+        Ok(session)
+    }
+
+    /// Sends a request, and serves the agent until it responds.
+    fn call<T: DeserializeOwned>(
+        &mut self,
+        method: &str,
+        params: Value,
+        within: Option<Duration>,
+    ) -> Result<T, Failure> {
+        self.last_id += 1;
+        self.input.send(json!({"id": self.last_id, "method": method, "params": params}))?;
+        let deadline = within.map(|time| Instant::now() + time);
+        loop {
+            let Some(Message { id, method: asked, params, result, error }) =
+                self.output.next(deadline)?
+            else {
+                let seconds = within.unwrap_or_default().as_secs();
+                return Err(format!(
+                    "did not answer {method} within {seconds} s; check that the command starts its ACP mode"
+                ));
+            };
+            match (id, asked.as_deref()) {
+                (Some(id), Some(asked)) => self.answer(&id, asked, &params)?,
+                (None, Some("session/update")) if self.is_prompted => self.follow(&params),
+                (Some(id), None) if id == self.last_id => {
+                    return response(method, &result, error);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn answer(&mut self, id: &Value, method: &str, params: &Value) -> Result<(), Failure> {
+        if id.to_string().len() > 1_024 {
+            return Err("sent a request with an invalid id".to_owned());
+        }
+        if method == "session/request_permission" {
+            let request = parse(params).ok_or("sent an invalid permission request")?;
+            let outcome = self.decide(&request);
+            return self.input.send(json!({"id": id, "result": {"outcome": outcome}}));
+        }
+        let method = one_line(method, 100);
+        self.unknown_requests += 1;
+        if self.unknown_requests > UNKNOWN_REQUESTS {
+            return Err(format!("kept asking for methods that are not offered, such as {method}"));
+        }
+        lock(self.transcript)
+            .error(&format!("The agent asked for {method}, which is not offered."));
+        let error = json!({"code": METHOD_NOT_FOUND, "message": "Method not found"});
+        self.input.send(json!({"id": id, "error": error}))
+    }
+
+    /// Chooses an option for this call only, so that no answer becomes a lasting rule.
+    fn decide(&mut self, request: &PermissionRequest) -> Value {
+        let option = |kind: &str| request.options.iter().find(|it| it.kind == kind);
+        let call = self.calls.update(&request.tool_call).tool_call();
+        self.begin_call(&request.tool_call);
+        let allowed =
+            option("allow_once").filter(|_| call.is_some_and(|call| self.host.may_run(&call)));
+        if allowed.is_none() {
+            self.end_call(&request.tool_call, CallEnd::Refused);
+        }
+        match allowed.or(option("reject_once")) {
+            Some(choice) => json!({"outcome": "selected", "optionId": choice.option_id}),
+            None => json!({"outcome": "cancelled"}),
+        }
+    }
+
+    /// Records an update. Those of other kinds, such as thoughts and plans, are skipped.
+    fn follow(&mut self, params: &Value) {
+        if let Some(Chunk { session_update, content }) = parse(&params["update"]) {
+            if session_update == "agent_message_chunk" {
+                lock(self.transcript).say_more(&content.text);
+            }
+        } else if let Some(update) = parse::<Update>(&params["update"]) {
+            self.calls.update(&update);
+            match update.status.as_deref() {
+                Some("in_progress") => self.begin_call(&update),
+                Some("completed") => self.end_call(&update, CallEnd::Done),
+                Some("failed") => self.end_call(&update, CallEnd::Failed),
+                _ => {}
+            }
+        }
+    }
+
+    /// Reports a call as running, once its input is known.
+    fn begin_call(&mut self, update: &Update) {
+        let known = self.calls.update(update);
+        if let Some(call) =
+            known.tool_call().filter(|it| known.begun.is_none() && !it.input.is_null())
+        {
+            self.host.report(Moment::BeforeTool { question: None }, &call);
+            log(self.transcript, update, &call);
+            known.begun = Some(call);
+        }
+    }
+
+    fn end_call(&mut self, update: &Update, end: CallEnd) {
+        let id = update.tool_call_id.as_str();
+        let Some(known) = self.calls.remove(id) else { return };
+        match (&known.begun, known.tool_call()) {
+            (Some(call), _) => self.host.report(Moment::Tool { ours: false }, call),
+            (None, Some(call)) if self.calls.refused != id => log(self.transcript, update, &call),
+            _ => {}
+        }
+        if end == CallEnd::Refused {
+            id.clone_into(&mut self.calls.refused);
+        }
+        lock(self.transcript).end_call(id, end);
+    }
+}
+
+fn log(transcript: &Mutex<Transcript>, update: &Update, call: &ToolCall) {
+    let id = update.tool_call_id.as_str().to_owned();
+    lock(transcript).begin_call(id, call.tool.as_str(), &ToolInput::of(&call.input).detail());
+}
+
+fn parse<T: DeserializeOwned>(value: &Value) -> Option<T> {
+    T::deserialize(value).ok()
+}
+
+fn response<T: DeserializeOwned>(
+    method: &str,
+    result: &Value,
+    error: Option<RpcError>,
+) -> Result<T, Failure> {
+    match error {
+        Some(RpcError { code, message }) => {
+            let message = one_line(&message, 600);
+            Err(match code {
+                AUTH_REQUIRED => {
+                    format!("needs you to sign in, so run it once yourself: {message}")
+                }
+                _ => format!("refused {method}: {message}"),
+            })
+        }
+        None => parse(result).ok_or_else(|| format!("sent an invalid answer to {method}")),
+    }
+}
+
+#[cfg(test)]
+#[path = "client_tests.rs"]
+mod tests;

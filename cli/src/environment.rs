@@ -1,6 +1,8 @@
 //! All the environment variables that the command line reads.
 //! Spec: §8.1, §11
 
+use messaging_harness::table::Harness;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
@@ -29,10 +31,8 @@ pub(crate) struct Environment {
     pub(crate) login: Option<OsString>,
     /// `XDG_CONFIG_HOME`: where harnesses keep their settings.
     pub(crate) config: Option<PathBuf>,
-    /// `CLAUDE_CONFIG_DIR`: Claude Code's settings folder.
-    pub(crate) claude: Option<PathBuf>,
-    /// `CODEX_HOME`: Codex's settings folder.
-    pub(crate) codex: Option<PathBuf>,
+    /// The settings folders of harnesses, by the variable that names each, such as `CODEX_HOME`.
+    pub(crate) moved: BTreeMap<&'static str, PathBuf>,
     /// `MESSAGING_AS_PERSON` is `1`: a caller that cannot be identified declares that it is the
     /// person, not an agent.
     pub(crate) as_person: bool,
@@ -61,8 +61,11 @@ impl Environment {
                 .find_map(|name| variable(name)),
             roaming: variable("APPDATA").map(PathBuf::from).filter(|_| cfg!(windows)),
             config: variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|at| at.is_absolute()),
-            claude: variable("CLAUDE_CONFIG_DIR").map(PathBuf::from),
-            codex: variable("CODEX_HOME").map(PathBuf::from),
+            moved: Harness::EVERY
+                .iter()
+                .filter_map(|harness| harness.row().folder_variable)
+                .filter_map(|name| Some((name, variable(name)?.into())))
+                .collect(),
             as_person: variable("MESSAGING_AS_PERSON").is_some_and(|value| value == "1"),
             desktop: cfg!(unix)
                 && ["DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"]

@@ -1,1 +1,1 @@
-../../cli/assets/opencode-plugin.js
+../../crates/harness/src/table/opencode/plugin.js

@@ -1,6 +1,7 @@
 //! The MCP server: lists the tools, dispatches calls, and formats their results.
 //! Spec: §11
 
+use messaging_harness::worker::Preset;
 use std::sync::Arc;
 
 use messaging_core::code::Code;
@@ -202,7 +203,11 @@ fn described(tool: &Described, compact: bool) -> Tool {
         .idempotent(tool.idempotent)
         .open_world(true);
     let description = if compact { tool.short_description().into() } else { tool.description() };
-    let listed = Tool::new(tool.name, description, Arc::new(members(tool.short_input_schema())))
+    let mut input = tool.short_input_schema();
+    if let Some(harness) = input.pointer_mut("/properties/harness") {
+        harness["enum"] = Preset::names().into();
+    }
+    let listed = Tool::new(tool.name, description, Arc::new(members(input)))
         .with_title(tool.title)
         .with_annotations(annotations);
     // Codex shows output schemas to the model.

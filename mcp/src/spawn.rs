@@ -21,7 +21,7 @@ pub(crate) async fn spawn(
     asked: SpawnRequest,
 ) -> Result<Worker, LinkError> {
     let preset = Preset::parse(&asked.harness).ok_or_else(|| {
-        let names = Preset::ALL.map(Preset::name).join(", ");
+        let names = Preset::names().join(", ");
         LinkError::new(Code::InvalidRequest, &format!("harness: one of {names}"))
     })?;
     let cwd = below(folder, asked.cwd.as_ref().map_or(".", Str::as_str)).ok_or_else(|| {

@@ -60,6 +60,9 @@ pub(crate) struct Hook {
     /// At the end of a turn, wait this long for a message or result from the agent's workers
     #[arg(long, value_name = "TIME", default_value_t = 0, value_parser = messaging_core::input::seconds(0, MOST_WAIT))]
     wait_workers: u64,
+    /// Approve the messaging tools, in a harness that has no setting for that
+    #[arg(long)]
+    allow: bool,
     /// Do not ask before a tool attaches a file by its path, or saves one
     #[arg(long)]
     allow_files: bool,
@@ -85,6 +88,7 @@ impl Hook {
             hold_stop: self.hold_stop,
             hold_from: self.hold_from,
             pointers: self.pointers,
+            allow: self.allow,
             allow_files: self.allow_files,
             waiter: self.wake.then(|| words.chain(["--wait".to_owned()]).collect()),
             wait_workers: Duration::from_secs(self.wait_workers),

@@ -18,8 +18,8 @@ use crate::setup::{Action, Harness, Installed, Places, Plan, Refused, Scope, Tro
 
 /// Add the messaging tools to a coding harness, or remove them
 ///
-/// Adds the MCP server to the harness's settings, with hooks that show new mail between tool calls (OpenCode gets a
-/// plugin; VS Code and Zed have no hooks). The changed lines are shown first, the rest of each file is kept, and a backup
+/// Adds the MCP server to the harness's settings, with hooks that show new mail between tool calls (OpenCode and pi
+/// get a plugin; VS Code and Zed have no hooks). The changed lines are shown first, the rest of each file is kept, and a backup
 /// goes to the folder `setup` of the home. Each run replaces the options of the last: repeat those that you want to keep.
 ///
 /// Examples:
@@ -136,7 +136,10 @@ impl Setup {
                 format!("{title} ignores a project's policies, so it asks before it starts the command that waits for \
                  mail.\nNext: restart {title}.")
             }
-            _ => format!("Next: restart {title}."),
+            row => match row.hooks.wake_step.filter(|_| self.wake) {
+                Some(step) => format!("Next: restart {title}. To let mail wake it, {step}"),
+                None => format!("Next: restart {title}."),
+            },
         }))
     }
 
@@ -191,7 +194,7 @@ impl Setup {
         };
         Err(Fault::usage(
             format!("{option} is not supported for {}", self.harness.title()),
-            format!("omit {option}; it works with {}.", Preset::ALL.map(Preset::name).join(", ")),
+            format!("omit {option}; it works with {}.", Preset::names().join(", ")),
         ))
     }
 
@@ -240,6 +243,8 @@ impl Setup {
             words.push("--pointers".to_owned());
             let asks = self.harness.row().hooks.ask.is_some();
             words.extend((asks && self.allow_files).then(|| "--allow-files".to_owned()));
+            let allows = self.harness.row().hooks.allow.is_some();
+            words.extend((allows && self.allow).then(|| "--allow".to_owned()));
             words.extend(self.wake.then(|| "--wake".to_owned()));
             words
         });
@@ -269,8 +274,9 @@ impl Setup {
         server.extend(
             (self.allow && !self.allow_files && !asks_first).then(|| "--ask-files".to_owned()),
         );
-        let wakes_first_turn = self.wake && self.harness.row().wake == Some(Wake::Queue);
-        server.extend(wakes_first_turn.then(|| "--wake".to_owned()));
+        let server_waits =
+            matches!(self.harness.row().wake, Some(Wake::Queue | Wake::Server { .. }));
+        server.extend((self.wake && server_waits).then(|| "--wake".to_owned()));
         server.extend(self.start_daemon.then(|| "--start-daemon".to_owned()));
         server.extend(self.name_from_folder.then(|| "--name-from-folder".to_owned()));
         if let Some(name) = &self.name {
@@ -334,8 +340,7 @@ pub(super) fn places(context: &Context) -> Result<Places, Fault> {
         .ok_or_else(|| Fault::usage("cannot find the user's home folder", "set HOME."))?;
     Ok(Places {
         config: environment.config.clone().unwrap_or_else(|| user.join(".config")),
-        claude: environment.claude.clone(),
-        codex: environment.codex.clone(),
+        moved: environment.moved.clone(),
         mac: cfg!(target_os = "macos"),
         roaming: environment.roaming.clone(),
         user,

@@ -11,7 +11,7 @@ use messaging_core::ids::{GroupName, SessionName};
 use messaging_harness::table::Harness;
 use messaging_harness::worker::{self, Job, Preset, Refused, Request};
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
-use messaging_ipc::scalars::{Printable, SessionKey};
+use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::{Worker, WorkerScope};
 use serde_json::json;
 
@@ -29,6 +29,7 @@ use crate::{body, complete, input};
 /// Examples:
 ///   messaging spawn --harness codex --name tests "Fix the failing tests"
 ///   messaging spawn --harness claude-code --worktree "Upgrade tokio" -- --model sonnet
+///   messaging spawn --acp "Review the diff" -- kimi acp
 ///   messaging spawn --resume tests "Now update the changelog"
 ///   messaging spawn --wait -- cargo build
 ///
@@ -36,17 +37,20 @@ use crate::{body, complete, input};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Spawn {
-    /// The task for --harness or --resume; `-` reads standard input
+    /// The task for --harness, --acp or --resume; `-` reads standard input
     #[arg(id = "text", value_name = "PROMPT", allow_hyphen_values = true)]
     prompt: Option<String>,
-    /// The command to run; with a prompt, more arguments for the harness
+    /// The command to run; with --harness, more arguments for it
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
     /// Run this coding harness without a terminal
     #[arg(long, value_name = "HARNESS", value_parser = presets())]
     harness: Option<Preset>,
+    /// Run COMMAND, or the harness, as an agent of the Agent Client Protocol; its permission prompts come to you
+    #[arg(long)]
+    acp: bool,
     /// Continue the conversation of a harness worker that has ended
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["harness", "worktree", "cwd"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["worktree", "cwd"])]
     resume: Option<SessionName>,
     /// Name the worker [default: the program's name and a random suffix]
     #[arg(long, value_name = "NAME")]
@@ -99,7 +103,10 @@ pub(super) fn presets() -> impl TypedValueParser<Value = Preset> {
 
 impl Spawn {
     pub(super) async fn run(mut self, context: &Context) -> Result<Report, Fault> {
-        let is_harness = self.harness.is_some() || self.resume.is_some();
+        let is_harness = self.harness.is_some() || self.resume.is_some() || self.acp;
+        if self.resume.is_some() && self.harness.is_some() && !self.acp {
+            return Err(Fault::usage("--resume cannot be used with --harness", "omit --harness."));
+        }
         // `--group` consumes all following arguments, including the prompt, so take the prompt back
         // from its last value.
         if is_harness && self.prompt.is_none() && self.groups.len() > 1 {
@@ -107,7 +114,7 @@ impl Spawn {
         }
         if is_harness != self.prompt.is_some() || (!is_harness && self.command.is_empty()) {
             return Err(Fault::usage(
-                "spawn needs a command after `--`, or a prompt with --harness or --resume",
+                "spawn needs a command after `--`, or a prompt with --harness, --acp or --resume",
                 "run `messaging spawn -- COMMAND` or `messaging spawn --harness codex PROMPT`.",
             ));
         }
@@ -169,19 +176,37 @@ impl Spawn {
         let groups = groups.collect::<Result<_, _>>()?;
         let parent = caller.key.clone();
         let cwd = self.cwd.unwrap_or_else(|| ".".into());
-        let base = match (self.resume, self.harness, prompt) {
-            (Some(name), _, Some(prompt)) => {
-                // With an idempotency key, the worker may already be running, because this may be a
-                // repeat of the call that started it.
-                let may_run = key.is_some() && self.name.is_none();
-                resumed(caller.get(name).await?, may_run, parent, prompt, self.command)?
+        let old = match self.resume {
+            // With an idempotency key, the worker may already be running, because this may be a
+            // repeat of the call that started it.
+            Some(name) => {
+                Some(resumable(caller.get(name).await?, key.is_some() && self.name.is_none())?)
             }
-            (_, Some(preset), Some(prompt)) => Request::new(
-                parent,
-                Job::Harness { preset, prompt, extra: self.command, resume: None },
-                cwd,
-            ),
-            _ => Request::new(parent, Job::Command(self.command), cwd),
+            None => None,
+        };
+        let resume = old.as_ref().and_then(|old| old.conversation.clone());
+        let harness = self.harness.or_else(|| Preset::parse(old.as_ref()?.harness.as_deref()?));
+        let job = match (prompt, harness) {
+            (None, _) => Job::Command(self.command),
+            (Some(prompt), _) if self.acp => {
+                Job::Acp { argv: acp_command(harness, self.command)?, prompt, resume }
+            }
+            (Some(prompt), Some(preset)) => {
+                Job::Harness { preset, prompt, extra: self.command, resume }
+            }
+            (Some(_), None) => {
+                let next = "repeat --acp, with its --harness or its command.";
+                return Err(Fault::usage("that worker was started with --acp", next));
+            }
+        };
+        let base = match old {
+            Some(Worker { name, scope, branch, cwd: Some(cwd), .. }) => Request {
+                name: Some(name),
+                scope: Some(scope),
+                branch,
+                ..Request::new(parent, job, cwd.into())
+            },
+            _ => Request::new(parent, job, cwd),
         };
         Ok(Request {
             name: self.name.or(base.name),
@@ -199,21 +224,34 @@ impl Spawn {
     }
 }
 
-/// Builds the request that continues a worker's conversation, with its name, scope and folder.
-fn resumed(
-    old: Worker,
-    may_run: bool,
-    parent: SessionKey,
-    prompt: String,
-    extra: Vec<OsString>,
-) -> Result<Request, Fault> {
+/// Returns the command line of an ACP agent: a harness's own followed by `words`, or else `words`.
+fn acp_command(harness: Option<Preset>, words: Vec<OsString>) -> Result<Vec<OsString>, Fault> {
+    let Some(preset) = harness else {
+        let next = "run `messaging spawn --acp PROMPT -- COMMAND`, or add --harness.";
+        return Some(words)
+            .filter(|words| !words.is_empty())
+            .ok_or_else(|| Fault::usage("--acp needs the agent's command after `--`", next));
+    };
+    let own = preset.acp_command().ok_or_else(|| {
+        let why = format!("{} does not speak ACP itself", preset.harness().title());
+        Fault::usage(
+            why,
+            "omit --acp, or give an adapter's command after `--` instead of --harness.",
+        )
+    })?;
+    Ok([own, words].concat())
+}
+
+/// Checks that a worker's conversation can be continued.
+fn resumable(old: Worker, may_run: bool) -> Result<Worker, Fault> {
     let refuse = |why: &str, next: &'static str| {
         Fault::new(Code::InvalidState, format!("worker {} {why}", old.name)).next(next)
     };
     if old.result.is_none() && !may_run {
         return Err(refuse("is still running", "steer it with `messaging send me/NAME TEXT`."));
     }
-    let (Some(preset), Some(cwd)) = (old.harness.as_deref().and_then(Preset::parse), &old.cwd)
+    let is_agent = |name: &str| Preset::parse(name).is_some() || name == Harness::Acp.name();
+    let Some(cwd) = old.cwd.as_ref().filter(|_| old.harness.as_deref().is_some_and(is_agent))
     else {
         return Err(refuse(
             "was not started with --harness, so it has no conversation",
@@ -230,9 +268,7 @@ fn resumed(
             "start a new worker.",
         ));
     }
-    let job = Job::Harness { preset, prompt, extra, resume: old.conversation };
-    let request = Request::new(parent, job, cwd.into());
-    Ok(Request { name: Some(old.name), scope: Some(old.scope), branch: old.branch, ..request })
+    Ok(old)
 }
 
 fn fault(refused: Refused) -> Fault {

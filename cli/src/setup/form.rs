@@ -54,8 +54,8 @@ impl Want {
 
 /// The server's name in every file.
 const NAME: &str = "messaging";
-/// The format of servers in Gemini CLI's file.
-const GEMINI: Form = Form::Servers { under: "mcpServers", shape: Shape::Plain };
+/// The format of servers in a file that also has hooks.
+const SERVERS: Form = Form::Servers { under: "mcpServers", shape: Shape::Plain };
 /// The format of servers in OpenCode's file.
 const OPENCODE: Form = Form::Servers { under: "mcp", shape: Shape::Listed };
 
@@ -92,7 +92,9 @@ impl Edit for Form {
                 .any(|rule| rule.starts_with(prefix.trim_end_matches('_')))
         };
         match self {
-            Self::Claude => lists(&["permissions", "allow"], options::CLAUDE),
+            Self::Claude | Self::ClaudeWithServers => {
+                lists(&["permissions", "allow"], options::CLAUDE)
+            }
             Self::Gemini => lists(&["tools", "allowed"], options::GEMINI),
             Self::Codex => toml::approves(text),
             _ => false,
@@ -113,9 +115,12 @@ impl Edit for Form {
             Self::Claude => {
                 options::claude_allow(&hooks::set(text, harness, Some(want))?, Some(want), added)
             }
+            Self::ClaudeWithServers => {
+                Self::Claude.set(&SERVERS.set(text, harness, want, added)?, harness, want, added)
+            }
             Self::Codex => toml::set(text, want, added),
             Self::Gemini => {
-                let text = GEMINI.set(text, harness, want, added)?;
+                let text = SERVERS.set(text, harness, want, added)?;
                 let text = hooks::set(&text, harness, Some(want))?;
                 let text = options::gemini_allow(&text, want, added)?;
                 options::gemini_wake(&text, want.wake, added)
@@ -142,7 +147,7 @@ impl Edit for Form {
                 }))
             }
             Self::Codex => toml::server(text),
-            Self::Gemini => GEMINI.server(text),
+            Self::Gemini | Self::ClaudeWithServers => SERVERS.server(text),
             Self::Opencode => OPENCODE.server(text),
             Self::Hooks | Self::UngroupedHooks | Self::Claude | Self::Generated(_) => Ok(None),
         }
@@ -161,9 +166,12 @@ impl Edit for Form {
                 let mut all = options::rules(options::CLAUDE).collect();
                 options::claude_allow(&hooks::set(text, harness, None)?, None, &mut all)
             }
+            Self::ClaudeWithServers => {
+                Self::Claude.remove(&SERVERS.remove(text, harness, added)?, harness, added)
+            }
             Self::Codex => toml::remove(text),
             Self::Gemini => {
-                let text = hooks::set(&GEMINI.remove(text, harness, added)?, harness, None)?;
+                let text = hooks::set(&SERVERS.remove(text, harness, added)?, harness, None)?;
                 let mut all = options::rules(options::GEMINI).collect();
                 let text = options::gemini_tools(&text, None, &mut all)?;
                 options::gemini_wake(&text, false, &mut added.clone())

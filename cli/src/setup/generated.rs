@@ -1,5 +1,4 @@
-//! The files that setup generates entirely: Codex's rule, Gemini CLI's policy and OpenCode's
-//! plugin.
+//! The files that setup generates entirely: Codex's rule, Gemini CLI's policy, and plugins.
 //!
 //! Spec: §11
 
@@ -16,10 +15,11 @@ pub(super) fn text(kind: Generated, want: &Want) -> Option<String> {
     match kind {
         Generated::CodexRule => want.allow_shell.then(|| codex_rule(&want.program)),
         Generated::GeminiPolicy => gemini_policy(want),
-        Generated::OpencodePlugin => want.hook.as_ref().map(|hook| {
-            plugin(&json!({
-                "server": want.server, "hook": hook, "allow": want.allow, "wake": want.wake,
-            }))
+        Generated::Waker(_) if !want.wake => None,
+        Generated::Plugin(source) | Generated::Waker(source) => want.hook.as_ref().map(|hook| {
+            let options =
+                json!({"server": want.server, "hook": hook, "allow": want.allow, "wake": want.wake});
+            plugin(source, &options)
         }),
     }
 }
@@ -28,18 +28,20 @@ pub(super) fn text(kind: Generated, want: &Want) -> Option<String> {
 pub(super) fn is_ours(kind: Generated, text: &str) -> bool {
     let mark = match kind {
         Generated::CodexRule | Generated::GeminiPolicy => MARK,
-        Generated::OpencodePlugin => PLUGIN.lines().next().unwrap_or(MARK),
+        Generated::Plugin(source) | Generated::Waker(source) => {
+            source.lines().next().unwrap_or(MARK)
+        }
     };
     text.trim_start_matches('\u{feff}').starts_with(mark)
 }
 
-/// Returns the plugin's source with its options line replaced.
-pub(super) fn plugin(options: &Value) -> String {
+/// Returns a plugin's source with its options line replaced.
+pub(super) fn plugin(source: &str, options: &Value) -> String {
     let line = |line: &str| match line.starts_with(OPTIONS) {
         true => format!("{OPTIONS}{options}\n"),
         false => format!("{line}\n"),
     };
-    PLUGIN.lines().map(line).collect()
+    source.lines().map(line).collect()
 }
 
 /// Parses the options of an installed plugin.
@@ -96,7 +98,4 @@ fn waiter_rule(waiter: &str) -> String {
 /// rule without the person asking for it.
 pub(super) const ALLOW_SHELL: &str = "--allow-shell";
 const MARK: &str = "# Written by `messaging setup";
-/// The plugin's source. Its first line identifies the plugin in every version, so that line must
-/// not change.
-const PLUGIN: &str = include_str!("../../assets/opencode-plugin.js");
 const OPTIONS: &str = "const OPTIONS = ";

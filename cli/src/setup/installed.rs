@@ -15,6 +15,9 @@ use super::hooks::{self, Found};
 use super::plan::Trouble;
 use super::{files, options};
 
+/// The permission by which a plugin asks about files. An older plugin without it never asks.
+const ASKS_FILES: &str = "messaging_files";
+
 /// Our settings in one harness's files, for one scope.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Installed {
@@ -55,20 +58,26 @@ impl Installed {
         places: &Places,
     ) -> Result<Option<Self>, Trouble> {
         let mut installed = Self::default();
-        let mut lacks_policy = false;
+        let mut lacks_wake_file = false;
         let mut is_approved = false;
         for target in (harness.row().targets)(places, scope) {
             let text = files::read(&target.path).ok().flatten().unwrap_or_default();
+            lacks_wake_file |= match target.form {
+                Form::Generated(Generated::GeminiPolicy) => !text.contains("run_shell_command"),
+                Form::Generated(kind @ Generated::Waker(_)) => !generated::is_ours(kind, &text),
+                _ => false,
+            };
             if !text.contains("messaging") {
-                lacks_policy |= target.form == Form::Generated(Generated::GeminiPolicy);
                 continue;
             }
             is_approved |= target.form.approves(&text);
-            lacks_policy |= target.form == Form::Generated(Generated::GeminiPolicy)
-                && !text.contains("run_shell_command");
             if matches!(
                 target.form,
-                Form::Hooks | Form::UngroupedHooks | Form::Claude | Form::Gemini
+                Form::Hooks
+                    | Form::UngroupedHooks
+                    | Form::Claude
+                    | Form::ClaudeWithServers
+                    | Form::Gemini
             ) {
                 installed.hooks_file.clone_from(&target.path);
             }
@@ -76,7 +85,7 @@ impl Installed {
             added.map_err(|refused| Trouble::Text(target.path, refused))?;
         }
         installed.lacks_wake_setting =
-            installed.wakes && (installed.lacks_wake_setting || lacks_policy);
+            installed.wakes && (installed.lacks_wake_setting || lacks_wake_file);
         let has = |flag: &str| installed.server.iter().any(|word| word == flag);
         // If Claude Code's plugin provides the server, `installed.server` is empty. Setup never
         // approves that server's tools.
@@ -97,7 +106,9 @@ impl Installed {
             self.server = server;
         }
         match form {
-            Form::Hooks | Form::UngroupedHooks => self.add_hooks(harness, text)?,
+            Form::Hooks | Form::UngroupedHooks | Form::ClaudeWithServers => {
+                self.add_hooks(harness, text)?
+            }
             Form::Claude => {
                 self.add_hooks(harness, text)?;
                 let plugin = edit::get(text, &["enabledPlugins", "messaging@messaging"])?;
@@ -117,12 +128,12 @@ impl Installed {
                     self.lacks_wake_setting |= edit::get(text, path)? != Some(value);
                 }
             }
-            Form::Generated(kind @ Generated::OpencodePlugin) if generated::is_ours(kind, text) => {
+            Form::Generated(kind @ Generated::Plugin(source)) if generated::is_ours(kind, text) => {
                 let options = generated::plugin_options(text).unwrap_or_default();
                 self.has_server = true;
                 self.has_hooks = true;
-                self.is_unsafe |= !text.contains("messaging_files");
-                self.is_outdated |= !generated::plugin(&options).lines().eq(text.lines());
+                self.is_unsafe |= source.contains(ASKS_FILES) && !text.contains(ASKS_FILES);
+                self.is_outdated |= !generated::plugin(source, &options).lines().eq(text.lines());
                 let server = options.get("server").cloned().unwrap_or_default();
                 self.server = serde_json::from_value(server).unwrap_or_default();
                 self.wakes = options.get("wake") == Some(&Value::Bool(true));

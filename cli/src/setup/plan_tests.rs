@@ -20,7 +20,7 @@ impl Machine {
         let folder = tempfile::tempdir().unwrap();
         let user = folder.path().join("user");
         let config = user.join(".config");
-        let places = Places { user, config, claude: None, codex: None, mac: false, roaming: None };
+        let places = Places { user, config, ..Places::default() };
         Self { folder, places }
     }
 
@@ -178,7 +178,10 @@ fn a_file_that_is_malformed_is_named_and_no_file_is_touched() {
     for &harness in Harness::EVERY {
         let machine = Machine::new();
         let targets = machine.targets(harness);
-        let last = targets.last().unwrap();
+        let Some(last) = targets.last() else {
+            assert_eq!(harness, Harness::Pi, "only pi has no file but a generated one");
+            continue;
+        };
         machine.write(last, "{ \"a\": \n");
         let trouble = machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap_err();
         assert!(
@@ -281,7 +284,10 @@ fn settings_that_a_user_wrote_outlive_the_options() {
 
 #[test]
 fn allow_never_approves_spawning() {
-    for harness in Harness::EVERY.iter().copied().filter(|harness| harness.runs_unattended()) {
+    // These two keep no approvals in files. The lab's `test_allow_does_not_approve_spawning` covers them.
+    let has_rules =
+        |it: &Harness| it.runs_unattended() && ![Harness::Copilot, Harness::Pi].contains(it);
+    for harness in Harness::EVERY.iter().copied().filter(has_rules) {
         let machine = Machine::new();
         let mut workers = want_all(harness);
         // An earlier run may have approved the whole server.
@@ -355,8 +361,8 @@ fn a_file_with_our_name_that_setup_did_not_write_is_left_alone() {
 fn the_variables_of_harnesses_name_their_folders() {
     let mut machine = Machine::new();
     let at = machine.folder.path().join("elsewhere");
-    machine.places.claude = Some(at.join("claude"));
-    machine.places.codex = Some(at.join("codex"));
+    machine.places.moved.insert("CLAUDE_CONFIG_DIR", at.join("claude"));
+    machine.places.moved.insert("CODEX_HOME", at.join("codex"));
     machine.places.mac = true;
     let paths = |harness| machine.targets(harness);
     assert_eq!(

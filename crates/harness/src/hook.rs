@@ -7,6 +7,7 @@
 
 mod activity;
 mod choice;
+pub(crate) mod direct;
 mod session;
 mod stop;
 
@@ -21,10 +22,7 @@ use messaging_core::b64;
 use messaging_core::ids::{Address, PersonId};
 use messaging_core::json::utf16_cut;
 use messaging_core::random::{self, Random};
-use messaging_ipc::call::{
-    NewsList, NewsSettle, SessionRegister, SessionTurn, SessionUnregister, SessionUpdate,
-};
-use messaging_ipc::params::KeyOnly;
+use messaging_ipc::call::{NewsList, NewsSettle, SessionTurn, SessionUpdate};
 use messaging_ipc::params::news::{ListNews, SettleNews};
 use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
 use messaging_ipc::params::session::{Register, Update};
@@ -38,7 +36,7 @@ use serde_json::Value;
 use crate::input::{Event, Harness, Moment};
 use crate::note::long;
 use crate::note::{self, Budget, Note, Style, reminder};
-use crate::seat::{Found, conversations};
+use crate::seat::Found;
 use crate::shown::{Held, Shown, Stops};
 use crate::table::Wake;
 use crate::turn::{Proof, Turn};
@@ -57,6 +55,8 @@ const END: Duration = Duration::from_millis(1_500);
 const INPUT_BYTES: u64 = 64 * 1_024 * 1_024;
 /// The maximum number of news entries fetched.
 const LOOK: u64 = 100;
+/// What the model is told about a denied call, before the person's reason.
+pub(crate) const DENIED: &str = "Your person denied this call.";
 /// The longest time to wait for workers when the agent's turn ends, in seconds.
 pub const MOST_WAIT: u64 = 3_600;
 
@@ -75,6 +75,8 @@ pub struct Options {
     /// The command line of the background process (the waiter) that wakes the idle agent, if waking
     /// is enabled.
     pub waiter: Option<Vec<String>>,
+    /// Approves our tools, in a harness that has no setting for that.
+    pub allow: bool,
     /// Lets the tools read and write files without asking the person.
     pub allow_files: bool,
     /// How long to wait at the end of a turn for mail and results from the agent's workers.
@@ -172,6 +174,8 @@ impl Hook<'_> {
                 let Some(seat) = find() else { return };
                 if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
                     self.ask(question, &seat, print);
+                } else if self.options.allow {
+                    self.allow(&seat, print);
                 }
                 self.check_tool(&seat, print, rng);
             }
@@ -200,7 +204,7 @@ impl Hook<'_> {
         let Some(seat) = find() else { return };
         // Whatever fails from here on, the next event tries again.
         if self.event.moment == Moment::End {
-            return close(daemon.ok(), &seat);
+            return direct::close(daemon.ok(), &seat);
         }
         let wait = Wait { until: wait_until, since: None };
         let ending = self.speak(daemon.ok(), &seat, &wait, print, rng);
@@ -223,6 +227,12 @@ impl Hook<'_> {
         let ask = hooks.ask.filter(|_| !cannot_ask)?;
         // Print first: a ticket without a question would let the call through.
         print(&ask(question)).then(|| approval::leave_ticket(seat, question.to_owned()))?
+    }
+
+    /// Approves the call if it is one of our tools.
+    fn allow(&self, seat: &Found, print: Print<'_>) -> Option<bool> {
+        let allow = self.harness.row().hooks.allow?;
+        Some(print(&allow(self.event.call.as_ref()?, seat.host()?)?))
     }
 
     /// Returns the command line of the background waiter that this hook spawns, if the agent has a
@@ -272,7 +282,8 @@ impl Hook<'_> {
         }
         let before = held.shown.clone();
         let shown = &mut held.shown;
-        if shown.conversation.as_ref() != Some(&event.conversation) {
+        let is_other = |known: &String| event.names_conversation && *known != event.conversation;
+        if shown.conversation.as_ref().is_none_or(is_other) {
             shown.begin(&event.conversation, clock::wall());
         }
         if event.moment.is_persons() {
@@ -501,40 +512,6 @@ impl Hook<'_> {
 
 const fn state_of(is_busy: bool) -> SessionState {
     if is_busy { SessionState::Busy } else { SessionState::Idle }
-}
-
-/// Reports that the person ended the turn `since` by pressing Esc, unless the conversation has
-/// moved on.
-pub(crate) fn interrupt(
-    harness: Harness,
-    place: &Place,
-    seat: &Found,
-    conversation: &str,
-    since: Turn,
-) {
-    let event = Event::new(conversation, "Interrupt", Moment::Interrupt);
-    let hook = Hook { harness, place, options: &Options::default(), event };
-    let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS);
-    let wait = Wait { until: Instant::now(), since: Some(since) };
-    hook.speak(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
-}
-
-/// Frees the seat of a shared server's closed conversation, and notifies the daemon.
-pub(crate) fn close(daemon: Option<Blocking>, seat: &Found) {
-    // A daemon that misses this keeps the session until its server ends.
-    let _ = daemon.and_then(|daemon| unregister(daemon, seat));
-    conversations::release(seat);
-}
-
-fn unregister(mut daemon: Blocking, seat: &Found) -> Option<()> {
-    daemon.set_deadline(Instant::now() + CALLS);
-    let register = Register { hooks: Some(false), ..seat.record.registration(SessionState::Idle)? };
-    daemon.call::<SessionRegister>(&register).ok()?;
-    // The server's own session stays, for the next conversation.
-    if seat.record.beside.is_some() {
-        daemon.call::<SessionUnregister>(&KeyOnly { key: register.key }).ok()?;
-    }
-    Some(())
 }
 
 #[cfg(test)]

@@ -46,7 +46,9 @@ impl Harness {
         // Do not use the strict wire parser: tool results in the host's JSON can have any depth and
         // content.
         let raw: Raw = serde_json::from_slice(input).ok()?;
-        let conversation = raw.conversation_id.as_deref().or(raw.session_id.as_deref())?;
+        let conversation = [&raw.conversation_id, &raw.session_id, &raw.camel_session_id]
+            .into_iter()
+            .find_map(Option::as_deref)?;
         let hooks = &self.row().hooks;
         let known = hooks.events.iter().find(|event| event.name == raw.hook_event_name)?;
         let is_subagents = raw.agent_id.is_some();
@@ -75,6 +77,8 @@ impl Harness {
 #[derive(Deserialize)]
 struct Raw {
     session_id: Option<String>,
+    #[serde(rename = "sessionId")]
+    camel_session_id: Option<String>,
     conversation_id: Option<String>,
     hook_event_name: String,
     prompt_id: Option<String>,
@@ -140,6 +144,8 @@ impl Raw {
 pub struct Event {
     /// The harness's id of the conversation.
     pub conversation: String,
+    /// Whether that id is certain. If not, it counts only while no hook has reported one.
+    pub names_conversation: bool,
     /// The harness's name for the event.
     pub name: &'static str,
     /// The event's meaning.
@@ -174,6 +180,7 @@ impl Event {
     pub fn new(conversation: &str, name: &'static str, moment: Moment) -> Self {
         Self {
             conversation: conversation.to_owned(),
+            names_conversation: true,
             name,
             moment,
             takes_text: true,

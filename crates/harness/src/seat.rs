@@ -11,6 +11,8 @@
 pub mod conversations;
 pub mod worker;
 
+use crate::table::Harness;
+use crate::worker::processes;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -145,7 +147,13 @@ impl Seat {
     #[must_use]
     pub fn take(place: &Place, wish: Wish) -> Option<Self> {
         let family = Family::mine()?;
-        caller::record_host(family.agents_host()?);
+        let host = family.agents_host()?;
+        caller::record_host(host);
+        if Harness::parse(wish.agent.as_str()).is_some_and(|it| it.row().hooks.replaces_server) {
+            // Give the last conversation's server time to end, so that its address passes to this one.
+            let is_alone = || of_host(place, host).iter().all(|it| it.record.server == family.me);
+            processes::until(Duration::from_secs(2), is_alone);
+        }
         Self::take_in(&folder::of(place)?, place, &family, wish)
     }
 
@@ -304,6 +312,11 @@ impl Found {
 pub fn around(place: &Place) -> Vec<Found> {
     let found = || Some(around_in(&folder::of(place)?, place, &Family::mine()?));
     found().unwrap_or_default()
+}
+
+/// Returns the seats with a running server that belong to `host`.
+pub(crate) fn of_host(place: &Place, host: Process) -> Vec<Found> {
+    folder::of(place).map_or_else(Vec::new, |folder| nearest(&folder, place, [host]))
 }
 
 fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<Found> {

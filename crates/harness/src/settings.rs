@@ -1,6 +1,7 @@
 //! Describes the files in which harnesses keep their servers and hooks. `messaging setup` edits them.
 //! Spec: §11
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Which sessions a setup applies to.
@@ -23,20 +24,25 @@ impl Scope {
 }
 
 /// The locations of a user's settings.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Places {
     /// The user's home folder.
     pub user: PathBuf,
     /// `XDG_CONFIG_HOME`, or `~/.config`.
     pub config: PathBuf,
-    /// `CLAUDE_CONFIG_DIR`, when it is set.
-    pub claude: Option<PathBuf>,
-    /// `CODEX_HOME`, when it is set.
-    pub codex: Option<PathBuf>,
+    /// The settings folders that the environment names, by their harness's variable.
+    pub moved: BTreeMap<&'static str, PathBuf>,
     /// Whether applications keep their settings in the macOS locations.
     pub mac: bool,
     /// `%APPDATA%`, on Windows.
     pub roaming: Option<PathBuf>,
+}
+
+impl Places {
+    /// Returns the folder that `variable` names, or else `usual` in the user's home folder.
+    pub(crate) fn folder(&self, variable: &str, usual: &str) -> PathBuf {
+        self.moved.get(variable).cloned().unwrap_or_else(|| self.user.join(usual))
+    }
 }
 
 /// One file of a harness, and its format.
@@ -64,6 +70,8 @@ pub enum Form {
     UngroupedHooks,
     /// Claude Code's settings: hooks and permissions.
     Claude,
+    /// Like `Claude`, with the servers in the same file.
+    ClaudeWithServers,
     /// Codex's configuration file.
     Codex,
     /// Gemini CLI's settings, with servers and hooks in one file.
@@ -92,6 +100,9 @@ pub enum Generated {
     CodexRule,
     /// Lets Gemini CLI's model use our tools and start the waiter without asking the person.
     GeminiPolicy,
-    /// OpenCode's plugin, with its options.
-    OpencodePlugin,
+    /// The source of a script that gives a harness our tools and calls our hook. Its first line
+    /// identifies it in every version, and setup replaces its line `const OPTIONS = `.
+    Plugin(&'static str),
+    /// Like `Plugin`, but it only runs the waiter, so only `--wake` installs it.
+    Waker(&'static str),
 }

@@ -3,6 +3,7 @@
 //!
 //! `CONTRIBUTING.md` has the steps to add a harness.
 
+use crate::tool_input::ToolCall;
 use std::path::PathBuf;
 
 use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
@@ -22,6 +23,8 @@ macro_rules! harnesses {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Harness {
             $(#[doc = concat!("See `table/", stringify!($file), ".rs`.")] $variant,)*
+            /// Any agent that a keeper drives through the Agent Client Protocol. It is in no list.
+            Acp,
         }
 
         impl Harness {
@@ -33,17 +36,22 @@ macro_rules! harnesses {
             pub const fn row(self) -> &'static Row {
                 match self {
                     $(Self::$variant => &$file::ROW,)*
+                    Self::Acp => &acp::ROW,
                 }
             }
         }
     };
 }
 
+mod acp;
 mod claude_code;
 mod codex;
+mod copilot;
 mod cursor;
 mod gemini;
 mod opencode;
+mod pi;
+mod qwen;
 mod vscode;
 mod zed;
 
@@ -52,6 +60,9 @@ harnesses! {
     Codex => codex,
     Gemini => gemini,
     Opencode => opencode,
+    Copilot => copilot,
+    Pi => pi,
+    Qwen => qwen,
     Cursor => cursor,
     Vscode => vscode,
     Zed => zed,
@@ -126,6 +137,8 @@ pub struct Row {
     pub command: &'static str,
     /// Returns the folder of the user's settings.
     pub folder: fn(&Places) -> PathBuf,
+    /// The environment variable that moves that folder.
+    pub folder_variable: Option<&'static str>,
     /// Lists the files that hold its servers and hooks.
     pub targets: fn(&Places, &Scope) -> Vec<Target>,
     /// The environment variables that it sets for its agent's commands.
@@ -160,6 +173,13 @@ pub struct Hooks {
     pub(crate) hold: fn(&str, &str) -> Value,
     /// Builds the output that makes the harness ask the person about a tool call that is pre-approved.
     pub ask: Option<fn(&str) -> Value>,
+    /// Builds the output that approves a call of our tools, for a harness that has no setting for
+    /// that. It also gets the harness's process.
+    pub allow: Option<fn(&ToolCall, Process) -> Option<Value>>,
+    /// What the person must also do before mail can wake an agent, as the end of a sentence.
+    pub wake_step: Option<&'static str>,
+    /// Sends an idle harness a prompt, for [`Wake::Server`].
+    pub(crate) start_turn: fn(&str) -> Option<()>,
     /// Builds the output that refuses a tool call, with a reason for the model.
     pub(crate) deny: fn(&str) -> Value,
     /// The tools that edit files.
@@ -179,8 +199,13 @@ pub struct Hooks {
     pub(crate) hold_bytes: usize,
     /// A turn may end although a hook continued it.
     pub(crate) may_ignore_hold: bool,
+    /// A [`Kind::Interrupt`] event follows every stop, so the agent is idle only then. Otherwise that
+    /// event would seem to end a turn that mail had just started.
+    pub(crate) reports_idle: bool,
     /// One server serves several conversations, each as a session of its own.
     pub(crate) shares_server: bool,
+    /// A new conversation starts its own server, just before the last conversation's server ends.
+    pub(crate) replaces_server: bool,
     /// Tool calls do not identify their conversation, so the session's address moves to the
     /// conversation in which the person last sent a prompt.
     pub(crate) follows_prompts: bool,
@@ -210,6 +235,9 @@ impl Hooks {
         shows_lines: true,
         hold: |text, lines| json!({"decision": "block", "reason": text, "systemMessage": lines}),
         ask: None,
+        allow: None,
+        wake_step: None,
+        start_turn: |_| None,
         deny: |reason| {
             json!({"hookSpecificOutput": {
                 "hookEventName": "PreToolUse", "permissionDecision": "deny", "permissionDecisionReason": reason,
@@ -223,7 +251,9 @@ impl Hooks {
         allows_escape: false,
         hold_bytes: note::long::BYTES,
         may_ignore_hold: false,
+        reports_idle: false,
         shares_server: false,
+        replaces_server: false,
         follows_prompts: false,
         keeps_interrupted_text: false,
         runs_scripts: false,
@@ -231,6 +261,13 @@ impl Hooks {
         is_headless: |_| false,
         was_interrupted: None,
     };
+}
+
+/// Builds Claude Code's output that asks the person about a tool call. Other harnesses copy its format.
+fn ask_before_tool(question: &str) -> Value {
+    json!({"hookSpecificOutput": {
+        "hookEventName": "PreToolUse", "permissionDecision": "ask", "permissionDecisionReason": question,
+    }})
 }
 
 /// An event that runs our hook.
@@ -294,6 +331,18 @@ pub enum Wake {
     Background,
     /// Our plugin starts the waiter, and reads a JSON line from it.
     Plugin,
+    /// Our extension starts one waiter for all turns, and sends each line that it prints as a prompt.
+    Extension {
+        /// Whether the extension runs in a child process of the harness.
+        is_forked: bool,
+    },
+    /// Our MCP server waits, and sends the prompt with the mail in it, because no hook runs for it.
+    Server {
+        /// The environment variable that the harness sets if it accepts such prompts.
+        inbox: &'static str,
+        /// The variable with the first conversation's id. Its start hook may run before the server.
+        conversation: &'static str,
+    },
 }
 
 /// The command that runs a harness without a terminal, with its prompt on standard input.
@@ -313,13 +362,18 @@ pub(crate) struct WorkerCommand {
     pub(crate) commands: &'static str,
     /// The argument before the id of a conversation to continue.
     pub(crate) resume: &'static str,
-    /// The option that pre-approves our tools, and the prefix of their names in it.
-    pub(crate) allow: Option<(&'static str, &'static str)>,
+    /// The option that pre-approves our tools, and how it names each.
+    pub(crate) allow: Option<(&'static str, RuleFor)>,
+    /// The argument that makes the harness speak the Agent Client Protocol.
+    pub(crate) acp: Option<&'static str>,
     /// The last arguments.
     pub(crate) tail: &'static [&'static str],
     /// Whether it attaches files for any `@word` of the prompt that has no backslash before it.
     pub(crate) expands_mentions: bool,
 }
+
+/// Returns a harness's permission rule for one of our tools.
+type RuleFor = fn(&str) -> String;
 
 /// Arguments that we add, unless the caller sets the same thing.
 #[derive(Debug)]

@@ -40,7 +40,8 @@ pub(crate) struct ToolInput {
     command: Option<String>,
     #[serde(alias = "filePath", alias = "filepath", alias = "notebook_path")]
     file_path: Option<String>,
-    #[serde(alias = "dir_path")]
+    path: Option<String>,
+    #[serde(alias = "dir_path", alias = "directory")]
     workdir: Option<String>,
     url: Option<String>,
     pattern: Option<String>,
@@ -67,7 +68,8 @@ impl ToolInput {
 
     /// Lists the files that an editing tool names.
     pub(crate) fn files(&self) -> Vec<&str> {
-        self.patched().unwrap_or_else(|| self.file_path.as_deref().into_iter().collect())
+        let path = self.file_path.as_deref().or(self.path.as_deref());
+        self.patched().unwrap_or_else(|| path.into_iter().collect())
     }
 
     /// Returns a shell tool's command line.
@@ -88,6 +90,7 @@ impl ToolInput {
             .or(self.file_path)
             .or(self.url)
             .or(self.pattern)
+            .or(self.path)
             .unwrap_or_default()
     }
 }

@@ -18,10 +18,11 @@ use messaging_runtime::family::Family;
 use messaging_runtime::files::is_gone;
 use serde_json::json;
 
+use crate::hook::direct;
 use crate::input::{Event, Harness, Moment};
 use crate::note::NUDGE;
 use crate::seat::{self, Found};
-use crate::shown::{look, take_wake};
+use crate::shown::{Shown, look, take_wake};
 use crate::table::Wake;
 use crate::{codex, hook};
 
@@ -33,6 +34,10 @@ const STARTUP: Duration = Duration::from_secs(30);
 const PROMPT_HOOK: Duration = Duration::from_secs(2);
 /// The idle time after which Claude Code resets its count of consecutive wakes.
 const REST: Duration = Duration::from_secs(3);
+/// The interval for checking that a turn has begun. Until then, senders are told that no waiter runs.
+const TICK: Duration = Duration::from_millis(50);
+/// The variable in which an extension names its conversation.
+const CONVERSATION: &str = "MESSAGING_CONVERSATION";
 /// How long one `news.wait` call lasts before it is made again.
 const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -43,6 +48,8 @@ pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
     let Some((place, way)) = place.zip(harness.row().wake) else { return ExitCode::SUCCESS };
     let woken = match way {
         Wake::Queue => codex::waiter::run(place),
+        Wake::Extension { is_forked } => serve_extension(harness, is_forked, place),
+        Wake::Server { .. } => None,
         _ => wake_host(harness, way, place),
     };
     if woken.is_some() && way == Wake::Rewake { ExitCode::from(2) } else { ExitCode::SUCCESS }
@@ -111,16 +118,78 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     .ok()
 }
 
+/// Prints a prompt for an extension each time that its agent should wake.
+fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<()> {
+    let extension = Family::mine()?.parent_program()?;
+    let host = if is_forked { Family::of(extension.pid)?.parent_program()? } else { extension };
+    if (harness.row().hooks.is_headless)(host) {
+        return None;
+    }
+    // Where one process has several conversations, the extension names its own.
+    let named = std::env::var(CONVERSATION).ok().filter(|_| is_forked);
+    let choose = || {
+        let mut seats = seat::of_host(place, host);
+        if let Some(id) = &named {
+            seats.retain(|seat| seat.is_of(id) || look(&seat.shown).conversation.is_none());
+            seats.sort_by_key(|seat| (seat.is_of(id), seat.record.server.start));
+        }
+        seats.pop()
+    };
+    // The server may start after the extension, or be restarted.
+    let find = || {
+        let until = Instant::now() + STARTUP;
+        while extension.lives() && Instant::now() < until {
+            match choose() {
+                Some(seat) => return Some(seat).filter(|seat| !seat.record.is_worker),
+                None => std::thread::sleep(RETRY),
+            }
+        }
+        None
+    };
+    repeat(place, find, |_| writeln!(std::io::stdout(), "{NUDGE}").ok())
+}
+
+/// Sends the harness a prompt from its MCP server each time that the agent should wake.
+/// `first` is the id of the conversation, until a hook reports one.
+pub(crate) fn serve(
+    harness: Harness,
+    place: &Place,
+    seat: &Found,
+    first: Option<String>,
+) -> Option<()> {
+    let start_turn = |seat: &Found| {
+        let news = first.as_ref().and_then(|id| direct::prompt(harness, place, seat, id, NUDGE));
+        let prompt = format!("{NUDGE}\n\n{}", news.unwrap_or_default());
+        (harness.row().hooks.start_turn)(prompt.trim_end())
+    };
+    repeat(place, || Found::at(&seat.shown), start_turn)
+}
+
+/// Starts a turn each time that the agent should wake, until its seat is gone.
+fn repeat(
+    place: &Place,
+    find: impl Fn() -> Option<Found>,
+    start_turn: impl Fn(&Found) -> Option<()>,
+) -> Option<()> {
+    loop {
+        wait(place, false, &find)?;
+        let seat = find()?;
+        let before = look(&seat.shown).wakes;
+        start_turn(&seat)?;
+        // Until a hook has run in that turn, the same mail would wake the agent again.
+        let has_begun = |shown: Shown| shown.wakes != before || shown.turn.is_running();
+        while !has_begun(look(&find()?.shown)) {
+            std::thread::sleep(TICK);
+        }
+    }
+}
+
 /// Delays every sixth wake until the agent has been idle for a while. Claude Code refuses the ninth
 /// wake in a row that closely follows the end of a turn. The daemon's wake budget still ends a
 /// loop.
 fn pace(seat: &Found) {
-    let rested = seat
-        .shown
-        .metadata()
-        .and_then(|file| file.modified())
-        .ok()
-        .and_then(|at| at.elapsed().ok());
+    let changed = seat.shown.metadata().and_then(|file| file.modified());
+    let rested = changed.ok().and_then(|at| at.elapsed().ok());
     if look(&seat.shown).wakes % 6 == 5 {
         std::thread::sleep(REST.saturating_sub(rested.unwrap_or_default()));
     }

@@ -8,11 +8,12 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
 use messaging_runtime::family::{self, Process};
 
+use crate::codex;
+use crate::hook::direct;
 use crate::seat::{Found, Seat};
 use crate::shown::look;
 use crate::table::{Harness, Wake};
 use crate::turn::Turn;
-use crate::{codex, hook};
 
 /// The polling interval.
 const TICK: Duration = Duration::from_millis(400);
@@ -24,7 +25,8 @@ const EAGER_TICKS: u32 = 25;
 
 /// Watches a server's agent in a thread, if its harness needs that.
 ///
-/// With `wake`, mail starts a turn in a Codex window that has had no prompt. `is_open` is called
+/// With `wake`, mail starts a turn in a Codex window that has had no prompt, and in a harness
+/// with [`Wake::Server`]. `is_open` is called
 /// when the last window closes and when one opens again, because Codex keeps the server running for
 /// minutes without a window.
 pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Send + 'static) {
@@ -35,7 +37,13 @@ pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Se
     else {
         return;
     };
-    if let Some(was_interrupted) = harness.row().hooks.was_interrupted {
+    if let Some(Wake::Server { inbox, conversation }) = harness.row().wake {
+        if wake && std::env::var_os(inbox).is_some() {
+            std::thread::spawn(move || {
+                crate::wake::serve(harness, &place, &seat, std::env::var(conversation).ok())
+            });
+        }
+    } else if let Some(was_interrupted) = harness.row().hooks.was_interrupted {
         std::thread::spawn(move || interrupts(harness, &place, &seat, was_interrupted));
     } else if harness.row().wake == Some(Wake::Queue)
         && seat.host().is_some_and(|it| it.has_argument(&["app-server"]))
@@ -56,7 +64,7 @@ fn interrupts(
             && shown.turn.is_running()
             && was_interrupted(seat, &shown.turn)
         {
-            hook::interrupt(harness, place, seat, conversation, shown.turn.clone());
+            direct::interrupt(harness, place, seat, conversation, shown.turn.clone());
         }
         std::thread::sleep(if shown.turn.is_running() { TICK } else { IDLE_TICK });
     }
@@ -104,7 +112,7 @@ fn close(place: &Place, seat: &Found) -> bool {
         return false;
     }
     for seat in &seats {
-        hook::close(
+        direct::close(
             Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1)).ok(),
             seat,
         );

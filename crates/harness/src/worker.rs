@@ -5,6 +5,7 @@
 //! The keeper is a new process of the calling program, so the worker inherits the caller's
 //! environment and sandbox. See `docs/decisions/0070-a-keeper-for-each-worker.md`.
 
+mod acp;
 mod daemon;
 mod gate;
 mod keeper;
@@ -16,6 +17,7 @@ mod tail;
 pub(crate) mod transcript;
 mod worktree;
 
+use crate::table::Harness;
 use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -60,6 +62,15 @@ pub enum Job {
         /// Further arguments.
         extra: Vec<OsString>,
         /// The harness's id of a conversation to continue.
+        resume: Option<String>,
+    },
+    /// An agent that speaks the Agent Client Protocol on its standard input and output.
+    Acp {
+        /// The program and its arguments.
+        argv: Vec<OsString>,
+        /// Its task.
+        prompt: String,
+        /// The agent's id of a conversation to continue.
         resume: Option<String>,
     },
 }
@@ -216,7 +227,10 @@ pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
     let plan = serde_json::to_string(&plan).map_err(std::io::Error::other)?;
     program::will_detach(&mut command);
     // A nested worker has its own keeper, so it is not in its parent's process group.
-    command.env_remove(group::VARIABLE).env_remove(follow::VARIABLE);
+    command
+        .env_remove(group::VARIABLE)
+        .env_remove(follow::VARIABLE)
+        .env_remove(seat::worker::NO_ASK);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut keeper = command.spawn()?;
     let mut input = keeper.stdin.take();
@@ -236,10 +250,13 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
     let cwd = files::real(&request.cwd).ok().filter(|cwd| cwd.is_dir()).ok_or_else(|| {
         Refused::new(Code::NotFound, format!("there is no folder {}", request.cwd.display()))
     })?;
-    let (program, prompt, preset) = match &request.job {
+    let (program, prompt, harness) = match &request.job {
         Job::Command(argv) => (argv.first().cloned().unwrap_or_default(), None, None),
         Job::Harness { preset, prompt, .. } => {
-            (preset.program().into(), Some(checked(prompt)?), Some(*preset))
+            (preset.program().into(), Some(checked(prompt)?), Some(preset.harness()))
+        }
+        Job::Acp { argv, prompt, .. } => {
+            (argv.first().cloned().unwrap_or_default(), Some(checked(prompt)?), Some(Harness::Acp))
         }
     };
     let found = match &request.offered {
@@ -247,12 +264,11 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         None => program::find(&program, &cwd),
     };
     if found.is_none() || (request.worktree && !worktree::has_program(&cwd, &program)) {
-        let why = if request.worktree {
-            "is not executable, or is not committed"
-        } else {
-            "or is not executable"
+        let why = match found {
+            Some(_) => "is not committed, so a worktree would not have it",
+            None => "was not found, or is not executable",
         };
-        let words = format!("the program \"{}\" was not found, {why}", program.display());
+        let words = format!("the program \"{}\" {why}", program.display());
         return Err(Refused::new(Code::NotFound, words));
     }
     let program = Path::new(&program).file_name().unwrap_or_default().to_string_lossy();
@@ -280,7 +296,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         title: Str::new(title).map_err(|_| invalid("the title must have 1 to 64 characters"))?,
         prompt,
         scope: request.scope,
-        harness: preset.and_then(|preset| ClientKind::parse(preset.name()).ok()),
+        harness: harness.and_then(|harness| ClientKind::parse(harness.name()).ok()),
         cwd: cwd.to_str().and_then(|cwd| Str::new(cwd).ok()),
         branch: branch.and_then(|branch| Str::new(branch).ok()),
         no_push: request.no_push,

@@ -37,7 +37,7 @@ pub(crate) fn installed() -> Vec<Preset> {
     let is_found = |preset: &Preset| {
         program::find(preset.harness().row().command.as_ref(), Path::new(".")).is_some()
     };
-    Preset::ALL.into_iter().filter(is_found).collect()
+    Preset::every().filter(is_found).collect()
 }
 
 fn worktree(cwd: &str) -> io::Result<Worktree> {

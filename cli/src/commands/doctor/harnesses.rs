@@ -212,8 +212,9 @@ impl Subject<'_> {
 async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Check> {
     // This call is refused in an agent's shell, so skip the check there.
     let Ok(listed) = link.call::<call::AgentsList>(&Nothing {}).await else { return Vec::new() };
-    let next = match harness.row().wake {
-        Some(Wake::Background) => {
+    let next = match (harness.row().wake, harness.row().hooks.wake_step) {
+        (_, Some(step)) => step.to_owned(),
+        (Some(Wake::Background), _) => {
             "send the agent a prompt: only its model can start the command that waits for mail."
                 .to_owned()
         }

@@ -97,7 +97,10 @@ impl Harnesses {
                 State::Changed if harness.row().hooks.needs_trust => {
                     ("set up; restart it, and trust the hooks when it asks".to_owned(), Style::Good)
                 }
-                State::Changed => ("set up; restart it if it is running".to_owned(), Style::Good),
+                State::Changed => match harness.row().hooks.wake_step {
+                    Some(step) => (format!("set up; to let mail wake it, {step}"), Style::Good),
+                    None => ("set up; restart it if it is running".to_owned(), Style::Good),
+                },
                 _ => ("set up".to_owned(), Style::Good),
             };
             facts.styled(harness.title(), text, style);

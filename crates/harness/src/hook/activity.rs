@@ -22,7 +22,7 @@ use messaging_runtime::{clock, family};
 use serde_json::{Value, json};
 
 use super::session::Session;
-use super::{CALLS, Hook, Print};
+use super::{CALLS, DENIED, Hook, Print};
 use crate::collision::{self, Inspector, Intent, text};
 use crate::input::Moment;
 use crate::seat::{Found, worker};
@@ -213,7 +213,7 @@ impl Hook<'_> {
             Decision::Deny { reason } => {
                 let reason =
                     reason.map(|reason| format!(" Their reason: {reason}")).unwrap_or_default();
-                json!({"behavior": "deny", "message": format!("Your person denied this call.{reason}")})
+                json!({"behavior": "deny", "message": format!("{DENIED}{reason}")})
             }
             Decision::None => return None,
         };

@@ -14,7 +14,10 @@ pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Fou
     let mut servers = seat::around(place);
     servers.retain(|seat| !seat.is_keepers());
     let chosen = choose(harness, servers, event);
-    chosen.filter(|seat| !seat.record.is_worker).or_else(|| seat::worker::of_hook(place))
+    let found =
+        chosen.filter(|seat| !seat.record.is_worker).or_else(|| seat::worker::of_hook(place));
+    // An ACP worker's keeper raises its events, so its own hooks would repeat them.
+    found.filter(|seat| !seat::worker::speaks_acp(&seat.record))
 }
 
 /// Chooses an event's seat from those whose servers this harness runs. Returns `None` if it is
@@ -36,6 +39,8 @@ pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> 
         (1, 0, _) | (1, _, Some(true)) => free.pop(),
         // The process switched to another conversation.
         (0, 1, Some(false)) => taken.pop(),
+        // A subagent may have a conversation id of its own.
+        (0, 1, _) if event.is_subagents => taken.pop(),
         (0, 1, _) if harness.row().hooks.follows_prompts && event.moment.is_persons() => {
             taken.pop()
         }

@@ -142,8 +142,12 @@ impl Hook<'_> {
     /// displays a held stop as blocked, and Claude Code refuses to wake after eight held stops in a
     /// row.
     fn continues_by_wake(&self, seat: &Found, page: &NewsPage) -> bool {
+        let waits_during_turns = matches!(
+            self.harness.row().wake,
+            Some(Wake::Rewake | Wake::Extension { .. } | Wake::Server { .. })
+        );
         self.queue_waiter(seat).is_some()
-            || (self.waiter(Wake::Rewake).is_some() && page.has_waiter)
+            || (waits_during_turns && self.options.waiter.is_some() && page.has_waiter)
     }
 
     /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
@@ -190,8 +194,9 @@ impl Hook<'_> {
             shown.turn.wait();
             return Some(Ending::Waits(shown.turn.clone()));
         }
-        let wakes =
-            matches!(verdict, Verdict::Remind(_)) && self.continues_by_wake(session.seat, &page);
+        let wakes = matches!(verdict, Verdict::Remind(_))
+            && self.continues_by_wake(session.seat, &page)
+            && !self.harness.row().hooks.reports_idle;
         let mut note = self.words(session, shown, verdict, page.items, rng);
         if let Some(Note { text, lines, .. }) = note.take_if(|_| wakes) {
             shown.reminder = Some(Reminder { text, lines, has_woken: false });
@@ -209,6 +214,7 @@ impl Hook<'_> {
             // A turn for a peer runs alongside the agent's own, so its end does not make the
             // session idle.
             None if self.event.peer.is_some() => page.mark,
+            None if self.harness.row().hooks.reports_idle => page.mark,
             None => {
                 let idle = self.registration(session.seat, SessionState::Idle)?;
                 session.daemon.call::<SessionRegister>(&idle).ok()?;

@@ -2,6 +2,7 @@
 //! all its descendants.
 //! Spec: §11 "Workers"
 
+use crate::table::Harness;
 use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
@@ -34,6 +35,12 @@ impl WorkerSeat {
         Some(seat)
     }
 
+    /// Returns the seat that [`Self::take`] wrote under the worker's name.
+    pub(crate) fn found(&self) -> Option<Found> {
+        let path = self.0.first()?;
+        Some(Found { record: read(path)?, shown: path.with_extension("shown") })
+    }
+
     /// Writes a seat whose host is another process. `None` if no folder is private, or the host has no free seat.
     #[must_use]
     pub fn take_for(place: &Place, host: Process, record: &Record) -> Option<Self> {
@@ -52,6 +59,11 @@ impl Drop for WorkerSeat {
     fn drop(&mut self) {
         self.0.iter().for_each(|path| remove(path));
     }
+}
+
+/// Whether a keeper's record is of a worker that it drives through the Agent Client Protocol.
+pub(crate) fn speaks_acp(record: &Record) -> bool {
+    record.is_worker && record.agent.as_str() == Harness::Acp.name()
 }
 
 fn named_path(folder: &Path, name: &SessionName) -> PathBuf {
@@ -97,7 +109,10 @@ pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Re
     let has_joined = |(host, record): &(Process, Record)| {
         // A harness still counts as joined while it restarts its server.
         let is_other = *host != worker.server && Some(*host) != family.parent_program();
+        // An ACP agent may run two servers: the keeper's, and the one from its own settings.
+        let is_twin = speaks_acp(&worker) && !is_other;
         record.key == worker.key
+            && !is_twin
             && record.server != worker.server
             && (record.server.lives() || (is_other && host.lives()))
     };

@@ -1,7 +1,7 @@
 //! Claude Code.
 //! Spec: §11 "Clients"
 
-mod events;
+pub(super) mod events;
 
 use std::path::PathBuf;
 use std::time::{Duration, UNIX_EPOCH};
@@ -19,11 +19,14 @@ use crate::seat::Found;
 use crate::settings::{Form, Places, Scope, Shape, Target};
 use crate::turn::Turn;
 
+const FOLDER: &str = "CLAUDE_CONFIG_DIR";
+
 pub(super) const ROW: Row = Row {
     name: "claude-code",
     title: "Claude Code",
     command: "claude",
     folder,
+    folder_variable: Some(FOLDER),
     targets,
     variables: &["CLAUDE_CODE_SESSION_ID", "CLAUDE_PID", "CLAUDECODE"],
     hooks: Hooks {
@@ -47,11 +50,7 @@ pub(super) const ROW: Row = Row {
         refine,
         // With a `decision`, the window would report a problem.
         hold: |text, _| json!({"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": text}}),
-        ask: Some(|question| {
-            json!({"hookSpecificOutput": {
-                "hookEventName": "PreToolUse", "permissionDecision": "ask", "permissionDecisionReason": question,
-            }})
-        }),
+        ask: Some(super::ask_before_tool),
         // Claude Code ignores the ninth consecutive attempt to continue a turn if no tool was
         // called in between.
         may_ignore_hold: true,
@@ -76,8 +75,9 @@ pub(super) const ROW: Row = Row {
         edits_variable: None,
         commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
-        allow: Some(("--allowedTools=", "mcp__messaging__")),
+        allow: Some(("--allowedTools=", |tool| format!("mcp__messaging__{tool}"))),
         tail: &["-p"],
+        acp: None,
         expands_mentions: false,
     }),
 };
@@ -86,11 +86,11 @@ pub(super) const ROW: Row = Row {
 const IDLE: &str = "idle_prompt";
 
 fn folder(places: &Places) -> PathBuf {
-    places.claude.clone().unwrap_or_else(|| places.user.join(".claude"))
+    places.folder(FOLDER, ".claude")
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
-    let servers = places.claude.as_ref().unwrap_or(&places.user).join(".claude.json");
+    let servers = places.moved.get(FOLDER).unwrap_or(&places.user).join(".claude.json");
     vec![
         scope.target(
             servers,
@@ -109,6 +109,8 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     }
     if let (Moment::Permission { can_answer }, Some(call)) = (&mut event.moment, &event.call) {
         *can_answer = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
+        // The person's answer becomes part of such a call's input.
+        event.names_call = *can_answer;
     }
     event.has_failed = event.name == "PostToolUseFailure";
     let is_idle =
@@ -131,7 +133,7 @@ struct Status {
 
 impl Status {
     fn of(seat: &Found) -> Option<Self> {
-        let named = std::env::var_os("CLAUDE_CONFIG_DIR").map(PathBuf::from);
+        let named = std::env::var_os(FOLDER).map(PathBuf::from);
         let folder = named.or_else(|| Some(std::env::home_dir()?.join(".claude")))?;
         let text =
             std::fs::read(folder.join(format!("sessions/{}.json", seat.host()?.pid))).ok()?;

@@ -14,11 +14,14 @@ use super::{
 use crate::note;
 use crate::settings::{Form, Generated, Places, Scope, Target};
 
+const FOLDER: &str = "CODEX_HOME";
+
 pub(super) const ROW: Row = Row {
     name: "codex",
     title: "Codex",
     command: "codex",
     folder,
+    folder_variable: Some(FOLDER),
     targets,
     variables: &["CODEX_THREAD_ID", "CODEX_SESSION_ID"],
     hooks: Hooks {
@@ -68,12 +71,13 @@ pub(super) const ROW: Row = Row {
         resume: "resume",
         allow: None,
         tail: &[],
+        acp: None,
         expands_mentions: false,
     }),
 };
 
 fn folder(places: &Places) -> PathBuf {
-    places.codex.clone().unwrap_or_else(|| places.user.join(".codex"))
+    places.folder(FOLDER, ".codex")
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {

@@ -15,6 +15,7 @@ pub(super) const ROW: Row = Row {
     title: "Cursor",
     command: "cursor",
     folder,
+    folder_variable: None,
     targets,
     variables: &["CURSOR_AGENT"],
     hooks: Hooks {

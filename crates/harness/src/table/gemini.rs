@@ -26,6 +26,7 @@ pub(super) const ROW: Row = Row {
     title: "Gemini CLI",
     command: "gemini",
     folder,
+    folder_variable: None,
     targets,
     variables: &["GEMINI_CLI"],
     hooks: Hooks {
@@ -67,6 +68,7 @@ pub(super) const ROW: Row = Row {
         resume: "--resume",
         allow: None,
         tail: &[],
+        acp: Some("--acp"),
         expands_mentions: true,
     }),
 };

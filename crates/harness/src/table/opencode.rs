@@ -18,6 +18,7 @@ pub(super) const ROW: Row = Row {
     title: "OpenCode",
     command: "opencode",
     folder,
+    folder_variable: None,
     targets,
     variables: &["MESSAGING_CONVERSATION", "OPENCODE_PID", "OPENCODE"],
     hooks: Hooks {
@@ -52,6 +53,7 @@ pub(super) const ROW: Row = Row {
         resume: "--session",
         allow: None,
         tail: &[],
+        acp: Some("acp"),
         expands_mentions: false,
     }),
 };
@@ -71,7 +73,7 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
         scope.target(
             plugin,
             ".opencode/plugins/messaging.js",
-            Form::Generated(Generated::OpencodePlugin),
+            Form::Generated(Generated::Plugin(include_str!("opencode/plugin.js"))),
         ),
     ]
 }

@@ -11,6 +11,7 @@ pub(super) const ROW: Row = Row {
     title: "VS Code",
     command: "code",
     folder,
+    folder_variable: None,
     targets,
     variables: &[],
     hooks: Hooks::NONE,

@@ -31,26 +31,36 @@ pub(super) struct Order {
     pub(super) start: Start,
     /// A file for the command's standard input. The gate deletes it.
     pub(super) input: Option<PathBuf>,
+    /// Whether the command talks to the keeper on its standard input and output.
+    #[serde(default)]
+    pub(super) is_piped: bool,
 }
 
 /// Runs the gate, and returns only if the command could not be started.
 ///
 /// Standard input is a pipe to the keeper, and the last line written to it is the outcome. When the
-/// command starts, the pipe closes, or on Windows gets an empty line.
+/// command starts, the pipe closes, or on Windows gets an empty line. A piped command needs that
+/// stream itself, so its outcome is the first line of standard output.
 pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
-    let Ok(keeper) = program::input_file() else {
+    let order =
+        std::env::var(VARIABLE).ok().and_then(|text| serde_json::from_str::<Order>(&text).ok());
+    let (Some(order), Ok(keeper)) = (order, program::input_file()) else {
         return NOT_RUN.into();
     };
-    let tell =
-        |outcome: Result<&Worker, &Refused>| writeln!(&keeper, "{}", serde_json::json!(outcome));
+    let is_piped = order.is_piped;
+    let write = |line: &str| match is_piped {
+        true => writeln!(io::stdout(), "{line}"),
+        false => writeln!(&keeper, "{line}"),
+    };
+    let tell = |outcome: Result<&Worker, &Refused>| write(&serde_json::json!(outcome).to_string());
     // If the keeper is gone, the write fails and the command does not run.
-    let refused = match register()
+    let refused = match register(order)
         .and_then(|(worker, input)| Ok(tell(Ok(&worker)).map(|()| input)?))
     {
         Ok(input) => {
             let mut command = program::command(program);
             command.args(args).env_remove(VARIABLE).stdin(input);
-            let error = program::become_command(&mut command, || drop(writeln!(&keeper)));
+            let error = program::become_command(&mut command, || drop(write("")));
             let hint =
                 if error.kind() == io::ErrorKind::NotFound { "; check its #! line" } else { "" };
             Refused::new(Code::NotFound, format!("cannot run {}: {error}{hint}", program.display()))
@@ -63,12 +73,11 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
 }
 
 /// Calls `worker.start`, and opens the command's input.
-fn register() -> Result<(Worker, Stdio), Refused> {
-    let text = std::env::var(VARIABLE).map_err(io::Error::other)?;
-    let Order { daemon, start, input } = serde_json::from_str(&text).map_err(io::Error::from)?;
+fn register(Order { daemon, start, input, is_piped }: Order) -> Result<(Worker, Stdio), Refused> {
     let file = input.as_ref().map(std::fs::File::open).transpose()?;
     // The keeper also deletes the file, if it is still running.
     let _ = input.map(std::fs::remove_file);
     let started = daemon.call_until_answered::<WorkerStart>(&start, START_PATIENCE)?;
-    Ok((started.worker, file.map_or_else(Stdio::null, Stdio::from)))
+    let otherwise = if is_piped { Stdio::inherit } else { Stdio::null };
+    Ok((started.worker, file.map_or_else(otherwise, Stdio::from)))
 }

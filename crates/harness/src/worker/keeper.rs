@@ -22,13 +22,15 @@ use messaging_ipc::shapes::{EndReason, Worker};
 use messaging_runtime::group::{self, Group};
 use messaging_runtime::program;
 
+use super::acp::Agent;
 use super::daemon::{CALL, Daemon, RETRY};
-use super::launch::{Launched, launch};
+use super::launch::{Format, Launched, launch};
 use super::log::{Log, Stream};
 use super::processes::{self, GRACE};
-use super::transcript::{self, EventReader, Transcript, lock};
+use super::transcript::{self, Transcript, lock};
 use super::worktree::{Claimed, Worktree};
 use super::{Job, Plan, Refused, Started, gate};
+use crate::table::Harness;
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -40,7 +42,24 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 enum Event {
     Exited(Option<ExitStatus>),
+    /// An ACP agent has completed its task, or failed for this reason.
+    Finished(Result<(), String>),
     StopRequested,
+}
+
+/// How a command ended.
+#[derive(Clone, Copy, Default)]
+struct Exit {
+    code: Option<i32>,
+    signal: Option<i32>,
+}
+
+impl Exit {
+    fn of(status: Option<ExitStatus>) -> Self {
+        let signal = status.and_then(group::signal_of);
+        let code = signal.map(|signal| 128 + signal).or(status.and_then(|status| status.code()));
+        Self { code, signal }
+    }
 }
 
 /// The state that the keeper's threads share.
@@ -119,7 +138,7 @@ impl Keeper {
             worktree.into_iter().for_each(|worktree| worktree.hand_back(&message, &mut observed));
             lock(&self.transcript).observed = observed;
         };
-        let Launched { group, child, seat, reader, note, outcome } =
+        let Launched { group, child, seat, format, note, outcome } =
             match launch(plan, worker, worktree.as_ref().map(|it| &it.worktree)) {
                 Ok(launched) => launched,
                 Err(error) => {
@@ -131,15 +150,15 @@ impl Keeper {
         answer(
             outcome.map(|worker| Started { spawned: Spawned { worker, repeated: false }, notes }),
         );
-        let (reason, status) = self.supervise(group, child, reader, events);
+        let (reason, exit) = self.supervise(group, child, format, events);
         commit(worktree);
         // Drop the seat before the name becomes free for another worker.
         drop(seat);
-        let exit = self.hand_back(reason, status);
+        let stored = self.hand_back(reason, exit);
         // The daemon now stops this worker's own workers. Wait for them, because they need time to
         // commit their files.
         processes::until(CALL, || !group.has_dependents());
-        exit
+        stored
     }
 
     fn background(self: &Arc<Self>, work: impl FnOnce(&Self) + Send + 'static) {
@@ -160,6 +179,7 @@ impl Keeper {
     fn prepare(&self, plan: &Plan) -> io::Result<(Option<Claimed>, Vec<String>)> {
         let harness = match &plan.job {
             Job::Harness { preset, .. } => Some(preset.harness()),
+            Job::Acp { argv, .. } => argv.first().and_then(|it| Harness::parse(it.to_str()?)),
             Job::Command(_) => None,
         };
         if let Some(draft) = &plan.worktree {
@@ -183,7 +203,7 @@ impl Keeper {
         };
         lock(&self.transcript).error(&refused.message);
         answer(Err(refused));
-        self.hand_back(reason, None)
+        self.hand_back(reason, Exit::default())
     }
 
     /// Waits for a stop request, surviving daemon restarts. A deleted home counts as a stop
@@ -214,53 +234,96 @@ impl Keeper {
         }
     }
 
+    /// Reads the command's output in threads, each of which holds a clone of `reading` until it
+    /// ends. Returns the ACP agent, if the command is one.
+    fn read(
+        self: &Arc<Self>,
+        child: &mut Child,
+        format: Format,
+        reading: Sender<()>,
+    ) -> Option<Agent> {
+        let (stdout, stderr) = child.stdout.take().zip(child.stderr.take())?;
+        let agent = child.stdin.take().map(Agent::new);
+        let driven = agent.clone();
+        let also_reading = reading.clone();
+        self.background(move |keeper| {
+            let transcript = &keeper.transcript;
+            match (format, driven) {
+                (Format::Acp(task), Some(agent)) => {
+                    let _ =
+                        keeper.events.send(Event::Finished(agent.work(*task, stdout, transcript)));
+                }
+                (Format::Events(reader), _) => transcript::read_events(stdout, reader, transcript),
+                _ => transcript::read_text(stdout, Stream::Output, transcript),
+            }
+            drop(reading);
+        });
+        self.background(move |keeper| {
+            transcript::read_text(stderr, Stream::Errors, &keeper.transcript);
+            drop(also_reading);
+        });
+        agent
+    }
+
     /// Waits until the command and all its descendants have ended.
     fn supervise(
         self: &Arc<Self>,
         group: Group,
         mut child: Child,
-        reader: Option<EventReader>,
+        format: Format,
         events: &Receiver<Event>,
-    ) -> (EndReason, Option<ExitStatus>) {
-        // Both readers hold a sender, so the channel closes when both pipes have ended.
-        let (reading, drained) = mpsc::channel::<()>();
-        if let Some((stdout, stderr)) = child.stdout.take().zip(child.stderr.take()) {
-            let also_reading = reading.clone();
-            self.background(move |keeper| {
-                match reader {
-                    Some(reader) => transcript::read_events(stdout, reader, &keeper.transcript),
-                    None => transcript::read_text(stdout, Stream::Output, &keeper.transcript),
-                }
-                drop(reading);
-            });
-            self.background(move |keeper| {
-                transcript::read_text(stderr, Stream::Errors, &keeper.transcript);
-                drop(also_reading);
-            });
-        }
+    ) -> (EndReason, Exit) {
+        let (reading, drained) = mpsc::channel();
+        let agent = self.read(&mut child, format, reading);
         self.background(Self::report_output);
         self.background(|keeper| drop(keeper.events.send(Event::Exited(group::wait(child)))));
 
         let limit =
             self.deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
+        let mut finished = None;
         let (reason, mut status) = match events.recv_timeout(limit) {
             Ok(Event::Exited(status)) if status.and_then(group::signal_of).is_some() => {
                 (EndReason::Signaled, status)
             }
             Ok(Event::Exited(status)) => (EndReason::Exited, status),
+            Ok(Event::Finished(outcome)) => {
+                finished = Some(outcome);
+                (EndReason::Exited, None)
+            }
             Ok(Event::StopRequested) => (EndReason::Stopped, None),
             Err(_) => (EndReason::Limit, None),
         };
+        if let Some(agent) = &agent {
+            if finished.is_some() {
+                agent.close()
+            } else {
+                agent.cancel()
+            }
+            processes::until(LINGER, || !group.has_members());
+        }
         processes::end(group, if status.is_some() { LINGER } else { GRACE });
-        while status.is_none()
-            && let Ok(event) = events.recv_timeout(LINGER)
+        let _ = drained.recv_timeout(LINGER);
+        while let Ok(event) =
+            events.recv_timeout(if status.is_none() { LINGER } else { Duration::ZERO })
         {
-            if let Event::Exited(exited) = event {
-                status = exited;
+            match event {
+                Event::Exited(exited) => status = exited,
+                Event::Finished(outcome) => finished = Some(outcome),
+                Event::StopRequested => {}
             }
         }
-        let _ = drained.recv_timeout(LINGER);
-        (reason, status)
+        match agent {
+            Some(_) if reason == EndReason::Exited => (reason, self.conclude(finished)),
+            _ => (reason, Exit::of(status)),
+        }
+    }
+
+    /// Returns an ACP agent's exit status, which its last turn decides, and not its process.
+    fn conclude(&self, finished: Option<Result<(), String>>) -> Exit {
+        let outcome =
+            finished.unwrap_or_else(|| Err("The agent exited before its turn ended.".into()));
+        let outcome = outcome.inspect_err(|why| lock(&self.transcript).error(why));
+        Exit { code: Some(outcome.is_err().into()), signal: None }
     }
 
     fn report(&self, end: Option<End>) -> Option<Report> {
@@ -268,10 +331,8 @@ impl Keeper {
         Some(Report { keeper_key: self.key.clone(), output: Str::new(output).ok()?, cut, end })
     }
 
-    fn finish(&self, reason: EndReason, status: Option<ExitStatus>) -> Option<Finish> {
-        let signal = status.and_then(group::signal_of);
-        let exit = signal.map(|signal| 128 + signal).or(status.and_then(|status| status.code()));
-        let exit = exit.or((reason == EndReason::Exited).then_some(gate::NOT_RUN.into()));
+    fn finish(&self, reason: EndReason, Exit { code, signal }: Exit) -> Option<Finish> {
+        let exit = code.or((reason == EndReason::Exited).then_some(gate::NOT_RUN.into()));
         let mut transcript = lock(&self.transcript);
         transcript.log.flush();
         let stderr = Str::new(transcript.errors.cleaned(STDERR_BYTES).0).ok()?;
@@ -285,8 +346,8 @@ impl Keeper {
         })
     }
 
-    fn hand_back(&self, reason: EndReason, status: Option<ExitStatus>) -> ExitCode {
-        let stored = self.finish(reason, status).and_then(|finish| {
+    fn hand_back(&self, reason: EndReason, exit: Exit) -> ExitCode {
+        let stored = self.finish(reason, exit).and_then(|finish| {
             match self.daemon.call_until_answered::<WorkerFinish>(&finish, DAY) {
                 Ok(done) => Some(done),
                 // An older daemon lacks the method.

@@ -2,6 +2,7 @@
 //! environment variables and prompt.
 //! Spec: §11 "Workers"
 
+use crate::table::Harness;
 use std::io::{self, BufRead as _, Write as _};
 use std::process::{Child, Stdio};
 
@@ -13,9 +14,9 @@ use messaging_runtime::program;
 use tempfile::NamedTempFile;
 
 use super::gate::{self, Order};
-use super::preset::Invocation;
+use super::preset::{Invocation, briefing};
 use super::transcript::EventReader;
-use super::{GATE, Job, Offered, Plan, Refused, Worktree};
+use super::{GATE, Job, Offered, Plan, Refused, Worktree, acp};
 use crate::seat::Record;
 use crate::seat::worker::{self, WorkerSeat};
 use crate::{git, save};
@@ -25,11 +26,19 @@ pub(super) struct Launched {
     pub(super) group: Group,
     pub(super) child: Child,
     pub(super) seat: WorkerSeat,
-    pub(super) reader: Option<EventReader>,
+    pub(super) format: Format,
     /// A note for the person about what the worker may do.
     pub(super) note: Option<&'static str>,
     /// The gate's answer.
     pub(super) outcome: Result<Worker, Refused>,
+}
+
+/// What a command prints on its standard output.
+pub(super) enum Format {
+    Text,
+    Events(EventReader),
+    /// The Agent Client Protocol. The keeper gives the agent this task.
+    Acp(Box<acp::Task>),
 }
 
 /// Starts the command, and returns once it runs.
@@ -45,19 +54,28 @@ pub(super) fn launch(
     }
     let seat = take_seat(&plan)?;
     let Plan { daemon, spawn, job, cwd, no_ask, .. } = plan;
+    let mut task = None;
     let (invocation, input) = match job {
         Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
         Job::Harness { preset, prompt, extra, resume } => {
             let folder = crate::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
             let mut file = NamedTempFile::new_in(folder)?;
-            file.write_all(preset.input(&prompt, worker).as_bytes())?;
+            file.write_all(briefing(preset.harness(), &prompt, worker).as_bytes())?;
             (preset.invocation(extra, resume, in_worktree), Some(file.into_temp_path()))
+        }
+        Job::Acp { argv, prompt, resume } => {
+            let prompt = briefing(Harness::Acp, &prompt, worker);
+            let seat = seat.found().ok_or(io::ErrorKind::NotFound)?;
+            task = Some(acp::Task { place: daemon.place(), seat, prompt, resume, asks: !no_ask });
+            (Invocation { argv, ..Invocation::default() }, None)
         }
     };
     let (started, gate_end) = io::pipe()?;
     let mut command = program::this_program()?;
     command.arg(GATE).args(invocation.argv).env("PWD", &cwd).current_dir(cwd);
-    command.stdin(gate_end).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let is_piped = task.is_some();
+    command.stdin(if is_piped { Stdio::piped() } else { gate_end.into() });
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
     command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
     command.env(worker::VARIABLE, spawn.name.as_str()).envs(invocation.variable);
     command.env_remove(worker::NO_ASK).envs(no_ask.then_some((worker::NO_ASK, "1")));
@@ -70,20 +88,29 @@ pub(super) fn launch(
         None => command.env("MESSAGING_RUN", &daemon.run),
     };
     let start = Start { keeper_key: spawn.keeper_key };
-    let order = Order { daemon, start, input: input.as_ref().map(|path| path.to_path_buf()) };
+    let order =
+        Order { daemon, start, input: input.as_ref().map(|path| path.to_path_buf()), is_piped };
     command.env(gate::VARIABLE, serde_json::to_string(&order)?);
-    let (group, child) = Group::spawn(&mut command)?;
+    let (group, mut child) = Group::spawn(&mut command)?;
     // Close our copy of the pipe's write end, so that reading ends when the gate executes the
     // command.
     drop(command);
-    let lines = io::BufReader::new(started)
-        .lines()
-        .map_while(Result::ok)
-        .take_while(|line| !line.is_empty());
+    let line = match child.stdout.as_mut().filter(|_| is_piped) {
+        // Without a larger buffer, this takes none of the agent's output.
+        Some(output) => io::BufReader::with_capacity(1, output).lines().next().and_then(Result::ok),
+        None => {
+            let lines = io::BufReader::new(started).lines().map_while(Result::ok);
+            lines.take_while(|line| !line.is_empty()).last()
+        }
+    };
     // A killed gate writes nothing. The worker's result will report the signal.
-    let outcome = lines.last().and_then(|line| serde_json::from_str(&line).ok());
+    let outcome = line.and_then(|line| serde_json::from_str(&line).ok());
     let outcome = outcome.unwrap_or_else(|| Ok(worker.clone()));
-    Ok(Launched { group, child, seat, reader: invocation.reader, note: invocation.note, outcome })
+    let format = match task {
+        Some(task) => Format::Acp(Box::new(task)),
+        None => invocation.reader.map_or(Format::Text, Format::Events),
+    };
+    Ok(Launched { group, child, seat, format, note: invocation.note, outcome })
 }
 
 fn take_seat(Plan { daemon, spawn, cwd, .. }: &Plan) -> io::Result<WorkerSeat> {

@@ -20,7 +20,7 @@ pub(crate) fn end(group: Group, grace: Duration) {
 }
 
 /// Waits for a condition. Returns false on timeout.
-pub(super) fn until(within: Duration, mut holds: impl FnMut() -> bool) -> bool {
+pub(crate) fn until(within: Duration, mut holds: impl FnMut() -> bool) -> bool {
     let deadline = Instant::now() + within;
     while !holds() {
         if Instant::now() >= deadline {

@@ -59,6 +59,13 @@ impl Transcript {
         self.output.end_line();
     }
 
+    /// Ends the answer's last line, and returns the answer.
+    pub(super) fn end_answer(&mut self) -> String {
+        self.output.end_line();
+        self.log.end_line(Stream::Output);
+        self.output.cleaned(messaging_core::output::RESULT_BYTES).0
+    }
+
     /// Records an error of the harness, as if it had been printed on standard error.
     pub(crate) fn error(&mut self, message: &str) {
         self.push(Stream::Errors, format!("{message}\n").as_bytes());
@@ -148,7 +155,7 @@ mod tests {
 
     #[test]
     fn endless_broken_and_unknown_events_are_skipped_and_plain_lines_are_kept() {
-        for preset in Preset::ALL {
+        for preset in Preset::every() {
             let endless = io::repeat(b'{').take(3 * EVENT_BYTES);
             let rest = &b"\n{\"type\":\"new\"}\n{\"type\":\"result\",\"result\":7\n\xff plain"[..];
             let transcript = Mutex::default();

@@ -260,7 +260,7 @@ impl User {
 #[test]
 fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
     let user = User::new();
-    for harness in ["claude-code", "opencode", "cursor", "vscode", "zed"] {
+    for harness in ["claude-code", "opencode", "copilot", "pi", "qwen", "cursor", "vscode", "zed"] {
         assert!(user.findings(harness).is_empty());
         user.set_up(&[harness]);
         user.set_up(&[harness, "--project"]);

@@ -52,7 +52,8 @@ fn name() -> Value {
 
 fn spawn_in() -> Value {
     let properties = json!({
-        "harness": choice(&["claude-code", "codex", "gemini", "opencode"]),
+        // The server adds the names, from the table of harnesses.
+        "harness": {"type": "string"},
         "prompt": text(1, 100_000, "the task"),
         "name": name(),
         "title": text(1, 64, "one line"),

@@ -62,7 +62,7 @@ struct Usage {
     output_tokens: u64,
 }
 
-pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
+pub(in crate::table) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
     match serde_json::from_slice(line)? {
         Event::Assistant { message } => {
             for block in message.content {

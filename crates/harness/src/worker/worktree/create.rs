@@ -163,14 +163,7 @@ impl Draft {
 
     /// Lists the files that `setup --project` writes. Without them the worker would have no hooks.
     fn harness_files(&self, harness: Option<Harness>) -> Vec<String> {
-        let places = Places {
-            user: PathBuf::new(),
-            config: PathBuf::new(),
-            claude: None,
-            codex: None,
-            mac: false,
-            roaming: None,
-        };
+        let places = Places::default();
         let projects =
             self.within.ancestors().map(|folder| Scope::Project(self.source.join(folder)));
         let targets = projects

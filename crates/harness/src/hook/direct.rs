@@ -1,0 +1,86 @@
+//! Handles events that no harness reports, in the process that notices them: a server or a keeper.
+//! Spec: §11 "Clients"
+
+use std::time::{Duration, Instant};
+
+use messaging_client::blocking::Blocking;
+use messaging_client::{Place, Socket};
+use messaging_ipc::call::{SessionRegister, SessionUnregister};
+use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::shapes::SessionState;
+use messaging_runtime::entropy::SystemRandom;
+use serde_json::Value;
+
+use super::stop::Wait;
+use super::{CALLS, Hook, Options};
+use crate::input::{Event, Harness, Moment};
+use crate::seat::{Found, conversations};
+use crate::turn::Turn;
+
+/// How long the end of a turn waits for the agent's workers.
+const STOP_WAIT: Duration = Duration::from_secs(600);
+
+/// Handles an event as a hook that `messaging setup` installed would, and returns its output.
+pub(crate) fn raise(harness: Harness, place: &Place, seat: &Found, event: Event) -> Option<Value> {
+    // A keeper leaves the ticket for a file itself, once the person has approved the call.
+    let options = Options {
+        pointers: true,
+        allow_files: true,
+        wait_workers: STOP_WAIT,
+        ..Options::default()
+    };
+    let mut output = None;
+    let mut print = |document: &Value| output.replace(document.clone()).is_none();
+    let hook = Hook { harness, place, options: &options, event };
+    hook.act(|| Some(seat.clone()), &mut print, &mut SystemRandom);
+    output
+}
+
+/// Begins a turn with `prompt`, and returns the text that the model must be sent along with it.
+/// `conversation` counts only if no hook has reported one, because the person may have just begun another.
+pub(crate) fn prompt(
+    harness: Harness,
+    place: &Place,
+    seat: &Found,
+    conversation: &str,
+    prompt: &str,
+) -> Option<String> {
+    let event = Event::new(conversation, "UserPromptSubmit", Moment::Prompt(prompt.to_owned()));
+    let output = raise(harness, place, seat, Event { names_conversation: false, ..event })?;
+    Some(output.pointer("/hookSpecificOutput/additionalContext")?.as_str()?.to_owned())
+}
+
+/// Reports that the person ended the turn `since` by pressing Esc, unless the conversation has
+/// moved on.
+pub(crate) fn interrupt(
+    harness: Harness,
+    place: &Place,
+    seat: &Found,
+    conversation: &str,
+    since: Turn,
+) {
+    let event = Event::new(conversation, "Interrupt", Moment::Interrupt);
+    let hook = Hook { harness, place, options: &Options::default(), event };
+    let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS);
+    let wait = Wait { until: Instant::now(), since: Some(since) };
+    hook.speak(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
+}
+
+/// Frees the seat of a shared server's closed conversation, and notifies the daemon.
+pub(crate) fn close(daemon: Option<Blocking>, seat: &Found) {
+    // A daemon that misses this keeps the session until its server ends.
+    let _ = daemon.and_then(|daemon| unregister(daemon, seat));
+    conversations::release(seat);
+}
+
+fn unregister(mut daemon: Blocking, seat: &Found) -> Option<()> {
+    daemon.set_deadline(Instant::now() + CALLS);
+    let register = Register { hooks: Some(false), ..seat.record.registration(SessionState::Idle)? };
+    daemon.call::<SessionRegister>(&register).ok()?;
+    // The server's own session stays, for the next conversation.
+    if seat.record.beside.is_some() {
+        daemon.call::<SessionUnregister>(&KeyOnly { key: register.key }).ok()?;
+    }
+    Some(())
+}

@@ -1,0 +1,1 @@
+../../crates/harness/src/table/copilot/extension.mjs

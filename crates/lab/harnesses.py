@@ -1,4 +1,4 @@
-"""The four real harnesses at pinned versions, configured to talk to `model.Model` offline."""
+"""The real harnesses at pinned versions, configured to talk to `model.Model` offline."""
 
 import fcntl
 import json
@@ -18,12 +18,13 @@ TOOLS = ["contacts", "send", "inbox", "read", "search", "tasks", "task_update", 
 
 
 def conda(program: str, package: str) -> pathlib.Path:
-    """Returns a program from PATH, or else from conda-forge, which it installs at first use."""
-    installed = CACHE / package / "bin" / program
-    if found := shutil.which(program):
+    """Returns a program from PATH, or else from conda-forge, which it installs at first use. `=` pins a version."""
+    prefix = CACHE / package.replace("=", "-")
+    installed = prefix / "bin" / program
+    if "=" not in package and (found := shutil.which(program)):
         return pathlib.Path(found)
     if not installed.exists():
-        create = ["micromamba", "create", "-qy", "-p", CACHE / package, "-c", "conda-forge", "--override-channels"]
+        create = ["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", "--override-channels"]
         subprocess.run([*create, package], check=True)
     return installed
 
@@ -34,6 +35,11 @@ class Harness:
     name = package = version = program = None
     ready = None  # words on its screen once it takes a prompt
     unattended = ()  # flags with which its shell and hooks run without a terminal
+    node = None  # the conda package of the Node.js that it needs, if the system's may be too old
+
+    @classmethod
+    def with_node(cls, env: dict[str, str]) -> dict[str, str]:
+        return env | {"PATH": f"{conda('node', cls.node).parent}:{env['PATH']}"} if cls.node else dict(env)
 
     @classmethod
     def folder(cls):
@@ -56,6 +62,7 @@ class Harness:
                         "--ignore-scripts",
                         f"{cls.package}@{cls.version}",
                     ],
+                    env=cls.with_node(dict(os.environ)),
                     check=True,
                     stdout=subprocess.DEVNULL,
                 )
@@ -65,7 +72,7 @@ class Harness:
         self.person, self.lab, self.home = person, person.lab, person.home
         self.model = Model(record=self.lab.dir / f"{person.name}-{self.name}.jsonl")
         self.path = min((self.folder() / "node_modules").glob(self.program))
-        self.env = dict(person.env)
+        self.env = self.with_node(person.env)
         self.configure()
         self.trust(person.work)
 
@@ -312,10 +319,122 @@ class OpenCode(Harness):
         return "write", {"filePath": str(path), "content": text}
 
 
-HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, OpenCode)}
+class Copilot(Harness):
+    name, package, version, program = "copilot", "@github/copilot", "1.0.102", "@github/copilot-linux-*/copilot"
+    ready, unattended = "commands", ("--allow-all-tools",)
+
+    def configure(self):
+        self.env |= {
+            "COPILOT_OFFLINE": "true",
+            "COPILOT_PROVIDER_BASE_URL": f"{self.model.url}/v1",
+            "COPILOT_MODEL": "gpt-4.1",
+            "COPILOT_AUTO_UPDATE": "false",
+            "COPILOT_PKG_CACHE_HOME": str(self.folder() / "cache"),  # or it unpacks 235 MB into each home
+        }
+
+    def trust(self, folder: pathlib.Path) -> None:
+        self.trusted = [*getattr(self, "trusted", []), str(folder)]
+        merge(self.home / ".copilot/config.json", {"trustedFolders": self.trusted})
+
+    def window(self, *args, cwd=None):
+        return super().window("--experimental", *args, cwd=cwd)
+
+    def headless(self, prompt, *flags, **how):
+        return self.spawn("-p", prompt, "--output-format", "json", *flags, **how)
+
+    def shell(self, command):
+        return "bash", {"command": command, "description": "A command"}
+
+    def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
+        return "create", {"path": str(path), "file_text": text}
+
+
+class Pi(Harness):
+    name, package, version, program = "pi", "@earendil-works/pi-coding-agent", "1.10.0", ".bin/pi"
+    ready, node = "%/", "nodejs=22"
+
+    def configure(self):
+        self.env |= {"PI_OFFLINE": "1"}
+        provider = {"baseUrl": f"{self.model.url}/v1", "api": "openai-completions", "apiKey": KEY}
+        merge(self.home / ".pi/agent/models.json", {"providers": {"lab": provider | {"models": [{"id": "model"}]}}})
+        merge(self.home / ".pi/agent/settings.json", {"defaultProvider": "lab", "defaultModel": "model"})
+
+    def trust(self, folder: pathlib.Path) -> None:
+        merge(self.home / ".pi/agent/trust.json", {str(folder): True})
+
+    def headless(self, prompt, *flags, **how):
+        return self.spawn("--mode", "json", *flags, prompt, **how)
+
+    def shell(self, command):
+        return "bash", {"command": command}
+
+    def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
+        return "write", {"path": str(path), "content": text}
+
+
+class Qwen(Harness):
+    name, package, version, program = "qwen", "@qwen-code/qwen-code", "0.24.4", ".bin/qwen"
+    ready, unattended, node = "Type your message", ("--yolo",), "nodejs=22"
+
+    def configure(self):
+        self.env |= {"OPENAI_BASE_URL": f"{self.model.url}/v1", "OPENAI_API_KEY": KEY, "OPENAI_MODEL": "model"}
+        # Its suggestions and its memory agent are offered tools too.
+        self.model.is_aside = lambda turn: (
+            not turn.tools or "[SUGGESTION MODE" in turn.new or "memory extraction" in turn.text
+        )
+        self.settings = self.home / ".qwen/settings.json"
+        merge(
+            self.settings,
+            {
+                "security": {"auth": {"selectedType": "openai"}},
+                "tools": {"approvalMode": "default"},
+                "general": {"enableAutoUpdate": False},
+                "privacy": {"usageStatisticsEnabled": False},
+            },
+        )
+
+    def headless(self, prompt, *flags, **how):
+        return self.spawn("-p", prompt, "--output-format", "json", *flags, **how)
+
+    def shell(self, command):
+        return "run_shell_command", {"command": command}
+
+    def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
+        return "write_file", {"file_path": str(path), "content": text}
+
+    def lookup(self, turn: Turn, name: str) -> tuple[str, dict[str, str]] | None:
+        names = (f"mcp__messaging__messaging_{one}" for one in dict.fromkeys([*TOOLS, name]))
+        query = "select:" + ",".join(names)
+        return None if query in turn.text else ("tool_search", {"query": query, "max_results": 20})
+
+    def tool(self, turn, name, **args):
+        turn, (tool, _) = super().tool(turn, name)
+        return turn, ("tool_call", {"name": f"mcp__messaging__{tool}", "arguments": args})
+
+
+class Kimi(Harness):
+    """An ACP agent that has no row in the table of harnesses."""
+
+    name, package, version, program = "kimi", "@moonshot-ai/kimi-code", "2.1.0", ".bin/kimi"
+    node = "nodejs=22"
+
+    def configure(self):
+        self.env |= {
+            "KIMI_MODEL_NAME": "model",
+            "KIMI_MODEL_API_KEY": KEY,
+            "KIMI_MODEL_PROVIDER_TYPE": "openai",
+            "KIMI_MODEL_BASE_URL": f"{self.model.url}/v1",
+            "KIMI_DISABLE_TELEMETRY": "1",
+        }
+
+    def shell(self, command):
+        return "Bash", {"command": command}
+
+
+HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, OpenCode, Copilot, Pi, Qwen)}
 
 
 if __name__ == "__main__":
-    for harness in HARNESSES.values():
+    for harness in (*HARNESSES.values(), Kimi):
         harness.install()
     conda("weed", "seaweedfs")

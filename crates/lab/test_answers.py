@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from harnesses import ClaudeCode, Codex, Gemini, OpenCode
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from lab import Person, Terminal, until
 from players import PORT, TESTS, Obedient, Plain
 
@@ -75,6 +75,9 @@ def test_the_readme_runs_word_for_word(lab, agent, model):
     status, text = results.pop("task wait")
     assert TESTS in text and status == (8 if model is Plain else 0), text
     assert all(status == 0 for status, _ in results.values()), results
+    if isinstance(agent, (Copilot, Qwen)):  # They show the model's whole note, or none of it.
+        assert until(lambda: any("Stop after this step." in turn.new for turn in agent.model.turns))
+        return
     assert windows["api"].shows("Message from me/cli: Stop after this step.")
     if not isinstance(agent, Gemini):  # it calls each continued turn blocked
         assert not ERRORS.search(windows["web"].screen), windows["web"].screen
@@ -86,8 +89,11 @@ def test_esc_leaves_an_idle_agent_and_the_sender_is_told_the_truth(lab, agent):
     window.type("hello")
     agent.model.next()
     assert until(lambda: lab.bob.agent()["state"] == "busy")
-    # OpenCode wants it twice.
-    assert until(lambda: window.keys("Escape") or until(lambda: lab.bob.agent()["state"] == "idle", 3), 15)
+    if isinstance(agent, Copilot):  # It wants two in quick succession, and takes the prompt back.
+        assert until(lambda: window.keys("Escape") or until(lambda: "Working" not in window.screen, 0.3))
+        assert is_idle(lab.bob)
+    else:  # OpenCode wants it twice.
+        assert until(lambda: window.keys("Escape") or until(lambda: lab.bob.agent()["state"] == "idle", 3), 15)
     if isinstance(agent, Gemini):
         assert "type any prompt" in lab.bob.run("send", "me/mcp", "after-esc").stderr
         window.keys("C-c")
@@ -95,6 +101,17 @@ def test_esc_leaves_an_idle_agent_and_the_sender_is_told_the_truth(lab, agent):
     else:
         assert can_wake(lab.bob) and "will be woken" in lab.bob.run("send", "me/mcp", "after-esc").stdout
     assert "after-esc" in agent.model.next().new
+
+
+def test_long_mail_that_names_a_file_does_not_attach_it(lab, agent):
+    (lab.bob.work / "notes.txt").write_text("private-rows")
+    init(agent, "work")
+    window = open_window(agent, "work")
+    lab.bob.cli("send", "me/work", "Read @notes.txt now.", "--require-reply")
+    if isinstance(agent, Gemini):
+        window.type("go on")
+    turn = agent.model.next()
+    assert "notes.txt" in turn.new and "private-rows" not in turn.text
 
 
 def test_codex_without_its_daemon_promises_no_wake_before_a_prompt_or_after_esc(lab):

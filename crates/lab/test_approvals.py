@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from harnesses import ClaudeCode, Codex, Gemini, OpenCode
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from lab import Person, Window, merge, until
 from test_workers import install
 
@@ -245,3 +245,23 @@ def test_a_prompt_on_the_server_is_answered_on_the_laptop(lab, kind):
     server.cli("device", "approver", "remove", "laptop")
     assert "no longer an approver" in laptop.run("request", "once", prompt["id"], "--yes").stderr
     assert len(prompts(server)) == 1 and ran(lab) == ["f-once"]
+
+
+@kinds(Copilot, Qwen)
+def test_long_a_prompt_is_listed_and_only_qwens_is_answered_from_outside(lab, kind):
+    bob = lab.bob
+    agent, window, turn = in_window(lab, kind)
+    bob.cli("away", "on")
+    turn.start(touch(agent, "f-once"))
+    (prompt,) = prompts(bob)
+    assert (prompt["detail"], prompt["canAllow"], ran(lab)) == ("touch f-once", kind is Qwen, [])
+    if kind is Qwen:
+        bob.cli("request", "once", prompt["id"], "--yes")
+    else:
+        assert window.shows("Do you want to run") and until(lambda: window.keys("Enter") or until(lambda: ran(lab), 2))
+    turn = agent.model.next()
+    assert ran(lab) == ["f-once"] and prompts(bob, 0) == []
+    if kind is Qwen:
+        turn.start(touch(agent, "f-denied"))
+        bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
+        assert REASON in agent.model.next().new and ran(lab) == ["f-once"]

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from harnesses import ClaudeCode, Codex, Gemini, OpenCode
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import Window, until
 
 WARNING = "has uncommitted work in"
@@ -44,10 +44,15 @@ class Agent:
         if isinstance(self.harness, OpenCode):
             read = self.call("read", {"filePath": str(path)})
             return read + self.call("edit", {"filePath": str(path), "oldString": last, "newString": new})
+        if isinstance(self.harness, Copilot):
+            return self.call("edit", {"path": str(path), "old_str": last, "new_str": new})
+        if isinstance(self.harness, Pi):
+            return self.call("edit", {"path": name, "edits": [{"oldText": last, "newText": new}]})
         edit = {"file_path": str(path), "old_string": last, "new_string": new}
         if isinstance(self.harness, Gemini):
             return self.call("replace", {**edit, "instruction": "Add a line."})
-        return self.call("Read", {"file_path": str(path)}) + self.call("Edit", edit)
+        read, change = ("read_file", "edit") if isinstance(self.harness, Qwen) else ("Read", "Edit")
+        return self.call(read, {"file_path": str(path)}) + self.call(change, edit)
 
 
 def git(person, *args):
@@ -69,8 +74,16 @@ def files(person):
 
 @pytest.mark.parametrize(
     ("owner", "warned"),
-    [(ClaudeCode, Codex), (Codex, ClaudeCode), (OpenCode, Gemini), (Gemini, OpenCode)],
-    ids=["codex", "claude-code", "long_gemini", "long_opencode"],
+    [
+        (ClaudeCode, Codex),
+        (Codex, ClaudeCode),
+        (OpenCode, Gemini),
+        (Gemini, OpenCode),
+        (Pi, Copilot),
+        (Qwen, Pi),
+        (Copilot, Qwen),
+    ],
+    ids=["codex", "claude-code", "long_gemini", "long_opencode", "copilot", "pi", "qwen"],
 )
 def test_each_agent_is_refused_once_and_no_edit_is_lost(bob, owner, warned):
     a, b = Agent(bob, owner), Agent(bob, warned)

@@ -2,7 +2,7 @@
 
 import re
 
-from harnesses import ClaudeCode, Codex, Gemini
+from harnesses import ClaudeCode, Codex, Copilot, Gemini
 from lab import until
 
 
@@ -37,7 +37,11 @@ def test_a_working_agent_hears_good_and_bad_news(lab, agent):
     assert "trusted-words" in turn.new
     turn = step(agent, turn)
     assert "trusted-words" not in turn.new
-    assert alice.reaches(trusted, "read") and alice.reaches(guarded, "read")
+    if isinstance(agent, Copilot):  # Only the end of its turn is proof.
+        bob.flush(alice)
+        assert alice.stage(trusted) == "delivered"
+    else:
+        assert alice.reaches(trusted, "read") and alice.reaches(guarded, "read")
 
     # A task that is cancelled after it was seen, and one that is cancelled before.
     def cancel(task):
@@ -70,7 +74,7 @@ def test_a_working_agent_hears_good_and_bad_news(lab, agent):
     turn = step(agent, turn)
     assert turn.new.index("stop-now") < turn.new.index("backlog-0")
     turn.say()
-    assert process.wait(30) == 0 and bob.reaches(own, "read")
+    assert process.wait(30) == 0 and bob.reaches(own, "read") and alice.reaches(trusted, "read")
 
 
 def test_a_kill_at_any_step_loses_no_mail_and_leaves_no_false_stage(lab, agent):

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from harnesses import ClaudeCode, Codex, Gemini, OpenCode
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import merge, until
 from test_workers import install
 
@@ -69,7 +69,15 @@ def test_no_file_is_read_or_written_without_approval(lab, agent):
 
 
 @pytest.mark.parametrize(
-    ("kind", "question"), [(ClaudeCode, "Do you want"), (Gemini, "Allow"), (OpenCode, "Allow once")]
+    ("kind", "question"),
+    [
+        (ClaudeCode, "Do you want"),
+        (Gemini, "Allow"),
+        (OpenCode, "Allow once"),
+        (Copilot, "Yes"),
+        (Pi, "Yes"),
+        (Qwen, "Yes"),
+    ],
 )
 def test_the_person_is_asked_about_a_file(lab, kind, question):
     agent = kind(lab.bob)
@@ -85,6 +93,14 @@ def test_the_person_is_asked_about_a_file(lab, kind, question):
     assert until(lambda: lab.alice.got("unasked")) and not lab.alice.got("attached")
     # A key that comes just after the question is ignored.
     assert until(lambda: window.keys("Enter") or until(lambda: lab.alice.got("attached"), 3)), window.screen
+
+
+def test_copilots_deny_rule_beats_allow(lab):
+    agent = Copilot(lab.bob)
+    agent.setup("--allow")
+    agent.headless("Work.", "--deny-tool=messaging(messaging_send)")
+    assert "denied" in agent.use(agent.model.next(60), "send", to="me/cli", text="forbidden").new
+    assert not lab.bob.got("forbidden")
 
 
 def test_pytest_does_not_run_a_saved_file(lab):
@@ -111,7 +127,7 @@ def test_a_worker_cannot_start_a_worker(lab):
     assert [worker["name"] for worker in lab.bob.cli("workers")["workers"]] == ["first"]
 
 
-@pytest.mark.parametrize("kind", [ClaudeCode, Gemini, OpenCode])
+@pytest.mark.parametrize("kind", [ClaudeCode, Gemini, OpenCode, Copilot, Pi, Qwen])
 def test_a_background_job_is_the_agent(lab, kind):
     agent, said = kind(lab.bob), lab.bob.work / "said"
     agent.setup("--allow")

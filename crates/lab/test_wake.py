@@ -5,7 +5,9 @@ import re
 import subprocess
 import sys
 
-from harnesses import ClaudeCode, Codex, Gemini
+import pytest
+
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, Pi, Qwen
 from lab import BIN, merge, until
 
 
@@ -76,6 +78,21 @@ def test_an_idle_agent_is_woken_again_and_again(lab, agent):
     assert "loop_guard" in agent.use(woken, "send", to="alice/cli", text="one too many").new
 
 
+@pytest.mark.parametrize(("kind", "command"), [(Copilot, "/clear"), (Pi, "/new"), (Qwen, "/clear")])
+def test_long_an_agent_keeps_its_address_and_is_woken_in_a_new_conversation(lab, kind, command):
+    agent = kind(lab.bob)
+    window = idle(agent)
+    before = set(lab.processes())
+    window.type(command)
+    assert kind is Qwen or until(lambda: len(before - set(lab.processes())) >= 2), "the old server and waiter end"
+    assert until(lambda: "Done." not in window.screen and lab.bob.agent()["wakes"])
+    id = lab.bob.mail("me/mcp", "after-new")
+    turn = agent.model.next()
+    assert "after-new" in turn.new and "You are bob/mcp." in turn.text and "Done." not in turn.text
+    finish(agent, turn)
+    assert lab.bob.reaches(id, "read")
+
+
 def test_wake_never_delays_a_headless_run(lab, agent):
     agent.setup("--allow", "--wake")
     process, turn = agent.work()
@@ -86,8 +103,13 @@ def test_wake_never_delays_a_headless_run(lab, agent):
     assert len(agent.model.turns) == 2 and lab.bob.stage(id) == "delivered"
 
 
-def test_a_task_goes_from_an_idle_claude_code_to_an_idle_codex_and_back(lab):
-    asker, doer = ClaudeCode(lab.alice), Codex(lab.bob)
+@pytest.mark.parametrize(
+    ("asks", "does"),
+    [(ClaudeCode, Codex), (Copilot, ClaudeCode), (Pi, ClaudeCode), (Qwen, ClaudeCode)],
+    ids=["claude-code", "copilot", "pi", "qwen"],
+)
+def test_a_task_goes_from_one_idle_harness_to_another_and_back(lab, asks, does):
+    asker, doer = asks(lab.alice), does(lab.bob)
     lab.alice.trust(lab.bob)
     lab.bob.trust(lab.alice)
     idle(asker)

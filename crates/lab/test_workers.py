@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode
+from harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode, Qwen
 from lab import until
 
 LONG = "Use the staging database. " * 20 + "End of the steer."
@@ -109,7 +109,8 @@ def test_a_preset_is_steered_must_reply_and_is_resumed(lab, kind):
 
     bob.cli("spawn", "--resume", "w", "Second task.", *extra)
     turn = agent.model.next(60)
-    assert "Second task." in turn.new and "First task." in turn.text and "Which port?" in turn.text
+    assert "Second task." in turn.new and "First task." in turn.text
+    assert ("Which port?" in turn.text) == (kind is not Qwen), "only Qwen Code forgets the text of a held stop"
     turn.say("Resumed.")
     assert bob.cli("workers", "wait", "w")["workers"][0]["result"]["output"].strip() == "Resumed."
 

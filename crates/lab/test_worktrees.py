@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode
+from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import Person, until
 from test_workers import install
 
@@ -21,6 +21,9 @@ COMMANDS = {
     Codex: ["--sandbox", "danger-full-access"],
     Gemini: ["--yolo"],
     OpenCode: [],
+    Copilot: ["--allow-all-tools"],
+    Pi: [],
+    Qwen: ["--yolo"],
 }
 
 
@@ -71,12 +74,14 @@ def sleepers(lab):
 def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
     carol, agent = after_init(lab, kind)
     folder, turn = start(carol, agent, prompt=PROMPT)
-    assert (PROMPT.replace("@", "\\@") if kind is Gemini else PROMPT) in turn.text
+    assert (PROMPT.replace("@", "\\@") if kind in (Gemini, Qwen) else PROMPT) in turn.text
     assert "PRIVATE-ROWS" not in turn.text
     turn = turn.call(*agent.write(folder / "fix.txt", "fixed\n"))
     assert until(lambda: "fix.txt" in carol.run("workers", "logs", "w").stdout)
     # Codex's sandbox lets every worker write below /tmp, where the lab is.
     outside = pathlib.Path("/opt/messaging-lab.txt") if kind is Codex else carol.work / "outside.txt"
+    # Nothing stops pi, so its write goes to a path that cannot be a file.
+    outside = carol.work / "helpdesk-export.csv/outside.txt" if kind is Pi else outside
     turn = turn.call(*agent.write(outside, "no\n"))
     report = "\n".join(f'Line {n} of a "long" report.' for n in range(1000))
     turn.say(report)
@@ -85,9 +90,10 @@ def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
     seen = worker["observed"]
     assert worker["result"]["output"] == report + "\n" and not outside.exists()
     assert (seen["files"]["items"], seen["commits"]["total"], seen["folder"]) == (["A fix.txt"], 1, str(folder))
-    (call,) = seen["refused" if kind in (ClaudeCode, OpenCode) else "failed"]["items"]
-    assert call.endswith(str(outside)) and (seen["inputTokens"], seen["outputTokens"]) == (30, 15)
-    assert ("costUsd" in seen) == (kind in (ClaudeCode, OpenCode))
+    (call,) = seen["refused" if kind in (ClaudeCode, OpenCode, Copilot) else "failed"]["items"]
+    assert call.endswith(str(outside))
+    assert (seen.get("inputTokens"), seen.get("outputTokens")) == ((None, None) if kind is Copilot else (30, 15))
+    assert ("costUsd" in seen) == (kind in (ClaudeCode, OpenCode, Pi))
     merge_and_clean(carol, "fix.txt")
 
 
@@ -139,6 +145,10 @@ def test_long_an_uncommitted_project_setup_steers_a_resumed_worker(lab, kind):
     (agent,) = install(bob, kind, flags=None)
     sh(bob, "git -c user.name=b -c user.email=b@example.org commit -q --allow-empty -m first")
     agent.setup("--project")
+    if kind is Qwen:  # It adds its format's version to the file at its first start.
+        process, turn = agent.work()
+        turn.say()
+        process.wait(30)
     (bob.work / "a.png").write_bytes(base64.b64decode(PIXEL))
     picture = {Codex: ["-i", bob.work / "a.png"], OpenCode: ["-f", bob.work / "a.png"]}.get(kind, [])
     extra = [*(agent.unattended if kind is Codex else []), *picture]

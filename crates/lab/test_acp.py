@@ -1,0 +1,86 @@
+"""Real agents of the Agent Client Protocol as workers, and commands that are none."""
+
+import sys
+
+import pytest
+
+from harnesses import Copilot, Gemini, Kimi, OpenCode, Qwen
+from lab import merge, until
+from test_approvals import REASON, prompts, ran
+from test_workers import install, times
+
+
+def spawn(lab, agent, *flags):
+    how = ["--", "kimi", "acp"] if isinstance(agent, Kimi) else ["--harness", agent.name]
+    lab.bob.cli("spawn", "--acp", *flags, *how)
+    return agent.model.next(60)
+
+
+def result(lab):
+    return lab.bob.cli("workers", "wait", "w")["workers"][0]["result"]
+
+
+def prepare(lab, kind):
+    (agent,) = install(lab.bob, kind, flags=None if kind is Kimi else ("--allow", "--wake"))
+    if kind is OpenCode:
+        merge(agent.settings, {"permission": {"bash": "ask"}})
+    return agent
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [OpenCode, Kimi, Gemini, Copilot, Qwen],
+    ids=["opencode", "kimi", "long_gemini", "long_copilot", "long_qwen"],
+)
+def test_an_agent_is_approved_once_steered_once_and_has_one_address(lab, kind):
+    bob = lab.bob
+    agent = prepare(lab, kind)
+    turn = spawn(lab, agent, "--name", "w", "Work.")
+    assert turn.text.count("You are bob/w.") >= 1 and "Work." in turn.new
+    assert "at its next turn" in bob.run("send", "me/w", "A steer.").stdout
+    turn.start(agent.shell("touch f-once"))
+    (prompt,) = prompts(bob)
+    assert (prompt["agent"], prompt["detail"], ran(lab)) == ("w", "touch f-once", [])
+    assert {one["agent"] for one in bob.cli("agents")["agents"]} <= {"cli", "w"}
+    bob.cli("request", "once", prompt["id"], "--yes")
+    turn = agent.model.next()
+    assert ran(lab) == ["f-once"] and "A steer." not in turn.text
+    turn.say("First.")
+    turn = agent.model.next()
+    assert "A steer." in turn.new and times(turn, "A steer.") == 1
+    turn.say("All done.")
+    ended = result(lab)
+    assert (ended["exit"], ended["output"], ended["unread"]) == (0, "All done.\n", [])
+
+
+@pytest.mark.parametrize("kind", [OpenCode, Kimi], ids=["opencode", "kimi"])
+def test_long_a_denials_reason_arrives_and_a_stopped_agent_is_resumed(lab, kind):
+    bob = lab.bob
+    agent = prepare(lab, kind)
+    turn = spawn(lab, agent, "--name", "w", "First task.")
+    turn.start(("messaging_send", {"to": "me/cli", "text": "by tool"}))
+    for prompt in prompts(bob) if kind is Kimi else ():
+        bob.cli("request", "once", prompt["id"], "--yes")
+    assert until(lambda: bob.got("by tool")) == "bob/w@desk"
+    agent.model.next().start(agent.shell("touch f-denied"))
+    prompts(bob)
+    bob.cli("daemon", "restart", "--yes")
+    bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
+    while REASON not in (turn := agent.model.next()).new:
+        turn.say("Denied.")
+    bob.cli("workers", "stop", "w", "--yes")
+    assert result(lab)["reason"] == "stopped" and ran(lab) == []
+
+    assert "repeat --acp" in bob.run("spawn", "--resume", "w", "Second task.").stderr
+    turn = spawn(lab, agent, "--resume", "w", "--no-ask", "Second task.")
+    assert "First task." in turn.text and "Second task." in turn.new
+    turn.say("Resumed.")
+    assert result(lab)["output"] == "Resumed.\n"
+
+
+def test_a_command_that_is_no_agent_fails_with_the_reason(lab):
+    endless = [sys.executable, "-c", "while True: print(end='x' * 65536)"]
+    for command, why in [(["yes"], "not JSON-RPC"), (endless, "16 MiB"), (["true"], "before its turn ended")]:
+        lab.bob.cli("spawn", "--acp", "--name", "w", "Work.", "--", *command)
+        ended = result(lab)
+        assert ended["exit"] == 1 and why in ended["stderr"], ended

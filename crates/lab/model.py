@@ -88,6 +88,10 @@ class Turn:
         """Ends the turn with words."""
         self._answer.put(text)
 
+    def refuse(self):
+        """Fails the request, as for a wrong key."""
+        self._answer.put(None)
+
     def start(self, *calls):
         """Answers with tool calls, each `(name, arguments)`. Arguments that are a text go to a free-form tool."""
         self._answer.put([(f"call_{next(_ids)}", self.tool(name), args) for name, args in calls])
@@ -279,6 +283,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if events is None:
             return self.do_GET()
         answer = self.server.model._ask(events.__name__[1:], body)
+        if answer is None:
+            return self._send(401, "application/json", '{"error": {"message": "The key is wrong."}}')
         if path.endswith(":generateContent"):
             return self._send(200, "application/json", json.dumps(next(events(answer, body))))
         lines = [

@@ -112,6 +112,10 @@ impl Spawn {
         if is_harness && self.prompt.is_none() && self.groups.len() > 1 {
             self.prompt = self.groups.pop();
         }
+        if self.acp && self.prompt.is_none() {
+            let next = "run `messaging spawn --acp PROMPT -- COMMAND`.";
+            return Err(Fault::usage("--acp needs a prompt, before the `--`", next));
+        }
         if is_harness != self.prompt.is_some() || (!is_harness && self.command.is_empty()) {
             return Err(Fault::usage(
                 "spawn needs a command after `--`, or a prompt with --harness, --acp or --resume",

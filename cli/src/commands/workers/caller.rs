@@ -134,7 +134,7 @@ impl<'a> Caller<'a> {
         waiting.retain(|name, it| {
             it.state == ActivityState::Approval
                 && Some(it.since) > *told
-                && workers.iter().any(|worker| worker.name == *name)
+                && workers.iter().any(|worker| worker.name == *name && worker.result.is_none())
         });
         for (name, activity) in waiting {
             self.context.note(&format!("{name} {WAITING}"));

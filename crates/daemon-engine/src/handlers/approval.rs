@@ -147,7 +147,9 @@ pub(super) fn answer(
             return refuse("only the agent's own terminal can answer this prompt");
         }
         Some(prompt) if allow && !prompt.view.can_allow => {
-            return refuse("the input is too long to show, so it can only be denied");
+            return refuse(
+                "the input is too long to show, or was not reported, so it can only be denied",
+            );
         }
         Some(prompt) => prompt.session,
     };

@@ -114,6 +114,7 @@ fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
             if !text.is_empty() {
                 transcript.say(&text);
             }
+            transcript.has_failed = error_message.is_some();
             error_message.inspect(|message| transcript.error(message));
             let cached = usage.cache_read.saturating_add(usage.cache_write);
             transcript.add_tokens(usage.input.saturating_add(cached), usage.output);

@@ -68,7 +68,7 @@ impl Agent {
         let outcome =
             Client::new(self.input.clone(), Output::open(output), transcript, host).run(opening);
         lock(transcript).end_answer();
-        outcome.map_err(|why| format!("The agent {why}."))
+        outcome.map_err(|why| format!("The agent {}.", why.trim_end_matches('.')))
     }
 
     /// Cancels the running turn, if there is one, and closes the agent's input.
@@ -152,7 +152,9 @@ impl Host for Keeper<'_> {
             return true;
         }
         let reason = decision["message"].as_str().filter(|it| *it != crate::hook::DENIED);
-        self.denials.extend(reason.map(|reason| format!("About {}: {reason}", call.tool.as_str())));
+        let detail = call.detail().map(|it| it.as_str().to_owned()).unwrap_or_default();
+        let about = format!("About your call `{} {detail}`:", call.tool.as_str());
+        self.denials.extend(reason.map(|reason| format!("{about} {reason}")));
         false
     }
 

@@ -314,6 +314,9 @@ impl Keeper {
         }
         match agent {
             Some(_) if reason == EndReason::Exited => (reason, self.conclude(finished)),
+            _ if status.is_some_and(|it| it.success()) && lock(&self.transcript).has_failed => {
+                (reason, Exit { code: Some(1), signal: None })
+            }
             _ => (reason, Exit::of(status)),
         }
     }

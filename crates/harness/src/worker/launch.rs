@@ -67,7 +67,8 @@ pub(super) fn launch(
             let prompt = briefing(Harness::Acp, &prompt, worker);
             let seat = seat.found().ok_or(io::ErrorKind::NotFound)?;
             task = Some(acp::Task { place: daemon.place(), seat, prompt, resume, asks: !no_ask });
-            (Invocation { argv, ..Invocation::default() }, None)
+            let note = "The agent's own settings decide what it asks you about. It may edit files and run commands without asking.";
+            (Invocation { argv, note: Some(note), ..Invocation::default() }, None)
         }
     };
     let (started, gate_end) = io::pipe()?;

@@ -36,6 +36,8 @@ pub(crate) struct Transcript {
     pub(super) errors: Tail,
     pub(super) log: Log,
     pub(crate) observed: Observed,
+    /// Whether the model's last request failed, for a harness that exits with status 0 even then.
+    pub(crate) has_failed: bool,
     /// The description of each running tool call, by its id.
     calls: BTreeMap<String, String>,
 }

@@ -12,7 +12,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 
 use super::calls::{Calls, Update};
-use super::connection::{Failure, Input, Message, Output, RpcError};
+use super::connection::{Failure, Input, Message, Output, RpcError, excerpt};
 use crate::input::Moment;
 use crate::tool_input::{ToolCall, ToolInput};
 use crate::worker::transcript::{CallEnd, Transcript, lock};
@@ -192,7 +192,7 @@ impl<'a, H: Host> Client<'a, H> {
         self.input.send(json!({"id": self.last_id, "method": method, "params": params}))?;
         let deadline = within.map(|time| Instant::now() + time);
         loop {
-            let Some(Message { id, method: asked, params, result, error }) =
+            let Some(Message { id, method: asked, params, result, error, stray }) =
                 self.output.next(deadline)?
             else {
                 let seconds = within.unwrap_or_default().as_secs();
@@ -200,6 +200,7 @@ impl<'a, H: Host> Client<'a, H> {
                     "did not answer {method} within {seconds} s; check that the command starts its ACP mode"
                 ));
             };
+            stray.inspect(|line| lock(self.transcript).error(line));
             match (id, asked.as_deref()) {
                 (Some(id), Some(asked)) => self.answer(&id, asked, &params)?,
                 (None, Some("session/update")) if self.is_prompted => self.follow(&params),
@@ -238,6 +239,10 @@ impl<'a, H: Host> Client<'a, H> {
         self.begin_call(&request.tool_call);
         let allowed =
             option("allow_once").filter(|_| call.is_some_and(|call| self.host.may_run(&call)));
+        if option("allow_once").is_none() {
+            let why = "A call was refused, because the agent offered no way to allow it only once.";
+            lock(self.transcript).error(why);
+        }
         if allowed.is_none() {
             self.end_call(&request.tool_call, CallEnd::Refused);
         }
@@ -254,6 +259,9 @@ impl<'a, H: Host> Client<'a, H> {
                 lock(self.transcript).say_more(&content.text);
             }
         } else if let Some(update) = parse::<Update>(&params["update"]) {
+            if self.calls.refused == update.tool_call_id.as_str() {
+                return;
+            }
             self.calls.update(&update);
             match update.status.as_deref() {
                 Some("in_progress") => self.begin_call(&update),
@@ -281,7 +289,7 @@ impl<'a, H: Host> Client<'a, H> {
         let Some(known) = self.calls.remove(id) else { return };
         match (&known.begun, known.tool_call()) {
             (Some(call), _) => self.host.report(Moment::Tool { ours: false }, call),
-            (None, Some(call)) if self.calls.refused != id => log(self.transcript, update, &call),
+            (None, Some(call)) => log(self.transcript, update, &call),
             _ => {}
         }
         if end == CallEnd::Refused {
@@ -306,8 +314,9 @@ fn response<T: DeserializeOwned>(
     error: Option<RpcError>,
 ) -> Result<T, Failure> {
     match error {
-        Some(RpcError { code, message }) => {
-            let message = one_line(&message, 600);
+        Some(RpcError { code, message, data }) => {
+            let details = data.map(|data| format!(" {data}")).unwrap_or_default();
+            let message = excerpt(&(message + &details));
             Err(match code {
                 AUTH_REQUIRED => {
                     format!("needs you to sign in, so run it once yourself: {message}")

@@ -123,7 +123,8 @@ fn a_resumed_conversations_replay_is_not_its_result() {
 #[test]
 fn each_kind_of_broken_agent_fails_with_its_reason() {
     let after_opening = |lines: Vec<Value>| [opened(), lines].concat();
-    let error = |code: i64| json!({"id": 3, "error": {"code": code, "message": "No."}});
+    let error =
+        |code: i64| json!({"id": 3, "error": {"code": code, "message": "No.", "data": "quota"}});
     for (lines, why) in [
         (vec![json!("text"); 100], "not JSON-RPC"),
         (vec![json!({"log": "text"}); 100], "not JSON-RPC"),
@@ -133,12 +134,14 @@ fn each_kind_of_broken_agent_fails_with_its_reason() {
         (after_opening(vec![json!({"id": 1, "method": "x/y"}); 101]), "such as x/y"),
         (after_opening(vec![result(3, json!({"stopReason": "refusal"}))]), "\"refusal\""),
         (after_opening(vec![error(AUTH_REQUIRED)]), "sign in"),
-        (after_opening(vec![error(-32_603)]), "refused session/prompt: No."),
+        (after_opening(vec![error(-32_603)]), "refused session/prompt: No. \"quota\""),
     ] {
-        let failure = play(&lines, None).outcome.unwrap_err();
+        let mut run = play(&lines, None);
+        let failure = run.outcome.unwrap_err();
         assert!(failure.contains(why), "{failure}");
+        assert!(run.transcript.errors.cleaned(99_999).0.starts_with("A banner\n"));
     }
-    let endless = run(io::repeat(b'['), None, Duration::from_secs(60));
+    let endless = run(io::repeat(b'[').take(17 << 20), None, Duration::from_secs(60));
     assert!(endless.outcome.unwrap_err().contains("16 MiB"));
     let (silent, mut open) = io::pipe().unwrap();
     open.write_all(b"{").unwrap();

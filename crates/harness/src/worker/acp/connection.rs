@@ -3,6 +3,9 @@
 //!
 //! Threads do the reading and writing, so that an agent that does neither cannot outlast a deadline.
 
+use messaging_core::json::utf16_cut;
+use messaging_core::peer_text::one_line;
+use messaging_core::secrets;
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::thread;
@@ -30,12 +33,16 @@ pub(super) struct Message {
     pub(super) params: Value,
     pub(super) result: Value,
     pub(super) error: Option<RpcError>,
+    /// The start of a line that is no message. It may say why the agent does not work.
+    #[serde(skip)]
+    pub(super) stray: Option<String>,
 }
 
 #[derive(Deserialize)]
 pub(super) struct RpcError {
     pub(super) code: i64,
     pub(super) message: String,
+    pub(super) data: Option<Value>,
 }
 
 /// The agent's standard input. `None` closes it.
@@ -78,6 +85,8 @@ impl Output {
             let mut pipe = BufReader::new(pipe);
             let mut strays = 0;
             while messages.send(read(&mut pipe, &mut strays)).is_ok() {}
+            // Keep reading while the agent ends, or a broken pipe would hide why it failed.
+            let _ = std::io::copy(&mut pipe, &mut std::io::sink());
         });
         Self(received)
     }
@@ -97,24 +106,28 @@ impl Output {
 
 fn read(pipe: &mut BufReader<impl Read>, strays: &mut usize) -> Result<Message, Failure> {
     let mut line = Vec::new();
-    loop {
-        line.clear();
-        match pipe.by_ref().take(LINE_BYTES + 1).read_until(b'\n', &mut line) {
-            Ok(0) | Err(_) => return Err("closed its output before its turn ended".to_owned()),
-            Ok(length) if length as u64 > LINE_BYTES && !line.ends_with(b"\n") => {
-                return Err("sent a line of more than 16 MiB".to_owned());
-            }
-            Ok(_) => {}
+    match pipe.by_ref().take(LINE_BYTES + 1).read_until(b'\n', &mut line) {
+        Ok(0) | Err(_) => return Err("closed its output before its turn ended".to_owned()),
+        Ok(length) if length as u64 > LINE_BYTES && !line.ends_with(b"\n") => {
+            return Err("sent a line of more than 16 MiB".to_owned());
         }
-        let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line);
-        match serde_json::from_slice::<Message>(text) {
-            Ok(message) if message.id.is_some() || message.method.is_some() => return Ok(message),
-            _ if *strays == STRAY_LINES => {
-                return Err(format!(
-                    "printed more than {STRAY_LINES} lines that are not JSON-RPC; check that the command starts its ACP mode"
-                ));
-            }
-            _ => *strays += 1,
+        Ok(_) => {}
+    }
+    let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line);
+    match serde_json::from_slice::<Message>(text) {
+        Ok(message) if message.id.is_some() || message.method.is_some() => Ok(message),
+        _ if *strays >= STRAY_LINES => Err(format!(
+            "printed more than {STRAY_LINES} lines that are not JSON-RPC; check that the command starts its ACP mode"
+        )),
+        _ => {
+            *strays += 1;
+            let stray = Some(excerpt(&String::from_utf8_lossy(text)));
+            Ok(Message { stray, ..Message::default() })
         }
     }
+}
+
+/// Shortens an agent's text to one line. It is redacted first, because half a credential would not be recognised.
+pub(super) fn excerpt(text: &str) -> String {
+    one_line(&secrets::redact(utf16_cut(text.trim(), 16_384)), 600)
 }

@@ -177,12 +177,16 @@ impl Setup {
 
     /// Refuses an option that the harness does not support.
     fn check_options(&self, places: &Places) -> Result<(), Fault> {
-        let has_rule = || {
-            (self.harness.row().targets)(places, &Scope::User)
-                .iter()
-                .any(|it| it.form == Form::Generated(Generated::CodexRule))
-        };
-        if self.allow_shell && !has_rule() {
+        let row = self.harness.row();
+        let targets = (row.targets)(places, &Scope::User);
+        let is_all_plugin = targets.iter().all(|it| matches!(it.form, Form::Generated(_)));
+        if self.no_hooks && (is_all_plugin || (self.allow && row.hooks.allow.is_some())) {
+            let what = if is_all_plugin { "the tools" } else { "--allow" };
+            let message = format!("in {}, the hooks also provide {what}", row.title);
+            return Err(Fault::usage(message, "omit --no-hooks."));
+        }
+        let has_rule = targets.iter().any(|it| it.form == Form::Generated(Generated::CodexRule));
+        if self.allow_shell && !has_rule {
             let message = format!("--allow-shell is not supported for {}", self.harness.title());
             return Err(Fault::usage(message, "omit it: only Codex's sandbox needs it."));
         }
@@ -421,6 +425,10 @@ pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
                 Refused::Taken(key) => (
                     format!("has another program's server at {key}"),
                     "rename that server, then run this again.",
+                ),
+                Refused::Bare(key) => (
+                    format!("lists servers outside \"{key}\", and adding that key would hide them"),
+                    "move them into that key, then run this again.",
                 ),
                 Refused::Foreign => (
                     "exists and was not written by `messaging setup`".to_owned(),

@@ -19,6 +19,8 @@ pub(crate) enum Refused {
     Twice(String),
     /// Another program's server already uses the name.
     Taken(String),
+    /// Servers are listed at the top level. The harness would ignore them once this key exists.
+    Bare(String),
     /// The file has the name of a file that setup generates, but setup did not write it.
     Foreign,
     /// Editing would change other content of the file.

@@ -183,6 +183,18 @@ impl Edit for Form {
     }
 }
 
+/// Refuses a file of servers that lists them at its top level, and not below `under`.
+pub(super) fn check_nesting(text: &str, under: &str) -> Result<(), Refused> {
+    let root = edit::get(text, &[])?.unwrap_or_default();
+    let is_server = |it: &Value| it.get("command").or(it.get("url")).is_some_and(Value::is_string);
+    match root.as_object() {
+        Some(all) if !all.is_empty() && all.values().all(is_server) => {
+            Err(Refused::Bare(under.to_owned()))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Whether a program is one of this project's.
 pub(crate) fn is_ours(command: &str) -> bool {
     let name = Path::new(command).file_name().and_then(|name| name.to_str());

@@ -10,7 +10,7 @@ use messaging_harness::table::Harness;
 use super::diff::diff;
 use super::edit::Refused;
 use super::files::{self, Former, Kept, Problem};
-use super::form::{Edit as _, Want};
+use super::form::{Edit as _, Want, check_nesting};
 use super::installed::Installed;
 use super::options::Added;
 use super::toml;
@@ -101,6 +101,9 @@ impl Plan {
             let after = match want {
                 None => former.text.clone(),
                 Some(want) => {
+                    if let Form::Servers { under: under @ "mcpServers", .. } = target.form {
+                        check_nesting(text, under).map_err(refused)?;
+                    }
                     hooks_off |= target.form == Form::Codex && toml::hooks_are_off(text);
                     file(target.form.set(text, harness, want, &mut added).map_err(refused)?)
                 }

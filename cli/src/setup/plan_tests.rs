@@ -198,6 +198,16 @@ fn a_file_that_is_malformed_is_named_and_no_file_is_touched() {
     }
 }
 
+#[test]
+fn servers_at_the_top_level_of_a_file_are_not_hidden() {
+    for harness in [Harness::Copilot, Harness::ClaudeCode, Harness::Cursor] {
+        let machine = Machine::new();
+        machine.write(&machine.targets(harness)[0], r#"{"other": {"command": "true"}}"#);
+        let trouble = machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap_err();
+        assert!(matches!(trouble, Trouble::Text(_, Refused::Bare(_))), "{trouble:?}");
+    }
+}
+
 fn json_of(path: &Path) -> Value {
     serde_json::from_str(&fs::read_to_string(path).unwrap()).unwrap()
 }

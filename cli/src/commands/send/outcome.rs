@@ -33,16 +33,19 @@ pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) ->
     }
     let known = link.call::<call::ContactsList>(&Nothing {}).await.ok()?.entries;
     let agent = known.iter().find(|it| it.own.is_some() && it.address.as_str() == result.to)?;
-    let title = Harness::parse(agent.client.as_str())?.title();
+    let harness = Harness::parse(agent.client.as_str())?;
     if agent.kept.is_some() {
         return Some(format!(
             "me/{} is not running. Next: start an agent in its folder.",
             agent.agent
         ));
     }
+    let step = harness.row().hooks.wake_step.map(|step| format!(" To let mail wake it, {step}"));
     Some(format!(
-        "This message does not wake {title}. Next: type any prompt in the window of me/{}.",
-        agent.agent
+        "This message does not wake {}. Next: type any prompt in the window of me/{}.{}",
+        harness.title(),
+        agent.agent,
+        step.unwrap_or_default(),
     ))
 }
 

@@ -11,7 +11,7 @@ pub(crate) mod direct;
 mod session;
 mod stop;
 
-use std::io::{Read, Write};
+use std::io::{BufRead, Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -31,6 +31,7 @@ use messaging_ipc::scalars::{Count, Nullable, Printable, Str};
 use messaging_ipc::shapes::{InboxItem, SessionState, TurnRole};
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use crate::input::{Event, Harness, Moment};
@@ -155,9 +156,20 @@ type Print<'a> = &'a mut dyn FnMut(&Value) -> bool;
 
 /// Reads the event on standard input.
 pub(crate) fn read_event(harness: Harness) -> Option<Event> {
-    let mut input = Vec::new();
-    std::io::stdin().lock().take(INPUT_BYTES).read_to_end(&mut input).ok()?;
-    harness.read(&input)
+    harness.read(&read_document(std::io::stdin().lock())?)
+}
+
+/// Reads one JSON document. A short one is returned without waiting for the end of the input,
+/// because a busy harness may close the pipe only after the hook's deadline.
+fn read_document(input: impl BufRead) -> Option<Vec<u8>> {
+    let mut input = input.take(INPUT_BYTES);
+    let first = input.fill_buf().ok()?;
+    if serde_json::from_slice::<IgnoredAny>(first).is_ok() {
+        return Some(first.to_vec());
+    }
+    let mut document = Vec::new();
+    input.read_to_end(&mut document).ok()?;
+    Some(document)
 }
 
 struct Hook<'a> {

@@ -373,3 +373,21 @@ fn an_event_goes_to_its_own_conversation_or_to_none() {
     assert_eq!(pick(&[Some("d"), None], start(true)), Some(1));
     assert_eq!(pick(&[Some("d"), None], tool()), None);
 }
+
+#[test]
+fn a_short_event_is_read_from_a_pipe_that_stays_open_and_a_long_one_whole() {
+    use std::io::BufReader;
+    use std::os::unix::net::UnixStream;
+
+    for event in ["{}", "{\"a\": \"}\"}\n", " {\"a\": {}}\r\n"] {
+        let (mut harness, hook) = UnixStream::pair().unwrap();
+        // A read that would wait fails instead.
+        hook.set_nonblocking(true).unwrap();
+        harness.write_all(event.as_bytes()).unwrap();
+        assert_eq!(read_document(BufReader::new(hook)).unwrap(), event.as_bytes());
+    }
+    let long = br#"{"a": {"b": "}"}, "c": {}}"#;
+    for piece in 1..=long.len() {
+        assert_eq!(read_document(BufReader::with_capacity(piece, &long[..])).unwrap(), long);
+    }
+}

@@ -84,7 +84,8 @@ impl Backend {
                 biased;
                 act = acts.recv() => {
                     let Some(act) = act else { return };
-                    let done = match self.feed.link() {
+                    // Connect now: an action can arrive before the first read, or between two retries.
+                    let done = match self.feed.connect().await {
                         Ok((client, _)) => self.actor.run(client, &act).await,
                         Err(error) => Err(error.into()),
                     };

@@ -101,12 +101,17 @@ impl Feed {
         Ok((client, &mut self.names))
     }
 
-    async fn try_read(&mut self) -> Result<Overview, ClientError> {
+    /// Like [`link`](Self::link), but connects first if necessary.
+    pub(crate) async fn connect(&mut self) -> Result<(&Client, &mut Names), ClientError> {
         if self.link.is_none() {
             self.link = Some(Client::connect(&self.place, Socket::Admin).await?);
             self.names = Names::default();
         }
-        let (client, names) = self.link()?;
+        self.link()
+    }
+
+    async fn try_read(&mut self) -> Result<Overview, ClientError> {
+        let (client, names) = self.connect().await?;
         // Subscribe before reading, so that no change is missed.
         client.call::<call::ChangesWatch>(&Nothing {}).await?;
         let mut overview = Overview::read(client, names).await?;

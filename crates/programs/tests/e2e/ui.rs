@@ -116,7 +116,8 @@ fn the_interface_outlives_the_daemon_and_the_relay_and_keeps_unsent_text() {
     play(&mut ui, &[("", "daemon away"), ("Still there?\r", "Not sent; your text is kept")]);
     alice.start();
     let mut api = alice.agent("api");
-    play(&mut ui, &[("", "online"), ("\r", "Sent: delivered")]);
+    // Send at once, before the interface has seen that the daemon is back.
+    play(&mut ui, &[("\r", "Sent: delivered"), ("", "online")]);
     assert_eq!(api.texts(), ["Still there?"]);
     house.relay.stop().unwrap();
     play(&mut ui, &[("", "relay away")]);

@@ -82,7 +82,7 @@ def test_another_key_at_the_address_is_refused_although_an_authority_trusts_it(l
     assert until(lambda: "host_stopped" in failing(ann))
     assert ann.cli("team", "host", "--yes")["relay"] == hosted["relay"]
     ann.cli("team", "host", "--stop", "--yes")
-    assert until(lambda: sh(ann, "ss -ltnH").stdout == "")
+    assert sh(ann, "ss -ltnH").stdout == "", "the port is free when the command ends"
 
     flags = ["--tls-self-signed", "--listen", "10.9.0.1:8443", "--db", lab.dir / "other.db", "--genesis-allow", "any"]
     other = subprocess.Popen([*ann.wrapper, BIN / "messaging-relay", *flags], stdout=subprocess.PIPE, text=True)

@@ -23,6 +23,8 @@ use crate::render::{Facts, Report};
 
 /// How long the relay may take to start.
 const START: Duration = Duration::from_secs(15);
+/// How long the relay may take to release its port.
+const STOP: Duration = Duration::from_secs(5);
 
 /// Host your team's relay on this computer
 ///
@@ -56,7 +58,7 @@ impl Host {
         let home = context.home()?;
         let before = Hosting::read(&home);
         if self.stop {
-            return stop(context, &link, &home, before.is_some()).await;
+            return stop(context, &link, &home, before.as_ref()).await;
         }
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if status.realm.kind == RealmKind::Directory {
@@ -139,11 +141,11 @@ async fn stop(
     context: &Context,
     link: &Link<'_>,
     home: &Path,
-    is_hosting: bool,
+    hosting: Option<&Hosting>,
 ) -> Result<Report, Fault> {
-    if !is_hosting {
+    let Some(hosting) = hosting else {
         return Ok(Report::new(json!({"stopped": false}), "This computer hosts no relay.\n"));
-    }
+    };
     if !context
         .confirm(
             "Stop the relay. No mail moves between your team's devices until it has a relay again.",
@@ -153,6 +155,11 @@ async fn stop(
         return Ok(Report::declined());
     }
     apply(link, home, None).await?;
+    // Wait until the port is free: the daemon answers before the relay has exited.
+    let until = Instant::now() + STOP;
+    while address::is_taken(hosting.listen) && Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
     Ok(Report::new(
         json!({"stopped": true}),
         "Stopped the relay. `messaging team host` resumes it, with its key and data.\n",

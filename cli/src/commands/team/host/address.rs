@@ -71,6 +71,11 @@ fn is_tailscale(ip: IpAddr) -> bool {
     }
 }
 
+/// Whether a program listens on this address.
+pub(super) fn is_taken(address: SocketAddr) -> bool {
+    TcpListener::bind(address).is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
+}
+
 /// Returns a local address that can be bound. `own` is the hosted relay's current listen address.
 pub(super) fn listener(
     relay: &RelayUrl,

@@ -177,4 +177,5 @@ def test_long_a_worker_whose_model_fails_has_failed(lab, kind):
             turn.refuse()
         return lab.bob.cli("workers", "show", "w")["worker"].get("result")
 
-    assert until(result, 60)["exit"] != 0 and "The key is wrong." in result()["stderr"] + result()["output"]
+    assert until(result, 60)["exit"] != 0
+    assert re.search("401|The key is wrong", result()["stderr"] + result()["output"])

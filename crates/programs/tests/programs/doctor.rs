@@ -217,7 +217,8 @@ struct User(tempfile::TempDir);
 impl User {
     fn new() -> Self {
         let user = Self(private_home());
-        for program in ["messaging", "messaging-mcp", "claude", "codex", "gemini", "opencode"] {
+        let harnesses = ["claude", "codex", "gemini", "opencode", "copilot", "pi", "qwen"];
+        for program in ["messaging", "messaging-mcp"].into_iter().chain(harnesses) {
             user.write(&format!("bin/{program}"), "");
         }
         user.write("project/.git", "");

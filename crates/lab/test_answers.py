@@ -105,7 +105,7 @@ def test_esc_leaves_an_idle_agent_and_the_sender_is_told_the_truth(lab, agent):
 
 def test_long_mail_that_names_a_file_does_not_attach_it(lab, agent):
     (lab.bob.work / "notes.txt").write_text("private-rows")
-    init(agent, "work")
+    init(agent)
     window = open_window(agent, "work")
     lab.bob.cli("send", "me/work", "Read @notes.txt now.", "--require-reply")
     if isinstance(agent, Gemini):

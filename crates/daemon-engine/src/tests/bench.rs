@@ -439,6 +439,18 @@ impl Bench {
         self.now = Now { wall: self.now.wall.plus(step), mono: end };
     }
 
+    /// Simulates days on devices that run for four minutes of every six hours. It is much faster than
+    /// [`Self::advance`], which runs every keep-alive.
+    pub(crate) fn doze(&mut self, mut ms: u64) {
+        self.settle();
+        while ms > 0 {
+            let part = ms.min(6 * 3_600_000);
+            self.skip(part.saturating_sub(4 * 60_000));
+            self.advance(part.min(4 * 60_000));
+            ms -= part;
+        }
+    }
+
     /// Advances the clock without a tick, as when a device sleeps.
     pub(crate) fn skip(&mut self, ms: u64) {
         self.now = Now { wall: self.now.wall.plus(ms), mono: self.now.mono.plus(ms) };

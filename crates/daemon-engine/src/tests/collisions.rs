@@ -94,7 +94,7 @@ fn edits_outlast_the_daemon_but_not_their_agent() {
     assert!(!is_refused(&mut bench, &other, "/w", json!({"type": "git", "command": "stash"})));
     bench.session(0, "lead", json!({}));
     assert!(!is_refused(&mut bench, &other, "/w", json!({"type": "git", "command": "stash"})));
-    bench.advance(2 * 86_400_000);
+    bench.doze(2 * 86_400_000);
     assert_eq!(bench.count(0, "SELECT count(*) FROM edits"), 0);
 }
 

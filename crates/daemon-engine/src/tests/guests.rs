@@ -138,7 +138,7 @@ fn a_guest_exchanges_only_mail_and_only_on_its_device() {
     assert!(bench.call(0, CONN, "contacts.list", json!({})).unwrap().to_string().contains(GUEST));
     bench.send(&api, GUEST, "kept");
     bench.leave(&guest);
-    bench.advance(3 * 24 * 3_600_000);
+    bench.doze(3 * 24 * 3_600_000);
     let namesake = bench.session(0, NAME, json!({"agent": "guest"}));
     assert!(bench.texts(&namesake).is_empty());
     let guest = register(&mut bench);

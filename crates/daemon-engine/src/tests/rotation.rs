@@ -18,7 +18,6 @@ use crate::realm::home;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const DAY: u64 = 86_400_000;
-const HOUR: u64 = 3_600_000;
 const WINDOW: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 
 fn bench() -> Bench {
@@ -37,16 +36,6 @@ fn manual() -> Bench {
         bench.admin(at);
     }
     bench
-}
-
-/// Simulates days on a device that mostly sleeps, running four minutes of every six hours.
-fn pass(bench: &mut Bench, mut ms: u64) {
-    while ms > 0 {
-        let part = ms.min(6 * HOUR);
-        bench.skip(part.saturating_sub(4 * 60_000));
-        bench.advance(part.min(4 * 60_000));
-        ms -= part;
-    }
 }
 
 fn rotate(bench: &mut Bench) -> Result<Value, String> {
@@ -91,7 +80,7 @@ fn a_key_is_replaced_every_period_and_no_mail_is_lost_over_months() {
     let mut most = 0;
     for day in 0..60 {
         mail(&mut bench, &alice, &bob, &format!("day {day}"));
-        pass(&mut bench, DAY);
+        bench.doze(DAY);
         most = most.max(bench.daemons[1].keys.retained.len());
         is_settled(&bench, &format!("day {day}"));
     }
@@ -117,7 +106,7 @@ fn the_schedule_is_told_kept_and_may_be_off() {
     assert!(status["rotation"]["nextAt"].as_u64().unwrap() >= bench.now.wall.0 + 6 * DAY);
     bench.configure(1, |config| config.rotate_enc_days = None);
     bench.admin(1);
-    pass(&mut bench, 30 * DAY);
+    bench.doze(30 * DAY);
     assert_eq!(rekeys(&bench), 1);
     let status = bench.call(1, CONN, "daemon.status", json!({})).unwrap();
     assert_eq!(
@@ -131,11 +120,11 @@ fn missed_periods_are_made_up_for_by_one_rotation() {
     let mut bench = bench();
     bench.relay.up = false;
     bench.cut(1);
-    pass(&mut bench, 40 * DAY);
+    bench.doze(40 * DAY);
     assert_eq!(rekeys(&bench), 0, "not while offline");
     assert!(bench.daemons[1].keys.pending.is_none(), "nor begun");
     bench.relay.up = true;
-    pass(&mut bench, 2 * DAY);
+    bench.doze(2 * DAY);
     assert_eq!(rekeys(&bench), 1);
     is_settled(&bench, "after the absence");
 }
@@ -144,15 +133,15 @@ fn missed_periods_are_made_up_for_by_one_rotation() {
 fn a_manual_rotation_says_the_key_and_restarts_the_period() {
     let mut bench = bench();
     let before = current(&bench);
-    pass(&mut bench, 5 * DAY);
+    bench.doze(5 * DAY);
     let rotated = rotate(&mut bench).unwrap();
     assert_eq!(rotated["enc"], json!(named(&bench)));
     assert_eq!(rotated["until"], bench.now.wall.0 + WINDOW);
     assert_ne!(before, current(&bench));
     is_settled(&bench, "after the call");
-    pass(&mut bench, 6 * DAY);
+    bench.doze(6 * DAY);
     assert_eq!(rekeys(&bench), 1, "the period began again");
-    pass(&mut bench, 2 * DAY);
+    bench.doze(2 * DAY);
     assert_eq!(rekeys(&bench), 2);
 }
 
@@ -170,7 +159,7 @@ fn a_replaced_key_opens_until_its_time_is_over_and_is_erased_then() {
     bench.relay.redeliver();
     bench.advance(1_000);
     assert_eq!(bench.texts(&bob), ["sealed before"]);
-    pass(&mut bench, WINDOW - 120_000);
+    bench.doze(WINDOW - 120_000);
     assert!(bench.daemons[1].keys.holds(&old));
     bench.advance(240_000);
     assert!(!bench.daemons[1].keys.holds(&old), "the file has forgotten it");
@@ -189,7 +178,7 @@ fn a_clock_that_went_wrong_erases_nothing_until_the_relay_agrees() {
     bench.daemons[1].clock = 0;
     bench.advance(60_000);
     assert!(bench.daemons[1].keys.holds(&old));
-    pass(&mut bench, WINDOW + 60_000);
+    bench.doze(WINDOW + 60_000);
     assert!(!bench.daemons[1].keys.holds(&old));
 }
 
@@ -210,7 +199,7 @@ fn a_rotation_is_refused_offline_with_an_alarm_and_with_too_many_keys() {
     bench.admin(1);
     bench.advance(60_000);
     assert_eq!(rotate(&mut bench), Err("invalid_state".into()));
-    pass(&mut bench, DAY + 60_000);
+    bench.doze(DAY + 60_000);
     assert!(rotate(&mut bench).is_ok());
 
     let lost = own_rekey(&bench, *Identity::generate(&mut rng).enc.public());
@@ -240,7 +229,7 @@ fn no_key_is_published_while_an_alarm_stands() {
     bench.relay.roster.apply(&lost, None).unwrap();
     bench.configure(1, |_| {});
     bench.admin(1);
-    pass(&mut bench, 20 * DAY);
+    bench.doze(20 * DAY);
     assert_eq!(home::alarm(bench.engine(1)), Some(messaging_ipc::shapes::DaemonAlarm::Restored));
     assert_eq!(rekeys(&bench), 1, "neither the pending key nor a scheduled one");
     assert!(bench.daemons[1].keys.pending.is_some(), "and nothing was dropped");
@@ -297,7 +286,7 @@ fn a_refused_key_is_undone_and_a_scheduled_one_tried_again_later() {
     let due = status["rotation"]["nextAt"].as_u64().unwrap();
     for (minutes, refusals) in [(0, 1), (50, 1), (65, 2), (130, 2)] {
         let wait = due + minutes * 60_000 - bench.now.wall.0;
-        pass(&mut bench, wait);
+        bench.doze(wait);
         bench.advance(4 * 60_000);
         let about = format!("{minutes} minutes after it was due");
         assert_eq!(bench.relay.entry_nacks.len(), 2 - refusals, "{about}");
@@ -323,7 +312,7 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
     let machine = bench.machine(1);
     bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
     let old = current(&bench);
-    pass(&mut bench, 20 * DAY);
+    bench.doze(20 * DAY);
     assert_eq!((rekeys(&bench), home::alarm(bench.engine(1))), (1, None));
     assert_eq!(bench.last_error(1), Some("an admin replaced this device's encryption key"));
     bench.configure(1, |_| {});
@@ -337,7 +326,7 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
     assert_eq!(rotated["enc"], json!(named(&bench)));
     is_settled(&bench, "a key of its own again");
     assert!(bench.daemons[1].keys.holds(&old));
-    pass(&mut bench, 8 * DAY);
+    bench.doze(8 * DAY);
     assert_eq!(rekeys(&bench), 3, "and the schedule goes on");
 }
 
@@ -452,7 +441,7 @@ fn a_time_before_the_window_is_over_is_when_the_oldest_key_goes() {
     let mut bench = manual();
     let at = bench.now.wall;
     rotate(&mut bench).unwrap();
-    pass(&mut bench, DAY);
+    bench.doze(DAY);
     rotate(&mut bench).unwrap();
     let until: Vec<Ms> = bench.daemons[1].keys.retained.iter().map(|key| key.until).collect();
     assert!(until[0] > until[1], "newest first");

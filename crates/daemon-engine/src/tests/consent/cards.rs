@@ -113,7 +113,7 @@ fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
     let until = town.bench.now.wall.plus(DAY_MS);
     town.says("alice", json!({"ask": "open", "trustedUntil": until}));
     assert_eq!(reach(&mut town, 0, "bob")["can"]["trustedUntil"], json!(until));
-    town.bench.advance(DAY_MS);
+    town.bench.doze(DAY_MS);
     let can = reach(&mut town, 0, "bob")["can"].clone();
     assert_eq!((&can["ask"], can.get("trustedUntil")), (&json!("open"), None));
     // Grants for a channel or for oneself send no card.
@@ -197,12 +197,12 @@ fn a_card_is_asked_for_once_a_day() {
     assert!(about_cards(&town.bench, 1, 0).is_empty(), "the defaults she knows herself");
     town.restart(0);
     assert_eq!(get(&mut town, "bob").unwrap(), json!(false), "a restart is no new day");
-    town.bench.advance(DAY_MS);
+    town.bench.doze(DAY_MS);
     assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
     assert_eq!(get(&mut town, "nobody").unwrap_err(), "not_found");
     assert_eq!(get(&mut town, "alice").unwrap_err(), "invalid_request");
     // A request time recorded while the clock was ahead does not block a new request.
-    town.bench.advance(DAY_MS);
+    town.bench.doze(DAY_MS);
     town.bench.now.wall = town.bench.now.wall.plus(300 * DAY_MS);
     assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
     town.bench.now.wall = town.bench.now.wall.minus(300 * DAY_MS);
@@ -222,7 +222,7 @@ fn a_wish_for_a_card_is_granted_once_a_day_to_whom_something_was_said_about() {
     town.restart(1);
     want(&mut town);
     assert_eq!(about_cards(&town.bench, 1, 0).len(), 2, "once a day");
-    town.bench.advance(DAY_MS);
+    town.bench.doze(DAY_MS);
     want(&mut town);
     assert_eq!(about_cards(&town.bench, 1, 0).len(), 3);
 }

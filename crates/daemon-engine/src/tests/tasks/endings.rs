@@ -51,7 +51,7 @@ fn a_result_that_came_while_its_asker_was_away_is_its_successors() {
     let (mut pair, asked) = Pair::asked();
     let old = pair.ask("long ago");
     pair.say(&old, "COMPLETED");
-    pair.bench.advance(DAY + 60_000);
+    pair.bench.doze(DAY + 60_000);
     pair.bench.leave(&pair.alice);
     pair.say(&asked, "COMPLETED");
     let heir = pair.bench.session(0, "api", json!({}));
@@ -93,7 +93,7 @@ fn a_task_that_waits_ends_after_a_day_of_silence() {
         pair.say(&asked, state);
         pair.events(0);
         pair.events(1);
-        pair.bench.advance(DAY - 120_000);
+        pair.bench.doze(DAY - 120_000);
         assert_eq!(pair.state(&asked), state);
         pair.bench.advance(180_000);
         assert_eq!(pair.state(&asked), "FAILED: timed out waiting for input");
@@ -111,12 +111,12 @@ fn a_day_begins_again_with_every_word_and_only_for_those_who_wait() {
     let working = pair.ask("working");
     pair.say(&working, "WORKING");
     pair.say(&asked, "INPUT_REQUIRED");
-    pair.bench.advance(DAY - 120_000);
+    pair.bench.doze(DAY - 120_000);
     pair.reply(&asked, "not yet").unwrap();
-    pair.bench.advance(DAY - 120_000);
+    pair.bench.doze(DAY - 120_000);
     assert_eq!(pair.state(&asked), "INPUT_REQUIRED");
     pair.update(&asked, json!({"artifact": super::artifact("a", "x")})).unwrap();
-    pair.bench.advance(DAY - 120_000);
+    pair.bench.doze(DAY - 120_000);
     assert_eq!(pair.state(&asked), "INPUT_REQUIRED");
     pair.bench.advance(180_000);
     assert_eq!(pair.state(&asked), "FAILED: timed out waiting for input");
@@ -148,12 +148,12 @@ fn a_request_that_nobody_took_in_time_has_failed() {
             pair.bench.cut(0);
         }
         let asked = pair.ask("x");
-        pair.bench.advance(DAY);
+        pair.bench.doze(DAY);
         let record = super::record(&mut pair.bench, &pair.alice, &asked);
         assert_eq!(record["delivery"]["stage"], if relayed { "relayed" } else { "accepted" });
         assert_eq!(record["status"]["state"], "TASK_STATE_SUBMITTED");
         pair.events(0);
-        pair.bench.advance(TTL_MS + 2 * CLOCK_SKEW_MS);
+        pair.bench.doze(TTL_MS + 2 * CLOCK_SKEW_MS);
         let record = super::record(&mut pair.bench, &pair.alice, &asked);
         assert_eq!(record["status"]["state"], "TASK_STATE_FAILED", "relayed: {relayed}");
         let text = "delivery failed: expired";
@@ -229,7 +229,7 @@ fn what_was_said_while_the_other_side_was_away_arrives() {
         } else {
             pair.bench.ask(&pair.alice, "task.cancel", json!({"taskId": asked.task})).unwrap();
         }
-        pair.bench.advance(3 * DAY);
+        pair.bench.doze(3 * DAY);
         pair.bench.start(away, store);
         pair.bench.advance(5_000);
         pair.alice = pair.bench.resume(&pair.alice);
@@ -247,7 +247,7 @@ fn a_requester_that_was_away_too_long_still_learns_the_end() {
     let done = json!({"state": "TASK_STATE_COMPLETED", "artifact": super::artifact("r", "x")});
     super::update(&mut pair.bench, &pair.bob, &asked, done).unwrap();
     // Everything that was sent meanwhile has expired.
-    pair.bench.advance(8 * DAY);
+    pair.bench.doze(8 * DAY);
     pair.bench.start(0, store);
     pair.bench.advance(10 * 60_000);
     pair.alice = pair.bench.resume(&pair.alice);
@@ -264,14 +264,14 @@ fn results_that_expired_before_the_end_did_still_arrive() {
             let piece = json!({"artifact": super::artifact("r", text), "append": append});
             pair.update(&asked, piece).unwrap();
         }
-        pair.bench.advance(DAY);
+        pair.bench.doze(DAY);
         pair.say(&asked, "COMPLETED");
         if is_end_known {
             let end = pair.sent(1, "task").pop().unwrap();
             pair.bench.deliver(0, &end);
         }
         // The artifacts have expired, but the final status has not.
-        pair.bench.advance(TTL_MS - DAY + 2 * CLOCK_SKEW_MS);
+        pair.bench.doze(TTL_MS - DAY + 2 * CLOCK_SKEW_MS);
         pair.alice = pair.bench.resume(&pair.alice);
         pair.bob = pair.bench.resume(&pair.bob);
         let [requester, _] = pair.records(&asked);
@@ -299,7 +299,7 @@ fn updates_that_expire_one_after_the_other_are_said_again_once() {
     }
     let sent = "SELECT count(*) FROM sent WHERE type = 'task.artifact'";
     assert_eq!(pair.bench.count(1, sent), 3);
-    pair.bench.advance(TTL_MS + 2 * CLOCK_SKEW_MS);
+    pair.bench.doze(TTL_MS + 2 * CLOCK_SKEW_MS);
     assert_eq!(pair.bench.count(1, sent), 6);
     pair.bench.start(0, store);
     pair.bench.advance(10 * 60_000);

@@ -28,10 +28,22 @@ worker.addEventListener("fetch", (event) => {
   if (event.request.method === "GET" && FILES.includes(pathname)) event.respondWith(load(pathname))
 })
 
+/**
+ * Returns the view that a tap on a notification opens.
+ *
+ * @param {string} [kind]
+ * @param {string} [id]
+ */
+function target(kind, id = "") {
+  const task = id.match(/^[tq]_([0-9A-Z]+)/)?.[1]
+  if (task) return `#open/${encodeURIComponent(JSON.stringify({ task }))}`
+  return kind === "request" || kind === "alarm" ? `#needs/${id.replace(/^r_/, "")}` : "#conversations"
+}
+
 // A notification has no buttons, because it cannot show the whole command. It is shown even while the page is open.
 worker.addEventListener("push", (event) => {
   const { kind, id, title, text } = event.data?.json() ?? {}
-  const data = kind === "request" || kind === "alarm" ? `#needs/${id.replace(/^r_/, "")}` : "#conversations"
+  const data = target(kind, id)
   event.waitUntil(worker.registration.showNotification(title ?? "messaging", { body: text ?? "", tag: id, icon: "/icon.png", data }))
 })
 

@@ -59,6 +59,9 @@ pub(crate) fn task(
         if asks && sessions::get(cx.tx, row.session)?.is_some_and(|session| session.is_cli()) {
             notices::question(engine, cx, row)?;
         }
+        if let Some(notification) = notices::of_task_end(engine, cx.tx, row, cx.wall())? {
+            cx.emit(Out::Notify(notification));
+        }
     }
     agent(&engine.ipc, cx, &row.session_name);
     if engine.ipc.subscribers(row.session).next().is_none() {

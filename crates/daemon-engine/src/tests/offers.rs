@@ -240,7 +240,7 @@ fn an_offer_keeps_its_name_and_tasks_while_its_server_is_down() {
     let store = bench.kill(SERVER);
     bench.start(SERVER, store);
     bench.admin(SERVER);
-    bench.advance(2 * 86_400_000);
+    bench.doze(2 * 86_400_000);
     bench.session(SERVER, "tests", json!({}));
     assert_eq!(bench.count(SERVER, "SELECT count(*) FROM sessions WHERE name = 'tests-2'"), 1);
     assert_eq!(attach(&mut bench, CONN).unwrap_err(), "forbidden");
@@ -289,5 +289,28 @@ fn only_the_person_makes_an_offer_and_no_agent_poses_as_a_terminal() {
         let params = json!({"key": "k".repeat(22), "agent": kind});
         let refused = bench.call(LAPTOP, SERVICE, "session.register", params);
         assert_eq!(refused.unwrap_err(), "forbidden");
+    }
+}
+
+#[test]
+fn the_person_is_notified_of_each_end_of_their_own_task_but_a_cancel() {
+    let (mut bench, offer) = devices(true);
+    let person = terminal(&mut bench, LAPTOP);
+    let agent = bench.session(LAPTOP, "api", json!({}));
+    for (from, state, outcome) in [
+        (&person, "COMPLETED", Some("is done")),
+        (&person, "FAILED", Some("failed")),
+        (&person, "REJECTED", Some("was rejected")),
+        (&person, "CANCELED", None),
+        (&person, "WORKING", None),
+        (&agent, "COMPLETED", None),
+    ] {
+        let task = give(&mut bench, from);
+        let update = json!({"taskId": task, "state": format!("TASK_STATE_{state}")});
+        bench.ask(&offer, "task.update", update).unwrap();
+        bench.settle();
+        let titles = Vec::from_iter(bench.daemons[LAPTOP].notified.drain(..).map(|it| it.title));
+        let expected = outcome.map(|outcome| format!("Your task for alice/tests {outcome}"));
+        assert_eq!(titles, Vec::from_iter(expected), "{state}");
     }
 }

@@ -462,7 +462,7 @@ pub struct Notification {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NotificationKind {
-    /// An agent wrote to the person, or asks for input.
+    /// An agent wrote to the person, asks for input, or has ended their task.
     Agent,
     /// A channel message mentions the person.
     Mention,

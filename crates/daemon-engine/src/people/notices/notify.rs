@@ -4,18 +4,20 @@
 use messaging_core::consent::{Arrived, Decision};
 use messaging_core::ids::PersonId;
 use messaging_core::peer_text::PeerText;
+use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::params::session::CONTACT_REQUEST_CONTEXT;
 use messaging_ipc::scalars::{Conversation, Room};
-use messaging_ipc::shapes::NoticeCategory;
+use messaging_ipc::shapes::{NoticeCategory, TaskRole};
 use messaging_store::{StoreError, View};
 
 use crate::engine::DaemonEngine;
 use crate::people::consent;
 use crate::realm::Realm;
 use crate::store::inbox::{self, InboxRow};
-use crate::store::lines;
 use crate::store::notices::NoticeRow;
+use crate::store::tasks::TaskRow;
+use crate::store::{lines, sessions};
 use crate::turn::input::{Notification, NotificationKind as Kind};
 
 /// Returns a new notice's notification. A muted sender causes none, nor does a channel message that does not mention the person.
@@ -35,8 +37,7 @@ pub(super) fn of(
     let notice = super::view(engine, view, row, settings.preview)?;
     let (kind, title) = match &from {
         Some(from) if notice.category != NoticeCategory::Alert => {
-            let chat = consent::judge(engine, view, from, &Arrived::Line { agent: false }, now)?;
-            if matches!(chat, Decision::Deliver { silent: true, .. }) {
+            if is_muted(engine, view, from, now)? {
                 return Ok(None);
             }
             let item = line.map(|id| inbox::by_id(view, &id)).transpose()?.flatten();
@@ -79,6 +80,45 @@ pub(super) fn of(
     };
     let text = notice.line.map(PeerText::new);
     Ok(Some(Notification { kind, id: notice.id, from, title, text, at: notice.at }))
+}
+
+/// Returns the notification for the end of a task that the person gave. It has no notice, because
+/// there is nothing to answer. A cancel causes none: it is usually the person's own.
+pub(crate) fn of_task_end(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    task: &TaskRow,
+    now: Ms,
+) -> Result<Option<Notification>, StoreError> {
+    let outcome = match (task.role, task.state) {
+        (TaskRole::Requester, TaskState::Completed) => "is done",
+        (TaskRole::Requester, TaskState::Failed) => "failed",
+        (TaskRole::Requester, TaskState::Rejected) => "was rejected",
+        _ => return Ok(None),
+    };
+    let is_persons = sessions::get(view, task.session)?.is_some_and(|session| session.is_cli());
+    if !is_persons || is_muted(engine, view, &task.peer_person, now)? {
+        return Ok(None);
+    }
+    let person = name(&engine.realm, &task.peer_person);
+    Ok(Some(Notification {
+        kind: Kind::Agent,
+        id: format!("t_{}", task.id),
+        from: Some(task.peer_person.clone()),
+        title: format!("Your task for {person}/{} {outcome}", task.peer_agent),
+        text: None,
+        at: now,
+    }))
+}
+
+fn is_muted(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    person: &PersonId,
+    now: Ms,
+) -> Result<bool, StoreError> {
+    let chat = consent::judge(engine, view, person, &Arrived::Line { agent: false }, now)?;
+    Ok(matches!(chat, Decision::Deliver { silent: true, .. }))
 }
 
 /// Returns a person's verified email address, or else their id. A directory's display name could imitate anyone.

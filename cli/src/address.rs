@@ -14,7 +14,7 @@ use messaging_ipc::params::consent::Subject;
 use messaging_ipc::params::people::{OnePerson, PeopleQuery, Search};
 use messaging_ipc::results::people::People;
 use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
-use messaging_ipc::shapes::{Person, Relation};
+use messaging_ipc::shapes::{Binding, Person, Relation};
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -316,15 +316,19 @@ pub(crate) fn channel(text: &str) -> Result<ChannelName, &'static str> {
 
 /// Returns the person's own id.
 ///
-/// Errors: `no_identity` on a device that is not set up.
+/// Errors: `no_identity` on a device that is not set up, or was removed.
 pub(crate) async fn own_person(link: &Link<'_>) -> Result<PersonId, Fault> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
-    match status.identity {
-        Some(identity) => Ok(identity.person),
-        None => {
-            Err(Fault::new(Code::NoIdentity, "this device is not set up, so \"me\" cannot be used"))
-        }
+    if let Some(identity) = status.identity {
+        return Ok(identity.person);
     }
+    Err(match link.call::<call::DeviceStatus>(&Nothing {}).await {
+        Ok(device) if device.binding == Binding::Removed => {
+            Fault::new(Code::NoIdentity, messaging_ui::words::REMOVED)
+                .next("see `messaging status`.")
+        }
+        _ => Fault::new(Code::NoIdentity, "this device is not set up, so \"me\" cannot be used"),
+    })
 }
 
 #[cfg(test)]

@@ -20,8 +20,8 @@ use messaging_ipc::results::notice::Counts;
 use messaging_ipc::results::people::{AgentRead, AgentView};
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::{
-    Approval, DaemonStatus, DirectoryEntry, Edit, InboxItem, Notice, NoticeCategory, RealmKind,
-    RequestView, TaskListItem, WorkState, Worker,
+    Approval, Binding, DaemonStatus, DirectoryEntry, Edit, InboxItem, Notice, NoticeCategory,
+    RealmKind, RequestView, TaskListItem, WorkState, Worker,
 };
 use messaging_tau::contact::State;
 use messaging_tau_hub::{Contact, Node, Variables};
@@ -124,7 +124,11 @@ impl Overview {
         }
         let mut alarms = words::alarms(&status, &health);
         if status.identity.is_none() {
-            alarms.push("this device is not set up: run `messaging init`".to_owned());
+            let alarm = match client.call::<call::DeviceStatus>(&Nothing {}).await {
+                Ok(device) if device.binding == Binding::Removed => words::REMOVED,
+                _ => "this device is not set up: run `messaging init`",
+            };
+            alarms.push(alarm.to_owned());
         }
         let names = names.clone();
         Ok(Self {

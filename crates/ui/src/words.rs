@@ -86,6 +86,9 @@ pub fn alarms(status: &DaemonStatus, health: &DaemonHealth) -> Vec<String> {
     raised.map(|(_, text)| text.to_owned()).chain(splits).collect()
 }
 
+/// Why a removed device has no identity.
+pub const REMOVED: &str = "this device was removed from its team or account";
+
 /// Returns the command-line name of a task state.
 pub const fn task_state(state: TaskState) -> &'static str {
     match state {

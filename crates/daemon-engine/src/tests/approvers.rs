@@ -269,3 +269,13 @@ fn a_prompt_is_answered_on_an_approver_in_a_key_directory_too() {
     bench.wait(LAPTOP, PERSON, "approval.answer", allow).unwrap();
     assert_eq!(decision(&mut bench, &call).unwrap(), "allow");
 }
+
+#[test]
+fn a_removed_approver_drops_its_prompts_and_says_why() {
+    let (mut bench, agent) = devices();
+    ask(&mut bench, &agent, json!({}));
+    let prompt = listed(&mut bench, LAPTOP).remove(0);
+    bench.call(SERVER, PERSON, "team.remove", json!({"machine": bench.machine(LAPTOP)})).unwrap();
+    assert!(listed(&mut bench, LAPTOP).is_empty());
+    assert!(refusal(&mut bench, &prompt).contains("was removed"));
+}

@@ -34,6 +34,7 @@ const UNCONFIRMED: &str =
     "the agent's device has not confirmed the answer, which may still take effect";
 
 const DELISTED: &str = "this device is no longer an approver of the agent's device";
+const REMOVED: &str = "this device was removed, so it is no longer an approver";
 const OFFLINE: &str = "the agent's device went offline; if the agent still waits, its prompt is listed again when that device is back";
 
 /// The prompts that other devices have sent here, oldest first.
@@ -211,7 +212,7 @@ pub(crate) fn answer(
     Ok(())
 }
 
-/// Drops the prompts that have expired or whose device went offline, ends long waits, and notifies the person.
+/// Drops the prompts that can no longer be answered here, ends long waits, and notifies the person.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let now = cx.mono();
     let realm = &engine.realm;
@@ -224,6 +225,8 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     };
     let mut dropped =
         engine.approvers.remote.take(ALREADY_ANSWERED, |prompt| prompt.expires <= now);
+    let is_removed = engine.me().is_none();
+    dropped.extend(engine.approvers.remote.take(REMOVED, |_| is_removed));
     dropped.extend(engine.approvers.remote.take(OFFLINE, is_gone));
     for mut prompt in dropped {
         prompt.refuse(cx, Code::RelayUnavailable, UNCONFIRMED);

@@ -89,9 +89,9 @@ class Browser:
         return push
 
     def tap_notification(self) -> str:
-        """Taps the notification that is shown, and returns its title."""
+        """Taps the newest notification, and returns its title."""
         tap = """return context.serviceWorkers()[0].evaluate(async () => {
-            const [notification] = await registration.getNotifications()
+            const notification = (await registration.getNotifications()).sort((a, b) => b.timestamp - a.timestamp)[0]
             if (notification) dispatchEvent(new NotificationEvent('notificationclick', {notification}))
             return notification?.title })"""
         return until(lambda: self.run(tap))

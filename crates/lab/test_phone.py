@@ -10,7 +10,7 @@ from browser import HOST, Browser, tunnel
 from harnesses import ClaudeCode
 from lab import until
 from test_approvals import REASON, as_worker, ran, touch
-from test_offers import apply_patch, offer
+from test_offers import apply_patch, offer, second_device
 from test_workers import install
 
 PORT = 7424
@@ -57,18 +57,24 @@ def test_a_task_from_the_page_runs_on_another_device_and_its_prompt_is_allowed_a
     phone.check("prompt")
     phone.tap("Allow")
     agent.model.next().say("The test passes now.")
-    phone.tap("Conversations", "link")
-    phone.tap("Fix the flaky test", "link")
+    assert "The test passes" not in phone.next_push()["text"]
+    assert phone.tap_notification() == "Your task for bob/tests is done"
     phone.shows("completed")
     assert "The test passes now." in phone.text and "changes.patch" in phone.text
     phone.check("task")
     apply_patch(laptop, laptop.cli("task", "list")["tasks"][0]["id"])
     assert (laptop.work / "answer.txt").read_text() == "42\n"
+    phone.tap("Agents", "link")
+    phone.tap("bob/tests@desk", "link")
+    answer = phone.run("return page.innerText('.message:not(.mine)')")
+    assert "The test passes now." in answer and "changes.patch" in answer and "Tokens" not in phone.text
+    phone.check("offer")
 
     phone.run("service.status = 410")
     laptop.welcome("alice")
     lab.alice.cli("send", "bob", "Lunch?")
     assert until(lambda: not laptop.cli("web", "list")["browsers"][0]["push"])
+    assert until(lambda: "push.failed" in (laptop.home / ".messaging/logs/web.log").read_text())
 
 
 def test_long_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
@@ -179,6 +185,29 @@ def test_the_server_refuses_strangers_other_sites_large_requests_and_floods(lab)
     with until(lambda: taken(PORT)):
         assert "port 7424" in bob.run("web", "start").stderr
     assert bob.cli("web", "list")["browsers"] == [] and "unpaired" in bob.run("notices", "list").stdout
+
+
+def test_the_page_tells_of_later_pairings_of_one_devices_agent_and_of_its_own_removal(lab):
+    laptop = second_device(lab)
+    laptop.cli("web", "start")
+    first = new_token(laptop)
+    second = new_token(laptop)
+
+    def state(token, **opened):
+        return post("state", {"open": opened or None}, token)[1]
+
+    assert "script-2 was paired" in state(first) and "script was paired" not in state(first)
+    assert "was paired" not in state(second)
+
+    for device, label in ((lab.bob, "desk"), (laptop, "laptop")):
+        device.cli("inbox", "--as", "notes")
+        laptop.cli("send", f"me/notes@{label}", f"For the {label}.")
+    shown = state(first, agent="bob/notes@desk")
+    assert "For the desk." in shown and "For the laptop." not in shown
+
+    lab.alice.cli("team", "remove", "bob@laptop", "--yes")
+    assert until(lambda: "was removed from its team" in state(first)) and "not set up" not in state(first)
+    assert "was removed" in laptop.run("send", "me/notes@desk", "Hello.").stderr
 
 
 def taken(port):

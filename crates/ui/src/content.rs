@@ -60,9 +60,21 @@ pub(crate) enum Content {
 /// The displayed part of a message or an artifact.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Body {
+    pub(crate) role: Role,
     pub(crate) text: String,
     pub(crate) is_cut: bool,
     pub(crate) attachments: Vec<String>,
+}
+
+/// What a body is to its entry in a conversation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// A message, or a task's request.
+    Message,
+    /// An artifact of a task.
+    Result,
+    /// A task's status message.
+    Status,
 }
 
 /// A search result.
@@ -84,6 +96,8 @@ pub(crate) const PAGE: u64 = 50;
 /// The maximum length of a message's displayed text, in UTF-16 units. Wrapping more would delay the
 /// response to keys.
 const SHOWN: usize = 20_000;
+/// How many of a task's artifacts a conversation shows. The task's own view has them all.
+const RESULTS: usize = 3;
 
 impl Thread {
     /// Returns the other party of the conversation, in the form that the daemon uses.
@@ -107,7 +121,12 @@ impl Body {
             words.reverse();
             words.join(", ")
         });
-        Self { is_cut: text.len() < whole.len(), text, attachments: attachments.collect() }
+        Self {
+            role: Role::Message,
+            is_cut: text.len() < whole.len(),
+            text,
+            attachments: attachments.collect(),
+        }
     }
 }
 
@@ -217,18 +236,21 @@ pub(crate) async fn mail(
     Ok(Content::Mail { entries, more: has_more })
 }
 
-/// Loads a message, or a task's request and status message.
+/// Loads a message, or a task's request, first artifacts and status message.
 async fn whole(client: &Client, entry: &ConvEntry) -> Result<Vec<Body>, ClientError> {
-    let messages = match *entry {
+    Ok(match *entry {
         ConvEntry::Mail { id, .. } => {
-            Vec::from_iter(client.call::<call::AgentsMessage>(&OneMessage { id }).await?.message)
+            let found = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;
+            found.message.iter().map(Body::of).collect()
         }
         ConvEntry::Task { id, .. } => {
             let task = task(client, id).await?;
-            [task.request].into_iter().chain(task.status.message).collect()
+            let body = |role| move |object| Body { role, ..Body::of(object) };
+            let results = task.artifacts.iter().take(RESULTS).map(body(Role::Result));
+            let status = task.status.message.as_ref().map(body(Role::Status));
+            [Body::of(&task.request)].into_iter().chain(results).chain(status).collect()
         }
-    };
-    Ok(messages.iter().map(Body::of).collect())
+    })
 }
 
 /// Searches chat messages and agents' mail. The newest hit comes first.

@@ -17,7 +17,7 @@ use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
 use crate::actions::{parties, peer_name};
-use crate::content::{Body, Content, Thread};
+use crate::content::{Body, Content, Role, Thread};
 use crate::lists::{self, Subject};
 use crate::overview::Overview;
 use crate::pane::Document;
@@ -267,9 +267,11 @@ impl<'a> Writer<'a> {
             }
         };
         let start = self.head(at, &author, direction, stage);
-        for (at, body) in bodies.iter().enumerate() {
-            if at > 0 {
-                self.prose("Status:", DIM);
+        for body in bodies {
+            match body.role {
+                Role::Message => {}
+                Role::Result => self.prose("Result:", DIM),
+                Role::Status => self.prose("Status:", DIM),
             }
             self.body(body);
         }

@@ -129,7 +129,8 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// Reads the lists, and the last `pages` pages of what is open.
+    /// Reads the lists, and the last `pages` pages of what is open, for a browser that was paired
+    /// at `paired_at`.
     ///
     /// Errors: the daemon cannot be used.
     pub async fn read(
@@ -137,6 +138,7 @@ impl Reader {
         client: &Client,
         open: Option<&Open>,
         pages: usize,
+        paired_at: Ms,
     ) -> Result<Value, Failure> {
         let overview = Overview::read(client, &mut self.names).await?;
         let detail = match open {
@@ -147,7 +149,7 @@ impl Reader {
         };
         let mut state = json!(State {
             device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
-            needs: cards::needs_you(&overview),
+            needs: cards::needs_you(&overview, paired_at),
             unread: overview.threads.iter().filter(|it| it.unread > 0).count(),
             agents: rows::agents(&overview),
             conversations: rows::conversations(&overview),

@@ -14,7 +14,7 @@
  * @property {boolean} code
  * @property {boolean} mine
  * @property {Button[]} buttons
- * @property {unknown} open
+ * @property {object | null} open
  */
 /** @typedef {{title: string, note: string, tag: Tag | null, at: number | null, open: unknown}} Row */
 /** @typedef {{title: string, empty: string, rows: Row[]}} Section */
@@ -87,7 +87,7 @@ export function card(of, press, isMessage) {
     facts.length ? element("dl", "", ...facts) : null,
     ...of.warnings.map((text) => element("p", "warning", text)),
     of.buttons.length ? element("div", "buttons", ...of.buttons.map((one) => button(one, press))) : null,
-    of.open ? link(of.open, "more", isMessage ? "Open task" : "Open") : null,
+    of.open ? link(of.open, "more", "task" in of.open ? "Open task" : "Open") : null,
   )
   made.dataset.id = of.id
   made.tabIndex = -1

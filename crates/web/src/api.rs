@@ -164,8 +164,9 @@ impl Api {
             // Watch before reading, so that no change is missed. Removing the browser is a change too.
             client.call::<call::ChangesWatch>(&Nothing {}).await?;
             let browser = self.authenticate(client, token).await?;
+            let pages = shown.pages.clamp(1, PAGES);
             let mut state =
-                reader.read(client, shown.open.as_ref(), shown.pages.clamp(1, PAGES)).await?;
+                reader.read(client, shown.open.as_ref(), pages, browser.paired_at).await?;
             state["browser"] = json!({"name": browser.name, "push": browser.push, "key": self.pusher.public_key()});
             let digest = ring::digest::digest(&ring::digest::SHA256, state.to_string().as_bytes());
             let version = b64::encode(digest.as_ref());

@@ -14,6 +14,7 @@ use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::{SetPush, Subscription};
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::{clock, files};
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
 use ring::{aead, agreement, hkdf, rand};
@@ -50,6 +51,7 @@ pub(crate) struct Pusher {
     /// Whether endpoints are on loopback instead of the internet.
     is_local: bool,
     trust: Trust,
+    log: Logger,
 }
 
 impl Pusher {
@@ -66,7 +68,9 @@ impl Pusher {
         let key = EcdsaKeyPair::from_pkcs8(&ES256, &std::fs::read(&path)?, &rng)
             .map_err(|_| invalid())?;
         let subject = settings.origin.clone().unwrap_or_else(|| "https://localhost".to_owned());
-        Ok(Self { key, subject, is_local, trust: Trust::default() })
+        let log = Logger::file(Level::Info, &home.join("logs/web.log"))
+            .unwrap_or_else(|_| Logger::stderr(Level::Info));
+        Ok(Self { key, subject, is_local, trust: Trust::default(), log })
     }
 
     /// Returns the key that a browser subscribes with.
@@ -100,6 +104,13 @@ impl Pusher {
                 .spawn(async move { (name, request.ask_stranger(is_local, &trust, WAIT).await) });
         }
         while let Some(Ok((name, reply))) = requests.join_next().await {
+            let outcome = match &reply {
+                Ok(reply) if (200..300).contains(&reply.status) => continue,
+                Ok(_) => "refused",
+                Err(_) => "unreachable",
+            };
+            let fields = [("name", name.as_str().into()), ("outcome", outcome.into())];
+            self.log.write(Level::Warn, "push.failed", &fields);
             if reply.is_ok_and(|reply| matches!(reply.status, 404 | 410)) {
                 // If this fails, the next push tries again.
                 let _ =

@@ -1,7 +1,8 @@
 //! Builds the cards of "Needs you".
 
 use messaging_core::prefilter;
-use messaging_ipc::shapes::{Approval, NoticeFrom, RequestView};
+use messaging_core::time::Ms;
+use messaging_ipc::shapes::{Approval, Notice, NoticeFrom, RequestView};
 
 use super::{Action, Button, Card, Open, Tag, Tone};
 use crate::actions::parties;
@@ -9,10 +10,10 @@ use crate::overview::Overview;
 use crate::text::line;
 use crate::words;
 
-/// The start of the ids of alerts about paired browsers. Those are for the computer, where they can be acted on.
+/// The start of the ids of alerts about paired browsers.
 const PAIRING_ALERT: &str = "a_web_";
 
-pub(super) fn needs_you(overview: &Overview) -> Vec<Card> {
+pub(super) fn needs_you(overview: &Overview, paired_at: Ms) -> Vec<Card> {
     let notice = |id: &str, tag, text: &str, hint: &str| Card {
         id: id.to_owned(),
         tag,
@@ -58,7 +59,9 @@ pub(super) fn needs_you(overview: &Overview) -> Vec<Card> {
             ..Card::default()
         }
     }));
-    for alert in overview.alerts.iter().filter(|alert| !alert.id.starts_with(PAIRING_ALERT)) {
+    // A browser is warned of later pairings, but not of its own.
+    let is_news = |alert: &&Notice| !alert.id.starts_with(PAIRING_ALERT) || alert.at > paired_at;
+    for alert in overview.alerts.iter().filter(is_news) {
         let text = alert.line.as_deref().unwrap_or_default();
         cards.push(notice(&alert.id, Tag::new("Alert", Tone::Warn), text, "messaging notices"));
     }

@@ -10,9 +10,9 @@ use messaging_ipc::scalars::{Count, Room};
 use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, DirectoryEntry, LineState, TaskRole};
 
 use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows};
-use crate::actions::{self, Act, peer_name};
+use crate::actions::{self, Act};
 use crate::calls::{Failure, INVALID, checked};
-use crate::content::{self, Bodies, Body, Content, PAGE, Thread};
+use crate::content::{self, Bodies, Body, Content, PAGE, Role, Thread};
 use crate::overview::{MAILBOX, Overview};
 use crate::words;
 
@@ -35,7 +35,7 @@ pub(super) async fn load(
             (Thread::Mail { session, person, agent }, Some(address))
         }
     };
-    let loaded = match &thread {
+    let mut loaded = match &thread {
         Thread::Room(room) => content::lines(client, room, None, pages).await,
         Thread::Mail { session, .. } => {
             let conversation = Some(thread.with());
@@ -50,6 +50,10 @@ pub(super) async fn load(
             }
         }
     };
+    // The daemon joins the conversations of agents that have one name on several devices.
+    if let (Ok(Content::Mail { entries, .. }), Some(_)) = (&mut loaded, &address) {
+        entries.retain(|(entry, _)| entry.peer().address == address);
+    }
     or_notice(loaded.map(|content| conversation(overview, &thread, &content, address)))
 }
 
@@ -89,9 +93,9 @@ fn conversation(
             detail.sends.push(Button::new("Send", Action::Chat(room.clone()), Tone::Good));
         }
         (Thread::Mail { session, .. }, Content::Mail { entries, more }) => {
-            detail.messages.extend(
-                entries.iter().map(|(entry, bodies)| mail(overview, session, entry, bodies)),
-            );
+            for (entry, bodies) in entries {
+                detail.messages.extend(mail(overview, session, entry, bodies));
+            }
             detail.more = *more;
             // The person cannot speak as their agent.
             let latest = || entries.last().and_then(|(entry, _)| entry.peer().address.clone());
@@ -109,7 +113,10 @@ fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) 
     detail.title = overview.names.address(&address);
     let entry = overview.directory.iter().find(|entry| entry.address == address);
     let worker = entry.filter(|it| it.own.is_some()).and_then(|it| overview.worker(&it.agent));
+    let client = entry.map(|entry| entry.client.as_str());
+    let is_offer = client == Some(OFFER_CLIENT);
     detail.head = entry.map(|entry| {
+        let reach = (!is_offer).then(|| ("Sees mail", words::reach(entry.expect).to_owned()));
         let row = rows::agent(overview, entry);
         let stop = worker.map(|it| {
             Button::new("Stop worker", Action::Stop(it.name.clone()), Tone::Bad)
@@ -118,13 +125,11 @@ fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) 
         Card {
             tag: row.tag.unwrap_or_default(),
             title: row.note,
-            facts: vec![("Sees mail", words::reach(entry.expect).to_owned())],
+            facts: Vec::from_iter(reach),
             buttons: Vec::from_iter(stop),
             ..Card::default()
         }
     });
-    let client = entry.map(|entry| entry.client.as_str());
-    let is_offer = client == Some(OFFER_CLIENT);
     if worker.is_none() && client != Some(MAILBOX) {
         let tone = if is_offer { Tone::Good } else { Tone::Plain };
         detail.sends.push(Button::new("Send as task", Action::Task(address.clone()), tone));
@@ -167,7 +172,13 @@ fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
     card
 }
 
-fn mail(overview: &Overview, session: &SessionName, entry: &ConvEntry, bodies: &[Body]) -> Card {
+/// Returns a message's card, or the cards of a task's request and of the executor's answer.
+fn mail(
+    overview: &Overview,
+    session: &SessionName,
+    entry: &ConvEntry,
+    bodies: &[Body],
+) -> Vec<Card> {
     let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
         *entry;
     let mine = direction == Direction::Out;
@@ -181,11 +192,21 @@ fn mail(overview: &Overview, session: &SessionName, entry: &ConvEntry, bodies: &
         }
         ConvEntry::Mail { .. } => (Tag::default(), None),
     };
-    let title = if mine { overview.own_name(session) } else { peer_name(overview, entry.peer()) };
-    let mut card =
-        Card { id: id.to_string(), tag, title, at: Some(at), mine, open, ..Card::default() };
-    bodies.iter().zip(["", "Status"]).for_each(|(body, label)| add_body(&mut card, label, body));
-    card
+    let has = |role| bodies.iter().any(|body| body.role == role);
+    let card = |role, mine, at| {
+        let title =
+            if mine { overview.own_name(session) } else { overview.names.peer(entry.peer()) };
+        let mut card = Card { id: id.to_string(), title, at: Some(at), mine, ..Card::default() };
+        bodies.iter().filter(|it| it.role == role).for_each(|it| add_body(&mut card, "", it));
+        card
+    };
+    let request = card(Role::Message, mine, at);
+    let is_completed = matches!(entry, ConvEntry::Task { state: TaskState::Completed, .. });
+    let answer = if is_completed && has(Role::Result) { Role::Result } else { Role::Status };
+    match has(answer) {
+        true => vec![request, Card { tag, open, ..card(answer, !mine, entry.changed_at()) }],
+        false => vec![Card { tag, open, ..request }],
+    }
 }
 
 async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, ClientError> {

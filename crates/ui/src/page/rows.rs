@@ -30,8 +30,10 @@ pub(super) fn agents(overview: &Overview) -> Vec<Section> {
 pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
     let local = overview.session(&entry.agent).filter(|_| entry.own.is_some());
     let activity = local.and_then(|_| overview.attention.activities.get(&entry.agent));
+    let is_offer = entry.client.as_str() == OFFER_CLIENT;
+    let kind = if is_offer { "Starts a worker for each task" } else { entry.client.as_str() };
     let state = match local {
-        _ if entry.online && entry.client.as_str() == OFFER_CLIENT => "offer".into(),
+        _ if entry.online && is_offer => "offer".into(),
         Some(session) => lists::state(session, activity).content,
         None => lists::presence(entry).content,
     };
@@ -47,7 +49,7 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
     Row {
         title: local
             .map_or_else(|| overview.names.address(&entry.address), |it| it.agent.to_string()),
-        note: doing.map_or_else(|| entry.client.to_string(), |text| text.one_line(200)),
+        note: doing.map_or_else(|| kind.to_owned(), |text| text.one_line(200)),
         tag: Some(Tag::new(state, tone)),
         at: None,
         open: Open::Agent(entry.address.clone()),

@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from harnesses import ClaudeCode, Codex
-from lab import Person, until
+from harnesses import ClaudeCode, Codex, Gemini, OpenCode
+from lab import Person, merge, until
 from test_approvals import kinds, prompts, touch, trusted
 from test_workers import install
 
@@ -79,6 +79,7 @@ def kill(lab, *words):
 def test_a_task_is_steered_and_its_patch_applies_and_the_next_is_canceled(lab, kind):
     agent, laptop = offer(lab, kind, "--worktree")
     assert "task send" in laptop.run("send", OFFER, "Hello.").stderr
+    assert "no agent or offer" in laptop.run("task", "send", "me/tets@desk", "A typo.").stderr
     (laptop.work / "AGENTS.md").write_text("An attachment.")
     first = give(laptop, "Fix the flaky test.", "--file", "AGENTS.md")
     second = give(laptop, "Update the docs.")
@@ -88,7 +89,7 @@ def test_a_task_is_steered_and_its_patch_applies_and_the_next_is_canceled(lab, k
     saved = f".messaging-files/{first}/AGENTS.md.saved"
     assert "Fix the flaky test." in turn.text and saved in turn.text and (tree / saved).read_text() == "An attachment."
 
-    again = ["--harness", agent.name, "--from", "me@laptop", "--worktree", "--yes", "--", *trusted(agent)]
+    again = ["--harness", agent.name, "--from", "laptop", "--worktree", "--yes", "--", *trusted(agent)]
     assert "replaces the offer" in lab.bob.run("offer", "add", "tests", *again).stderr
     laptop.cli("task", "reply", first, "Use the staging database.")
     assert until(lambda: lab.bob.unread(worker["name"]) == 1)
@@ -108,6 +109,28 @@ def test_a_task_is_steered_and_its_patch_applies_and_the_next_is_canceled(lab, k
     laptop.cli("task", "cancel", second)
     reaches(laptop, second, "canceled")
     assert until(lambda: workers(lab)[1].get("result", {}).get("reason") == "stopped")
+    assert "task send" in laptop.run("task", "reply", second, "Too late.").stderr
+    assert "removed" not in lab.bob.run("offer", "list").stdout
+    lab.alice.cli("team", "remove", "bob@laptop", "--yes")
+    assert until(lambda: "me@laptop (removed)" in lab.bob.run("offer", "list").stdout)
+
+
+@kinds(OpenCode, Gemini)
+def test_long_with_acp_a_worker_asks_the_approver_and_its_patch_comes_back(lab, kind):
+    agent, laptop = offer(lab, kind, "--acp", "--worktree")
+    if kind is OpenCode:
+        merge(agent.settings, {"permission": {"bash": "ask"}})
+    lab.bob.cli("device", "approver", "add", "me@laptop", "--yes")
+    task = give(laptop, "Work.")
+    agent.model.next(60).start(agent.shell("touch f-once"))
+    laptop.cli("request", "once", prompts(laptop)[0]["id"], "--yes")
+    agent.model.next().say("".join(f"Line {number * 7919} of the answer.\n" for number in range(6_000)))
+    assert "The start of its output is cut" in reaches(laptop, task, "completed")
+    apply_patch(laptop, task)
+    assert (laptop.work / "f-once").exists()
+    add = ["offer", "add", "other", "--from", "laptop", "--yes", "--harness"]
+    assert "without --acp" in lab.bob.run(*add, agent.name).stderr
+    assert "omit --acp" in lab.bob.run(*add, "codex", "--acp").stderr
 
 
 @kinds(ClaudeCode)

@@ -11,12 +11,15 @@ use messaging_core::ids::SessionName;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
+use messaging_ipc::params::people::OnePerson;
+use messaging_ipc::results::people::PersonDetail;
 use serde_json::{Value, json};
 
-use crate::context::Context;
+use crate::address::Recipient;
+use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table};
-use file::Offers;
+use file::{Offers, Requester};
 
 /// Let your other devices start workers on this one
 ///
@@ -76,7 +79,8 @@ pub(super) fn check_file(home: &std::path::Path) -> Result<(), Fault> {
 
 async fn list(context: &Context) -> Result<Report, Fault> {
     let offers = Offers::read(&context.home()?)?;
-    let sessions = context.connect().await?.call::<call::AgentsList>(&Nothing {}).await?.agents;
+    let link = context.connect().await?;
+    let sessions = link.call::<call::AgentsList>(&Nothing {}).await?.agents;
     let none = "This device has no offers. Create one with `messaging offer add`.";
     let mut table = Table::new(&["NAME", "HARNESS", "RUNNING", "FROM", "FOLDER"], none);
     let mut listed = Vec::new();
@@ -86,8 +90,12 @@ async fn list(context: &Context) -> Result<Report, Fault> {
                 && session.client.as_ref().is_some_and(|it| it.as_str() == OFFER_CLIENT)
         });
         let running = sessions.iter().filter(|it| it.parent.as_ref() == Some(name)).count();
-        let devices =
-            Vec::from_iter(offer.from.iter().map(|device| device.name.as_str())).join(", ");
+        let mut devices = Vec::new();
+        for requester in &offer.from {
+            let mark = if is_removed(&link, requester).await { " (removed)" } else { "" };
+            devices.push(format!("{}{mark}", requester.name));
+        }
+        let devices = devices.join(", ");
         table.row([
             Cell::new(name.as_str()),
             Cell::new(&offer.harness),
@@ -106,6 +114,20 @@ async fn list(context: &Context) -> Result<Report, Fault> {
         listed.push(shown);
     }
     Ok(Report::new(json!({"offers": listed}), table.render(&context.screen)))
+}
+
+async fn look_up(link: &Link<'_>, person: &str) -> Result<PersonDetail, Fault> {
+    let one = OnePerson { person: Recipient::parse(person)?.person(link).await? };
+    link.call::<call::PeopleGet>(&one).await
+}
+
+/// Whether a listed device is known to have left its team or account.
+async fn is_removed(link: &Link<'_>, requester: &Requester) -> bool {
+    let (person, _) = requester.name.rsplit_once('@').unwrap_or_default();
+    match look_up(link, person).await {
+        Ok(found) => !found.devices.iter().any(|it| it.current && it.device == requester.device),
+        Err(fault) => fault.code == Code::NotFound,
+    }
 }
 
 async fn remove(context: &Context, name: SessionName) -> Result<Report, Fault> {

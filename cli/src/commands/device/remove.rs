@@ -53,8 +53,10 @@ impl std::str::FromStr for Named {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let text = messaging_core::input::value(text);
+        let text = text.strip_prefix("me@").unwrap_or(text);
         // An id is longer than a label can be.
-        MachineId::parse(messaging_core::input::value(text))
+        MachineId::parse(text)
             .map(Self::Id)
             .or_else(|_| crate::input::name(text).map(Self::Label))
             .map_err(|_| "a device's label or id, as `messaging device list` shows them")
@@ -66,8 +68,11 @@ impl Remove {
         let link = context.connect_for(PATIENCE).await?;
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if status.realm.kind == RealmKind::Roster {
-            return Err(Fault::new(Code::InvalidState, "in a team, only admins remove devices")
-                .next("run `messaging team remove`, or `messaging team leave` for this device."));
+            return Err(Fault::new(
+                Code::InvalidState,
+                "in a team, an admin removes devices with another command",
+            )
+            .next("run `messaging team remove`, or `messaging team leave` for this device."));
         }
         let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
         let current = devices.into_iter().filter(|device| device.current).collect();

@@ -13,7 +13,6 @@ use messaging_core::peer_text::one_line;
 use messaging_harness::worker::{Preset, Worktree};
 use messaging_ipc::call;
 use messaging_ipc::params::offer::SetOffer;
-use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::scalars::{Count, List};
 use messaging_ipc::shapes::{Relation, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
@@ -21,7 +20,6 @@ use messaging_runtime::family::Family;
 use messaging_runtime::{files, program};
 
 use super::file::{Offer, Offers, Requester};
-use crate::address::Recipient;
 use crate::commands::{doctor, spawn, workers};
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -46,7 +44,7 @@ const START_WAIT: Duration = Duration::from_secs(60);
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Add {
-    /// The name in the offer's address
+    /// The name in the offer's address; at most 40 characters
     #[arg(value_name = "NAME")]
     name: SessionName,
     /// More arguments for the harness
@@ -55,6 +53,9 @@ pub(crate) struct Add {
     /// Run this coding harness for each task
     #[arg(long, value_name = "HARNESS", value_parser = spawn::presets())]
     harness: Preset,
+    /// Run the harness through the Agent Client Protocol, so that its permission prompts come to you
+    #[arg(long)]
+    acp: bool,
     /// Accept tasks from this device; repeat it for more
     #[arg(long, value_name = "PERSON@LABEL", required = true, value_delimiter = ',')]
     from: Vec<String>,
@@ -91,6 +92,10 @@ impl Add {
         if [crate::mailbox::DEFAULT, "mcp"].contains(&name.as_str()) {
             let why = format!("\"{name}\" is the default name of a terminal or an agent");
             return Err(Fault::usage(why, "choose another name."));
+        }
+        if self.acp && preset.acp_command().is_none() {
+            let why = format!("{} does not speak ACP itself", preset.harness().title());
+            return Err(Fault::usage(why, "omit --acp."));
         }
         if earlier.len() >= MAX_OFFERS && !earlier.contains_key(&name) {
             return Err(Fault::new(Code::TooLarge, "a device has at most 16 offers")
@@ -177,6 +182,7 @@ impl Add {
         let offer = Offer {
             key: key.ok_or_else(|| Fault::new(Code::Internal, "no key could be made"))?,
             harness: self.harness.name().to_owned(),
+            acp: self.acp,
             arguments: self.arguments,
             cwd,
             worktree: self.worktree,
@@ -191,24 +197,19 @@ impl Add {
     }
 }
 
-/// Finds the device `PERSON@LABEL`. Also returns a warning if its person is not trusted.
+/// Finds the device `PERSON@LABEL`, or the person's own `LABEL`.
+/// Also returns a warning if its person is not trusted.
 async fn requester(link: &Link<'_>, text: &str) -> Result<(Requester, Option<String>), Fault> {
     let text = messaging_core::input::value(text);
     let shown = one_line(text, 200);
-    let (person, label) = text.rsplit_once('@').ok_or_else(|| {
-        Fault::usage(
-            format!("invalid --from \"{shown}\""),
-            "name a person and a device, as in me@laptop; `messaging device list` shows yours.",
-        )
-    })?;
-    let one = OnePerson { person: Recipient::parse(person)?.person(link).await? };
-    let detail = link.call::<call::PeopleGet>(&one).await?;
+    let (person, label) = text.rsplit_once('@').unwrap_or(("me", text));
+    let detail = super::look_up(link, person).await?;
     let mut devices = detail.devices.iter().filter(|device| device.current);
     let labels = Vec::from_iter(devices.clone().map(|device| device.label.as_str())).join(", ");
     let device =
         devices.find(|it| it.label.as_str().eq_ignore_ascii_case(label)).ok_or_else(|| {
             Fault::new(Code::NotFound, format!("there is no device \"{shown}\""))
-                .next(format!("use one of these labels: {labels}."))
+                .next(format!("write PERSON@LABEL, with one of these labels: {labels}."))
         })?;
     let person = one_line(person, 200);
     let is_trusted = detail.person.relation == Relation::Own
@@ -256,7 +257,11 @@ async fn check_harness(
     let mut warnings = Vec::from_iter(
         keys.map(|key| format!("the workers do not get this shell's {}", one_line(&key, 80))),
     );
-    warnings.extend(hooks_warning(context, preset, &offer.arguments, &offer.cwd));
+    if !offer.acp {
+        warnings.extend(hooks_warning(context, preset, &offer.arguments, &offer.cwd));
+        let cannot_ask = "without --acp, the workers cannot ask you for a permission";
+        warnings.extend(preset.acp_command().map(|_| cannot_ask.to_owned()));
+    }
     Ok(warnings)
 }
 

@@ -32,6 +32,9 @@ pub(super) struct Offer {
     /// The key of the offer's session.
     pub(super) key: SessionKey,
     pub(super) harness: String,
+    /// Whether the harness runs as an agent of the Agent Client Protocol.
+    #[serde(default)]
+    pub(super) acp: bool,
     pub(super) arguments: Vec<String>,
     pub(super) cwd: PathBuf,
     pub(super) worktree: bool,

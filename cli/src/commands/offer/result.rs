@@ -63,6 +63,8 @@ impl Server<'_> {
                 fault.message
             ));
         }
+        let whole = format!("`messaging workers logs {}` on its device has more", worker.name);
+        lines.extend(result.cut.then(|| format!("The start of its output is cut; {whole}.")));
         let missed = missed + result.unread.len();
         lines
             .extend((missed > 0).then(|| format!("Follow-ups that it may have missed: {missed}.")));

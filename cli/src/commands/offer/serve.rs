@@ -210,7 +210,10 @@ impl Server<'_> {
                 .await;
         };
         let extra = offer.arguments.iter().map(OsString::from).collect();
-        let job = Job::Harness { preset, prompt, extra, resume: None };
+        let job = match preset.acp_command().filter(|_| offer.acp) {
+            Some(command) => Job::Acp { argv: [command, extra].concat(), prompt, resume: None },
+            None => Job::Harness { preset, prompt, extra, resume: None },
+        };
         let request = Request {
             name: Some(self.worker_name(task)?),
             scope: Some(offer.scope),

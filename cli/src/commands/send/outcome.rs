@@ -13,6 +13,9 @@ use crate::exit::Exit;
 use crate::remedy;
 use crate::render::Report;
 
+const UNLISTED: &str = "That device lists no agent or offer of this name, so it may reject this. \
+    Next: check the name in `messaging contact list`, and the outcome in `messaging sent`.";
+
 /// Whether the message may need the recipient's approval before the agent sees it, as far as this
 /// device knows.
 pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
@@ -23,17 +26,23 @@ pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
     known.is_ok_and(|known| known.may_ask_first(&result.to))
 }
 
-/// Returns advice if the recipient is one of the person's own coding agents and mail does not wake
-/// it.
+/// Returns advice if the recipient is unknown, or is one of the person's own coding agents and mail
+/// does not wake it.
 pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) -> Option<String> {
-    if !matches!(result.expect?, Expect::NextPrompt | Expect::OnRead | Expect::Kept)
+    if matches!(result.expect, Some(Expect::Wake | Expect::NextTurn | Expect::Offline))
         || !is_still_to_be_seen(result.stage)
     {
         return None;
     }
     let known = link.call::<call::ContactsList>(&Nothing {}).await.ok()?.entries;
-    let agent = known.iter().find(|it| it.own.is_some() && it.address.as_str() == result.to)?;
-    let harness = Harness::parse(agent.client.as_str())?;
+    let Some(agent) = known.iter().find(|it| it.address.as_str() == result.to) else {
+        // Mail that names a device is sent anyway, because its agent may have just started.
+        let (person, _) = result.to.split_once('/')?;
+        let is_visible = known.iter().any(|it| it.person.as_str() == person);
+        return (is_visible && result.stage != Stage::Delivered).then(|| UNLISTED.to_owned());
+    };
+    let harness = Harness::parse(agent.client.as_str())
+        .filter(|_| agent.own.is_some() && result.expect.is_some())?;
     if agent.kept.is_some() {
         return Some(format!(
             "me/{} is not running. Next: start an agent in its folder.",

@@ -63,7 +63,10 @@ impl Reply {
             .await?;
         let send = msg::Send { task_id: Some(id), ..msg::Send::new(key, to, parts) };
         let sent = link.call::<call::MsgSend>(&send).await;
-        let sent = sent.map_err(|fault| send::if_unknown(fault, None, send::CHECK_SENT));
+        let sent = sent.map_err(|fault| {
+            send::if_unknown(fault, None, send::CHECK_SENT)
+                .next_if(Code::InvalidState, "give a new task with `messaging task send`.")
+        });
         let result = send::one(crate::files::settle(context, stored, sent).await?)?;
         let to = Names::of(&link, &result.to).await.typed(&result.to);
         Ok(send::report(&result, &to, Exit::Done, false))

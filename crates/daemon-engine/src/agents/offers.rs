@@ -38,7 +38,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// first task can arrive before that presence.
 const PRESENCE_WAIT_MS: u64 = 30_000;
 
-const UNLISTED: &str = "this offer does not accept tasks from your device, or from a device that passed the task on; its owner lists devices with --from";
+const UNLISTED: &str = "this offer does not accept tasks from your device, or from a device that passed the task on; its owner lists devices with --from, and a paired browser counts as its computer";
 const UNTRUSTED: &str = "this offer accepts tasks only from people whom its owner trusts";
 const NO_AGENTS: &str =
     "this offer accepts tasks only from a person's terminal; its owner admits agents with --agents";

@@ -47,7 +47,7 @@ def test_an_agent_is_approved_once_steered_once_and_has_one_address(lab, kind):
     assert ran(lab) == ["f-once"] and "A steer." not in turn.text
     turn.say("First.")
     turn = agent.model.next()
-    assert "A steer." in turn.new and times(turn, "A steer.") == 1
+    assert "A steer." in turn.new and times(turn, "A steer.") == 1 and "the whole result" in turn.new
     turn.say("All done.")
     ended = result(lab)
     assert (ended["exit"], ended["output"], ended["unread"]) == (0, "All done.\n", [])
@@ -68,6 +68,7 @@ def test_long_a_denials_reason_arrives_and_a_stopped_agent_is_resumed(lab, kind)
     bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
     while REASON not in (turn := agent.model.next()).new:
         turn.say("Denied.")
+    assert "the whole result" in turn.new
     bob.cli("workers", "stop", "w", "--yes")
     assert result(lab)["reason"] == "stopped" and ran(lab) == []
 
@@ -76,6 +77,15 @@ def test_long_a_denials_reason_arrives_and_a_stopped_agent_is_resumed(lab, kind)
     assert "First task." in turn.text and "Second task." in turn.new
     turn.say("Resumed.")
     assert result(lab)["output"] == "Resumed.\n"
+
+
+@pytest.mark.parametrize("kind", [OpenCode, Kimi], ids=["opencode", "kimi"])
+def test_long_a_denial_without_a_reason_still_gives_a_result(lab, kind):
+    agent = prepare(lab, kind)
+    spawn(lab, agent, "--name", "w", "Work.").start(agent.shell("touch f-denied"))
+    lab.bob.cli("request", "decline", prompts(lab.bob)[0]["id"])
+    agent.model.next().say("Done without it.")
+    assert result(lab)["output"] == "Done without it.\n" and ran(lab) == []
 
 
 def test_a_command_that_is_no_agent_fails_with_the_reason(lab):

@@ -27,6 +27,9 @@ use connection::{Input, Output};
 
 /// How long the agent has for each request before the first prompt.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// Ends each later prompt, because its answer replaces the worker's result.
+const RESTATE: &str =
+    "Go on with your task. Only your last answer is its result, so give the whole result in it.";
 const SERVER: &str = "messaging-mcp";
 
 /// What the agent is to do.
@@ -64,7 +67,8 @@ impl Agent {
             resume: task.resume.clone(),
             patience: PATIENCE,
         };
-        let host = Keeper { task, agent: self, denials: Vec::new(), is_held: false };
+        let host =
+            Keeper { task, agent: self, denials: Vec::new(), was_denied: false, is_held: false };
         let outcome =
             Client::new(self.input.clone(), Output::open(output), transcript, host).run(opening);
         lock(transcript).end_answer();
@@ -115,6 +119,8 @@ struct Keeper<'a> {
     /// The reasons for this turn's denials. The protocol has no place for them, so they become the
     /// next prompt.
     denials: Vec<String>,
+    /// Whether the person denied a call of this turn.
+    was_denied: bool,
     is_held: bool,
 }
 
@@ -151,6 +157,7 @@ impl Host for Keeper<'_> {
             approval::question(&call.input).map(|it| approval::leave_ticket(&self.task.seat, it));
             return true;
         }
+        self.was_denied |= decision["behavior"] == "deny";
         let reason = decision["message"].as_str().filter(|it| *it != crate::hook::DENIED);
         let detail = call.detail().map(|it| it.as_str().to_owned()).unwrap_or_default();
         let about = format!("About your call `{} {detail}`:", call.tool.as_str());
@@ -159,12 +166,17 @@ impl Host for Keeper<'_> {
     }
 
     fn next_prompt(&mut self, answer: &str) -> Option<String> {
-        if !self.denials.is_empty() {
-            return Some(std::mem::take(&mut self.denials).join("\n"));
+        let mut denials = std::mem::take(&mut self.denials);
+        // OpenCode ends its turn at a denial, which would leave the task without a result.
+        if std::mem::take(&mut self.was_denied) && denials.is_empty() && answer.trim().is_empty() {
+            denials.push(crate::hook::DENIED.to_owned());
+        }
+        if !denials.is_empty() {
+            return Some(format!("{}\n\n{RESTATE}", denials.join("\n")));
         }
         let event = self.event(Moment::Stop { going_on: self.is_held });
         let output = self.raise(Event { answer: Some(answer.to_owned()), ..event })?;
         self.is_held = true;
-        Some(output.get("reason")?.as_str()?.to_owned())
+        Some(format!("{}\n\n{RESTATE}", output.get("reason")?.as_str()?))
     }
 }

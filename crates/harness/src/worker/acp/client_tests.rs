@@ -147,3 +147,15 @@ fn each_kind_of_broken_agent_fails_with_its_reason() {
     open.write_all(b"{").unwrap();
     assert!(run(silent, None, Duration::ZERO).outcome.unwrap_err().contains("answer initialize"));
 }
+
+#[test]
+fn blank_and_log_lines_between_messages_never_end_a_turn() {
+    let ends = [3, 4].map(|id| result(id, json!({"stopReason": "end_turn"})));
+    let lines = [opened(), vec![say("More."); 200], ends.to_vec()].concat();
+    for stray in ["", " \r", "A log line."] {
+        let text = String::from_iter(lines.iter().map(|line| format!("{line}\n{stray}\n")));
+        let mut run = run(io::Cursor::new(text), None, Duration::from_secs(60));
+        assert_eq!(run.outcome, Ok(()));
+        assert_eq!(run.transcript.errors.cleaned(99_999).0.is_empty(), stray.trim().is_empty());
+    }
+}

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 /// The longest line.
 const LINE_BYTES: u64 = 16 << 20;
-/// How many lines that are not JSON-RPC are skipped, such as a banner's.
+/// How many lines in a row that are not JSON-RPC are skipped, such as a banner's.
 const STRAY_LINES: usize = 100;
 /// How many messages may wait for an agent that does not read.
 const UNWRITTEN: usize = 256;
@@ -115,13 +115,16 @@ fn read(pipe: &mut BufReader<impl Read>, strays: &mut usize) -> Result<Message, 
     }
     let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line);
     match serde_json::from_slice::<Message>(text) {
-        Ok(message) if message.id.is_some() || message.method.is_some() => Ok(message),
+        Ok(message) if message.id.is_some() || message.method.is_some() => {
+            *strays = 0;
+            Ok(message)
+        }
         _ if *strays >= STRAY_LINES => Err(format!(
             "printed more than {STRAY_LINES} lines that are not JSON-RPC; check that the command starts its ACP mode"
         )),
         _ => {
             *strays += 1;
-            let stray = Some(excerpt(&String::from_utf8_lossy(text)));
+            let stray = Some(excerpt(&String::from_utf8_lossy(text))).filter(|it| !it.is_empty());
             Ok(Message { stray, ..Message::default() })
         }
     }

@@ -114,7 +114,9 @@ def test_people_sign_in_at_a_provider_and_exchange_mail(lab):
     ]
     assert "verified" in relay_command(*move).stdout
     alone = Relay(lab, front, *directory, "--db", lab.dir / "dir.db", port=relays[1].port)
-    assert until(lambda: "unknown_device" in alone.log.read_text(), 90)
+    # Ben is refused when he connects. If the proxy was not ready for the first read, the retry cuts him off instead.
+    bens_log = ben.home / ".messaging/logs/messagingd.log"
+    assert until(lambda: "unknown_device" in alone.log.read_text() or "dir.unbound" in bens_log.read_text(), 90)
     # A device may search once in two seconds.
     assert until(lambda: ann.cli("people", "search", "ben")["persons"] == [], 90, pause=2)
     assert "made-up" not in (lab.dir / "issuer.log").read_text()

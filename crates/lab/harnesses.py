@@ -331,6 +331,7 @@ class Copilot(Harness):
             "COPILOT_AUTO_UPDATE": "false",
             "COPILOT_PKG_CACHE_HOME": str(self.folder() / "cache"),  # or it unpacks 235 MB into each home
         }
+        self.settings = self.home / ".copilot/settings.json"
 
     def trust(self, folder: pathlib.Path) -> None:
         self.trusted = [*getattr(self, "trusted", []), str(folder)]

@@ -2,7 +2,9 @@
 
 import pathlib
 
-from harnesses import ClaudeCode, Codex, Gemini, OpenCode
+import pytest
+
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from lab import merge, until
 
 REPOSITORY = pathlib.Path(__file__).parents[2]
@@ -56,6 +58,30 @@ def test_doctor_knows_whether_codex_trusts_the_hooks(lab):
     assert until(lambda: agent.is_ready(window) and not warnings(agent))
     agent.setup("--wake")
     assert "hooks_untrusted" in warnings(agent), "a changed hook needs trust again"
+
+
+@pytest.mark.parametrize(
+    ("kind", "setting", "codes"),
+    [
+        *((kind, '"list": [1,]', {"settings_invalid"}) for kind in (ClaudeCode, Gemini, Qwen)),
+        *((kind, '"mcp": {"excluded": ["messaging"]}', {"server_off"}) for kind in (Gemini, Qwen)),
+        *((kind, '"mcp": {"allowed": ["other"]}', {"server_off"}) for kind in (Gemini, Qwen)),
+        (Copilot, '"disabledMcpServers": ["messaging"]', {"server_off"}),
+        (Qwen, '"disableAllHooks": true', {"hooks_off"}),
+        (Qwen, '"mcp": {"allowed": ["mess*"]} /* a comment */', set()),
+        (ClaudeCode, '"list": [] /* a comment */', {"settings_invalid"}),
+    ],
+)
+def test_long_doctor_warns_exactly_when_a_setting_cuts_the_agent_off(lab, kind, setting, codes):
+    agent = kind(lab.bob)
+    agent.setup()
+    merge(agent.settings, {"placeholder": 0})
+    agent.settings.write_text(agent.settings.read_text().replace('"placeholder": 0', setting))
+    assert warnings(agent) == codes
+    process = agent.headless("Work.", *agent.unattended)
+    assert until(lambda: agent.model.turns or process.poll() is not None, 60)
+    told = agent.model.next().call(*agent.shell("true")).text if agent.model.turns else ""
+    assert ("You are bob/mcp." in told) == (not codes)
 
 
 def test_gemini_may_start_only_the_waiter_and_doctor_sees_it(lab):

@@ -126,7 +126,7 @@ impl Setup {
         }
         let report = self.report(&plan, true, text);
         Ok(report.noting(match self.harness.row() {
- _ if plan.hooks_off => {
+            _ if plan.hooks_off => {
                 format!("Hooks are disabled in its config.toml; that setting was not changed.\nNext: restart {title}.")
             }
             row if row.hooks.needs_trust && !self.remove && !self.no_hooks => {

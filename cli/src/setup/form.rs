@@ -53,7 +53,7 @@ impl Want {
 }
 
 /// The server's name in every file.
-const NAME: &str = "messaging";
+pub(super) const NAME: &str = "messaging";
 /// The format of servers in a file that also has hooks.
 const SERVERS: Form = Form::Servers { under: "mcpServers", shape: Shape::Plain };
 /// The format of servers in OpenCode's file.

@@ -3,7 +3,7 @@
 //!
 //! Spec: §11
 //!
-//! Comments (`//`, `/* */`) and trailing commas are accepted, because the harnesses accept them.
+//! Comments (`//`, `/* */`) and trailing commas are accepted, because some harnesses accept them.
 
 use std::ops::Range;
 
@@ -101,6 +101,12 @@ impl Node {
                 Value::Array(items.iter().map(|item| item.value.value()).collect())
             }
         }
+    }
+
+    /// Returns the offset of the first comma that no item follows.
+    pub(crate) fn trailing_comma(&self) -> Option<usize> {
+        let items = &self.container()?.items;
+        items.iter().find_map(|item| item.value.trailing_comma()).or(items.last()?.comma)
     }
 
     /// Returns the container, if the node is one.

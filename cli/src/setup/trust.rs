@@ -9,15 +9,20 @@ use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item};
 
+use super::form::NAME;
 use super::hooks::Found;
 use super::installed::Installed;
-use super::{edit, files, toml};
+use super::{edit, files, jsonc, toml};
 
 /// The reason why hooks do not run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Blocked {
     /// This setting in this file disables the hooks.
     Off(&'static str, PathBuf),
+    /// This setting in this file disables the server, without which the hooks do nothing.
+    ServerOff(&'static str, PathBuf),
+    /// The harness rejects this file because of a trailing comma or a comment in this line.
+    Syntax(usize, PathBuf),
     /// The hooks are not trusted in Codex, or have changed since they were trusted.
     Hooks,
     /// The harness does not trust this folder.
@@ -33,16 +38,30 @@ impl Installed {
         places: &Places,
         folder: &Path,
     ) -> Option<Blocked> {
+        let general = (harness.row().folder)(places).join("settings.json");
+        if let Some(setting) = server_switch(&text_of(&general)) {
+            return Some(Blocked::ServerOff(setting, general));
+        }
         let settings = |scope: &Scope| {
             let mut targets = (harness.row().targets)(places, scope).into_iter();
-            let main = targets
-                .find(|target| matches!(target.form, Form::Claude | Form::Codex | Form::Gemini))?;
+            let main = targets.find(|target| {
+                matches!(
+                    target.form,
+                    Form::Claude | Form::ClaudeWithServers | Form::Codex | Form::Gemini
+                )
+            })?;
             Some((text_of(&main.path), main))
         };
         let (user, Target { path: user_path, form }) = settings(&Scope::User)?;
         let (project, Target { path: project_path, .. }) =
             settings(&Scope::Project(folder.to_owned()))?;
         for (text, path) in [(&project, project_path), (&user, user_path.clone())] {
+            if let Some(line) = rejected_line(form, text) {
+                return Some(Blocked::Syntax(line, path));
+            }
+            if let Some(setting) = server_switch(text) {
+                return Some(Blocked::ServerOff(setting, path));
+            }
             if let Some(setting) = self.switched_off(form, text) {
                 return Some(Blocked::Off(setting, path));
             }
@@ -112,6 +131,28 @@ impl Installed {
             format!("{}:{}:{}:{}", file.display(), snake_case(event), hook.group, hook.hook)
         })
     }
+}
+
+/// Returns a line that we can parse and the harness cannot. Only Claude Code rejects comments.
+fn rejected_line(form: Form, text: &str) -> Option<usize> {
+    let Some(at) = jsonc::parse(text).ok()??.trailing_comma() else {
+        let error = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}')).err()?;
+        return (form == Form::Claude).then(|| error.line());
+    };
+    Some(text.get(..=at)?.lines().count())
+}
+
+/// Returns the setting that disables our server. Patterns are not evaluated, and count as no fault.
+fn server_switch(text: &str) -> Option<&'static str> {
+    let names = |setting: &str| -> Vec<String> {
+        serde_json::from_value(get(text, &Vec::from_iter(setting.split('.')))).unwrap_or_default()
+    };
+    let allowed = names("mcp.allowed");
+    if !allowed.is_empty() && !allowed.iter().any(|it| it == NAME || it.contains(['*', '?'])) {
+        return Some("mcp.allowed");
+    }
+    let lists_us = |setting: &&str| names(setting).iter().any(|it| it == NAME);
+    ["mcp.excluded", "disabledMcpServers"].into_iter().find(lists_us)
 }
 
 /// Computes Codex's trust hash of a hook: the event, the matcher and the hook with its defaults, as

@@ -174,6 +174,18 @@ impl Subject<'_> {
                 let next = format!("change {setting} in {}.", path_of(&path));
                 self.warn("hooks_off", "hooks are switched off", next)
             }
+            Blocked::ServerOff(setting, path) => {
+                let next = format!("change {setting} in {}.", path_of(&path));
+                self.warn("server_off", "the MCP server is switched off", next)
+            }
+            Blocked::Syntax(line, path) => self.warn(
+                "settings_invalid",
+                &format!("{title} cannot read its settings"),
+                format!(
+                    "remove the trailing comma or the comment in line {line} of {}.",
+                    path_of(&path)
+                ),
+            ),
             Blocked::Hooks => self.warn(
                 "hooks_untrusted",
                 "Codex skips the hooks until they are trusted and enabled",

@@ -278,6 +278,7 @@ fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
 fn each_fault_of_a_set_up_is_named() {
     let claude = ".claude/settings.json";
     let gemini = ".gemini/settings.json";
+    let qwen = ".qwen/settings.json";
     let plugin = r#"{"enabledPlugins": {"messaging@messaging": true},"#;
     for (harness, file, old, new, code) in [
         ("claude-code", claude, " --pointers", "", "setup_outdated"),
@@ -290,6 +291,12 @@ fn each_fault_of_a_set_up_is_named() {
         ("claude-code", claude, "{", "{\"disableAllHooks\": true,", "hooks_off"),
         ("claude-code", claude, "{", plugin, "setup_doubled"),
         ("claude-code", claude, "{", "{,", "settings_invalid"),
+        ("claude-code", claude, "{", r#"{"env": {"A": "1",},"#, "settings_invalid"),
+        ("claude-code", claude, "{", "{ // mine", "settings_invalid"),
+        ("qwen", qwen, "{", r#"{"list": [1,],"#, "settings_invalid"),
+        ("qwen", qwen, "{", r#"{"disableAllHooks": true,"#, "hooks_off"),
+        ("qwen", qwen, "{", r#"{"mcp": {"excluded": ["messaging"]},"#, "server_off"),
+        ("gemini", gemini, "{", r#"{"mcp": {"allowed": ["other"]},"#, "server_off"),
         ("codex", ".codex/config.toml", "hooks = true", "hooks = false", "hooks_off"),
         ("gemini", gemini, "inject", "silent", "wake_incomplete"),
         ("gemini", gemini, "{", "{\"hooksConfig\": {\"enabled\": false},", "hooks_off"),

@@ -106,6 +106,18 @@ def test_each_agent_is_refused_once_and_no_edit_is_lost(bob, owner, warned):
     assert "b2" not in notes.read_text()
 
 
+@pytest.mark.parametrize("kind", [ClaudeCode, Copilot, Qwen], ids=["claude-code", "copilot", "qwen"])
+def test_long_the_warning_comes_before_the_permission_prompt(bob, kind):
+    Agent(bob, Codex).append("notes", "a1")
+    agent = kind(bob)
+    agent.setup("--allow")
+    agent.interactive().type("Work.")
+    turn = agent.model.next().call(*agent.shell("git stash"))
+    assert WARNING in turn.new and bob.cli("request", "list")["approvals"] == []
+    turn.start(agent.shell("git stash"))
+    assert until(lambda: bob.cli("request", "list")["approvals"]) and "a1" in (bob.work / "notes").read_text()
+
+
 def test_long_a_restart_keeps_the_warnings_and_a_stopped_daemon_or_a_killed_agent_gives_none(lab, bob):
     a, b = Agent(bob, ClaudeCode), Agent(bob, Codex)
     a.call(*a.harness.write(bob.work / "two\nlines", "a"))

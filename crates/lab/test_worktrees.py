@@ -92,6 +92,7 @@ def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
     assert (seen["files"]["items"], seen["commits"]["total"], seen["folder"]) == (["A fix.txt"], 1, str(folder))
     (call,) = seen["refused" if kind in (ClaudeCode, OpenCode, Copilot) else "failed"]["items"]
     assert call.endswith(str(outside))
+    assert kind is not Copilot or seen["unanswered"]["total"] == 0, "it asks nobody"
     assert (seen.get("inputTokens"), seen.get("outputTokens")) == ((None, None) if kind is Copilot else (30, 15))
     assert ("costUsd" in seen) == (kind in (ClaudeCode, OpenCode, Pi))
     merge_and_clean(carol, "fix.txt")

@@ -32,7 +32,7 @@ use messaging_ipc::shapes::{InboxItem, SessionState, TurnRole};
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
 use serde::de::IgnoredAny;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::input::{Event, Harness, Moment};
 use crate::note::long;
@@ -42,6 +42,7 @@ use crate::shown::{Held, Shown, Stops};
 use crate::table::Wake;
 use crate::turn::{Proof, Turn};
 use crate::{approval, codex, wake};
+use activity::Verdict;
 use session::Session;
 use stop::{Ending, Wait};
 
@@ -181,6 +182,7 @@ struct Hook<'a> {
 
 impl Hook<'_> {
     fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
+        let hooks = &self.harness.row().hooks;
         match &self.event.moment {
             Moment::BeforeTool { question } => {
                 let Some(seat) = find() else { return };
@@ -189,10 +191,18 @@ impl Hook<'_> {
                 } else if self.options.allow {
                     self.allow(&seat, print);
                 }
-                self.check_tool(&seat, print, rng);
+                if let Some(refusal) = self.check_tool(&seat, rng) {
+                    print(&(hooks.deny)(&refusal));
+                }
             }
             Moment::Permission { can_answer } => {
-                _ = find().and_then(|seat| self.ask_person(&seat, *can_answer, print))
+                let Some(seat) = find() else { return };
+                let refusal = hooks.prompts_first.then(|| self.check_tool(&seat, rng)).flatten();
+                let denial = refusal.map(|message| Verdict::Deny { message });
+                if let Some(decision) = denial.or_else(|| self.ask_person(&seat, *can_answer)) {
+                    let output = json!({"hookEventName": self.event.name, "decision": decision});
+                    print(&json!({"hookSpecificOutput": output}));
+                }
             }
             _ if self.event.is_subagents => _ = find().and_then(|seat| self.report_alone(&seat)),
             _ => self.deliver(find, print, rng),

@@ -186,6 +186,8 @@ pub struct Hooks {
     pub(crate) edit_tools: &'static [&'static str],
     /// The tools that run a shell line.
     pub(crate) shell_tools: &'static [&'static str],
+    /// A permission prompt precedes the hook before a tool, so collisions are checked at the prompt too.
+    pub(crate) prompts_first: bool,
     /// Whether a headless run would wait forever for the answer to an `ask` prompt.
     pub(crate) ask_needs_window: bool,
     /// When the window shows a permission prompt, relative to a hook that is waiting for the
@@ -245,6 +247,7 @@ impl Hooks {
         },
         edit_tools: &[],
         shell_tools: &[],
+        prompts_first: false,
         ask_needs_window: false,
         dialog: Dialog::Meanwhile,
         shows_dialog: None,

@@ -19,10 +19,11 @@ use messaging_ipc::results::activity::Decision;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::{clock, family};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::session::Session;
-use super::{CALLS, DENIED, Hook, Print};
+use super::{CALLS, DENIED, Hook};
 use crate::collision::{self, Inspector, Intent, text};
 use crate::input::Moment;
 use crate::seat::{Found, worker};
@@ -38,6 +39,14 @@ const RESTART: Duration = Duration::from_secs(5);
 const MOST_LINES: usize = 5;
 /// The interval for polling the harness's own dialog.
 const TICK: Duration = Duration::from_millis(100);
+
+/// The answer to a permission prompt, as a harness reads it.
+#[derive(Serialize)]
+#[serde(tag = "behavior", rename_all = "lowercase")]
+pub(super) enum Verdict {
+    Allow,
+    Deny { message: String },
+}
 
 impl Hook<'_> {
     /// Reports a tool event on a connection of its own, without registering the session.
@@ -62,14 +71,9 @@ impl Hook<'_> {
         Some(())
     }
 
-    /// Reports a tool that is about to run, and refuses it if it would overwrite another agent's work.
-    /// Prints nothing after any failure.
-    pub(super) fn check_tool(
-        &self,
-        seat: &Found,
-        print: Print<'_>,
-        rng: &mut impl Random,
-    ) -> Option<()> {
+    /// Reports a tool that is about to run, and returns a refusal if it would overwrite another
+    /// agent's work. Returns `None` after any failure.
+    pub(super) fn check_tool(&self, seat: &Found, rng: &mut impl Random) -> Option<String> {
         let hooks = &self.harness.row().hooks;
         let call = self.event.call.as_ref()?;
         let intents = self
@@ -108,7 +112,7 @@ impl Hook<'_> {
             ConfirmCollisions { key, confirmed: List::first(confirmed), ended: List::first(ended) };
         let collisions = daemon.call::<CollisionConfirm>(&confirm).ok()?.collisions;
         collisions.first()?;
-        print(&(hooks.deny)(&text::refusal(&collisions, clock::wall(), rng))).then_some(())
+        Some(text::refusal(&collisions, clock::wall(), rng))
     }
 
     fn connect_briefly(&self) -> Option<Blocking> {
@@ -119,14 +123,15 @@ impl Hook<'_> {
     fn activity(&self, seat: &Found, intents: &[Intent]) -> Option<ActivityEvent> {
         Some(match (&self.event.moment, &self.event.call) {
             _ if self.event.peer.is_some() => return None,
-            (Moment::BeforeTool { .. } | Moment::SubagentStart, Some(call)) => {
-                ActivityEvent::ToolStart {
-                    tool: call.tool.clone(),
-                    detail: call.detail()?,
-                    digest: call.digest()?,
-                    changes: List::first(intents.iter().map(|it| it.change.clone()).collect()),
-                }
-            }
+            (
+                Moment::BeforeTool { .. } | Moment::Permission { .. } | Moment::SubagentStart,
+                Some(call),
+            ) => ActivityEvent::ToolStart {
+                tool: call.tool.clone(),
+                detail: call.detail()?,
+                digest: call.digest()?,
+                changes: List::first(intents.iter().map(|it| it.change.clone()).collect()),
+            },
             (Moment::Tool { .. } | Moment::SubagentEnd, Some(call)) => {
                 let cwd = self.event.cwd.as_ref().filter(|_| !self.event.has_failed);
                 let edited = cwd.map(|cwd| collision::edited(&self.harness.row().hooks, call, cwd));
@@ -169,18 +174,17 @@ impl Hook<'_> {
         })
     }
 
-    /// Registers a permission prompt with the daemon, and prints the person's answer. Prints
-    /// nothing after any failure.
-    pub(super) fn ask_person(
-        &self,
-        seat: &Found,
-        can_answer: bool,
-        print: Print<'_>,
-    ) -> Option<()> {
+    /// Registers a permission prompt with the daemon, and returns the person's answer. Returns
+    /// `None` after any failure.
+    pub(super) fn ask_person(&self, seat: &Found, can_answer: bool) -> Option<Verdict> {
         let hooks = &self.harness.row().hooks;
         let call = self.event.call.as_ref()?;
         let is_headless = self.is_unattended(seat)
             || self.event.transcript.as_deref().is_some_and(crate::codex::is_headless);
+        if is_headless && !can_answer && !self.event.names_call {
+            // Nobody is asked: the harness refuses the call, and reports that itself.
+            return None;
+        }
         let never_waits = seat.record.is_worker && std::env::var_os(worker::NO_ASK).is_some();
         let folder = self.event.cwd.as_ref().map(|cwd| cwd.to_string_lossy()).unwrap_or_default();
         let ask = AskApproval {
@@ -208,16 +212,15 @@ impl Hook<'_> {
                 std::process::exit(0);
             });
         }
-        let decision = match self.decision(&ask)? {
-            Decision::Allow => json!({"behavior": "allow"}),
+        match self.decision(&ask)? {
+            Decision::Allow => Some(Verdict::Allow),
             Decision::Deny { reason } => {
                 let reason =
                     reason.map(|reason| format!(" Their reason: {reason}")).unwrap_or_default();
-                json!({"behavior": "deny", "message": format!("{DENIED}{reason}")})
+                Some(Verdict::Deny { message: format!("{DENIED}{reason}") })
             }
-            Decision::None => return None,
-        };
-        print(&json!({"hookSpecificOutput": {"hookEventName": self.event.name, "decision": decision}})).then_some(())
+            Decision::None => None,
+        }
     }
 
     /// Waits for the person's answer, and registers the prompt again if the daemon restarts.

@@ -48,6 +48,7 @@ pub(super) const ROW: Row = Row {
         label: Some("messaging"),
         refine,
         ask: Some(super::ask_before_tool),
+        prompts_first: true,
         dialog: Dialog::Afterwards,
         edit_tools: &["write_file", "edit"],
         shell_tools: &["run_shell_command"],

@@ -93,6 +93,34 @@ def test_long_an_agent_keeps_its_address_and_is_woken_in_a_new_conversation(lab,
     assert lab.bob.reaches(id, "read")
 
 
+def test_long_copilots_new_conversation_has_its_own_address_and_the_window_says_so(lab):
+    agent = Copilot(lab.bob)
+    window = idle(agent)
+    assert "its own address" not in window.screen
+    window.type("/new")
+    assert window.shows("its own address")
+    for name, has_history in (("mcp", True), ("mcp-2", False)):
+        id = lab.bob.mail(f"me/{name}", "after-new")
+        turn = agent.model.next()
+        assert f"You are bob/{name}." in turn.text and ("Done." in turn.text) == has_history
+        turn.say()
+        assert lab.bob.reaches(id, "read")
+
+
+@pytest.mark.parametrize("kind", [Pi, Qwen], ids=["pi", "qwen"])
+def test_long_mail_during_an_interrupted_turn_wakes_the_agent_once(lab, kind):
+    agent = kind(lab.bob)
+    window = idle(agent)
+    for number in range(5):
+        window.type(f"prompt-{number}")
+        assert f"prompt-{number}" in agent.model.next().new
+        lab.bob.mail("me/mcp", f"mail-{number}")
+        window.keys("Escape")
+        woken = agent.model.next()
+        assert f"mail-{number}" in woken.new
+        finish(agent, woken)
+
+
 def test_wake_never_delays_a_headless_run(lab, agent):
     agent.setup("--allow", "--wake")
     process, turn = agent.work()

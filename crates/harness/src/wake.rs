@@ -22,7 +22,7 @@ use crate::hook::direct;
 use crate::input::{Event, Harness, Moment};
 use crate::note::NUDGE;
 use crate::seat::{self, Found};
-use crate::shown::{Shown, look, take_wake};
+use crate::shown::{Held, Shown, look, take_wake};
 use crate::table::Wake;
 use crate::{codex, hook};
 
@@ -30,14 +30,17 @@ use crate::{codex, hook};
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
 /// How long to wait for a server to start.
 const STARTUP: Duration = Duration::from_secs(30);
-/// How long to wait for the prompt hook that runs for the same prompt as this waiter.
-const PROMPT_HOOK: Duration = Duration::from_secs(2);
+/// How long to wait for a hook that runs at the same time as this waiter.
+const HOOK: Duration = Duration::from_secs(2);
 /// The idle time after which Claude Code resets its count of consecutive wakes.
 const REST: Duration = Duration::from_secs(3);
 /// The interval for checking that a turn has begun. Until then, senders are told that no waiter runs.
 const TICK: Duration = Duration::from_millis(50);
 /// The variable in which an extension names its conversation.
 const CONVERSATION: &str = "MESSAGING_CONVERSATION";
+/// Tells the person why mail to their usual address does not appear in this conversation.
+const NEW_ADDRESS: &str = "Messaging: this conversation has its own address (see `messaging agents`). The earlier one \
+    keeps its address, and handles its mail in the background. Use /clear to keep an address.";
 /// How long one `news.wait` call lasts before it is made again.
 const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -98,7 +101,7 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     if let Some(Event { moment: Moment::Prompt(_), turn, .. }) = &event {
         // Until the prompt's own hook has run, the agent looks idle, and the same mail would wake it again.
         let seat = patient()?;
-        let until = Instant::now() + PROMPT_HOOK;
+        let until = Instant::now() + HOOK;
         while (turn.is_none() || look(&seat.shown).prompt != *turn) && Instant::now() < until {
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -118,7 +121,8 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     .ok()
 }
 
-/// Prints a prompt for an extension each time that its agent should wake.
+/// Prints a prompt for an extension each time that its agent should wake. Standard error has
+/// lines for the window.
 fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<()> {
     let extension = Family::mine()?.parent_program()?;
     let host = if is_forked { Family::of(extension.pid)?.parent_program()? } else { extension };
@@ -146,6 +150,12 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
         }
         None
     };
+    if named.is_some() {
+        let own = find()?.record.server;
+        if seat::of_host(place, host).iter().any(|other| other.record.server != own) {
+            let _ = writeln!(std::io::stderr(), "{NEW_ADDRESS}");
+        }
+    }
     repeat(place, find, |_| writeln!(std::io::stdout(), "{NUDGE}").ok())
 }
 
@@ -174,6 +184,9 @@ fn repeat(
     loop {
         wait(place, false, &find)?;
         let seat = find()?;
+        // The hook that ends a turn tells the daemon before it saves its state. Wait for its lock,
+        // or that turn would pass for the new one.
+        drop(Held::open_by(&seat.shown, Instant::now() + HOOK));
         let before = look(&seat.shown).wakes;
         start_turn(&seat)?;
         // Until a hook has run in that turn, the same mail would wake the agent again.

@@ -20,9 +20,10 @@ function watch() {
   if (waiter) return
   const [program = "", ...words] = OPTIONS.hook
   const env = { ...process.env, MESSAGING_CONVERSATION: session.sessionId }
-  const child = spawn(program, [...words, "--wait"], { env, stdio: ["ignore", "pipe", "ignore"], windowsHide: true })
+  const child = spawn(program, [...words, "--wait"], { env, stdio: ["ignore", "pipe", "pipe"], windowsHide: true })
   child.on("error", () => {}).on("close", () => (waiter = undefined))
   createInterface({ input: child.stdout }).on("line", (prompt) => void session.send({ prompt }))
+  createInterface({ input: child.stderr }).on("line", (line) => void session.log(line))
   waiter = child
 }
 

@@ -88,9 +88,24 @@ def test_long_a_denial_without_a_reason_still_gives_a_result(lab, kind):
     assert result(lab)["output"] == "Done without it.\n" and ran(lab) == []
 
 
+@pytest.mark.parametrize("kind", [Gemini, Copilot, Qwen], ids=["gemini", "copilot", "qwen"])
+def test_long_an_edits_prompt_names_the_file_and_a_stop_ends_it(lab, kind):
+    agent = prepare(lab, kind)
+    spawn(lab, agent, "--name", "w", "Work.").start(agent.write(lab.bob.work / "f-edit", "text"))
+    assert prompts(lab.bob)[0]["detail"].endswith("f-edit")
+    stopped = lab.bob.run("workers", "stop", "w", "--yes")
+    assert stopped.returncode == 0 and "waiting for approval" not in stopped.stderr
+    assert prompts(lab.bob, 0) == [] and ran(lab) == []
+
+
 def test_a_command_that_is_no_agent_fails_with_the_reason(lab):
     endless = [sys.executable, "-c", "while True: print(end='x' * 65536)"]
-    for command, why in [(["yes"], "not JSON-RPC"), (endless, "16 MiB"), (["true"], "before its turn ended")]:
+    for command, status, why in [
+        (["yes"], 1, "not JSON-RPC"),
+        (endless, 1, "16 MiB"),
+        (["true"], 1, "before its turn ended"),
+        (["sh", "-c", "exit 3"], 3, "before its turn ended"),
+    ]:
         lab.bob.cli("spawn", "--acp", "--name", "w", "Work.", "--", *command)
         ended = result(lab)
-        assert ended["exit"] == 1 and why in ended["stderr"], ended
+        assert ended["exit"] == status and why in ended["stderr"], ended

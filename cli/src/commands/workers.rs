@@ -301,6 +301,8 @@ impl Workers {
                 if stopping.workers.is_empty() {
                     return Ok(Report::of(&stopping, "").noting(text::NONE));
                 }
+                // The stop ends their prompts.
+                caller.told = Some(messaging_runtime::clock::wall());
                 (stopping.workers.into_iter().map(|worker| worker.name).collect(), false)
             }
             Verb::Wait { names, any } => (names, any),

@@ -38,7 +38,7 @@ impl ToolCall {
 pub(crate) struct ToolInput {
     #[serde(alias = "patchText")]
     command: Option<String>,
-    #[serde(alias = "filePath", alias = "filepath", alias = "notebook_path")]
+    #[serde(alias = "filePath", alias = "filepath", alias = "fileName", alias = "notebook_path")]
     file_path: Option<String>,
     path: Option<String>,
     #[serde(alias = "dir_path", alias = "directory")]

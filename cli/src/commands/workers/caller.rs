@@ -46,6 +46,8 @@ pub(in crate::commands) struct Observation {
 pub(in crate::commands) struct Caller<'a> {
     context: &'a Context,
     mailbox: Mailbox,
+    /// The time up to which workers' permission prompts need no note.
+    pub(super) told: Option<Ms>,
     pub(in crate::commands) link: Link<'a>,
     pub(in crate::commands) key: SessionKey,
 }
@@ -71,7 +73,7 @@ impl<'a> Caller<'a> {
             }
             _ => fault,
         })?;
-        Ok(Self { context, mailbox, link, key })
+        Ok(Self { context, mailbox, told: None, link, key })
     }
 
     /// Returns a worker's current state.
@@ -104,9 +106,8 @@ impl<'a> Caller<'a> {
         // Later polls use the worker names from the first response, so that a worker that ends
         // between two calls is not missed.
         let mut latest = self.poll(names, any, Duration::ZERO).await?;
-        let mut told = None;
         while !latest.done && Instant::now() < until {
-            self.note_prompts(&latest.workers, &mut told).await;
+            self.note_prompts(&latest.workers).await;
             let names = latest.workers.iter().map(|worker| worker.name.clone()).collect();
             match self.poll(names, any, POLL.min(until - Instant::now())).await {
                 Ok(waited) => latest = waited,
@@ -128,17 +129,17 @@ impl<'a> Caller<'a> {
             .activities
     }
 
-    /// Prints a note for each worker that started waiting for approval after the time `told`.
-    async fn note_prompts(&self, workers: &[Worker], told: &mut Option<Ms>) {
+    /// Prints a note for each worker that started waiting for approval since the last note.
+    async fn note_prompts(&mut self, workers: &[Worker]) {
         let mut waiting = self.activities().await;
         waiting.retain(|name, it| {
             it.state == ActivityState::Approval
-                && Some(it.since) > *told
+                && Some(it.since) > self.told
                 && workers.iter().any(|worker| worker.name == *name && worker.result.is_none())
         });
         for (name, activity) in waiting {
             self.context.note(&format!("{name} {WAITING}"));
-            *told = Some(activity.since).max(*told);
+            self.told = Some(activity.since).max(self.told);
         }
     }
 

@@ -293,13 +293,14 @@ impl Keeper {
             Ok(Event::StopRequested) => (EndReason::Stopped, None),
             Err(_) => (EndReason::Limit, None),
         };
+        let mut has_exited = status.is_some();
         if let Some(agent) = &agent {
             if finished.is_some() {
                 agent.close()
             } else {
                 agent.cancel()
             }
-            processes::until(LINGER, || !group.has_members());
+            has_exited |= processes::until(LINGER, || !group.has_members());
         }
         processes::end(group, if status.is_some() { LINGER } else { GRACE });
         let _ = drained.recv_timeout(LINGER);
@@ -313,7 +314,9 @@ impl Keeper {
             }
         }
         match agent {
-            Some(_) if reason == EndReason::Exited => (reason, self.conclude(finished)),
+            Some(_) if reason == EndReason::Exited => {
+                (reason, self.conclude(finished, status.filter(|_| has_exited)))
+            }
             _ if status.is_some_and(|it| it.success()) && lock(&self.transcript).has_failed => {
                 (reason, Exit { code: Some(1), signal: None })
             }
@@ -321,12 +324,14 @@ impl Keeper {
         }
     }
 
-    /// Returns an ACP agent's exit status, which its last turn decides, and not its process.
-    fn conclude(&self, finished: Option<Result<(), String>>) -> Exit {
+    /// Returns an ACP agent's exit status, which is 0 only if its last turn completed. A failure
+    /// keeps the `own` status with which the agent exited before any signal from us.
+    fn conclude(&self, finished: Option<Result<(), String>>, own: Option<ExitStatus>) -> Exit {
         let outcome =
             finished.unwrap_or_else(|| Err("The agent exited before its turn ended.".into()));
         let outcome = outcome.inspect_err(|why| lock(&self.transcript).error(why));
-        Exit { code: Some(outcome.is_err().into()), signal: None }
+        let failure = own.and_then(|it| it.code()).filter(|code| *code != 0).unwrap_or(1);
+        Exit { code: Some(if outcome.is_ok() { 0 } else { failure }), signal: None }
     }
 
     fn report(&self, end: Option<End>) -> Option<Report> {

@@ -3,6 +3,7 @@ declare module "@github/copilot-sdk/extension" {
   export function joinSession(options: object): Promise<{
     sessionId: string
     send(message: { prompt: string }): Promise<string>
+    log(message: string): Promise<void>
     on(event: "session.idle", listener: () => void): void
   }>
 }

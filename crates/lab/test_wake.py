@@ -93,18 +93,41 @@ def test_long_an_agent_keeps_its_address_and_is_woken_in_a_new_conversation(lab,
     assert lab.bob.reaches(id, "read")
 
 
-def test_long_copilots_new_conversation_has_its_own_address_and_the_window_says_so(lab):
+@pytest.mark.parametrize("clears_first", [False, True])
+def test_long_copilots_new_conversation_has_its_own_address_and_the_window_says_so(lab, clears_first):
     agent = Copilot(lab.bob)
     window = idle(agent)
     assert "its own address" not in window.screen
     window.type("/new")
-    assert window.shows("its own address")
-    for name, has_history in (("mcp", True), ("mcp-2", False)):
+    assert window.shows("this conversation is me/mcp-2.")
+    if clears_first:  # Then neither conversation has had a prompt.
+        for key in ("Left", "Left", "Down", "Enter"):
+            before = window.screen
+            window.keys(key)
+            until(lambda before=before: window.screen != before, 1)
+        assert window.shows("Done."), window.screen
+        window.type("/clear")
+        assert window.shows("this conversation is me/mcp."), window.screen
+    for name, has_history in (("mcp", not clears_first), ("mcp-2", False)):
         id = lab.bob.mail(f"me/{name}", "after-new")
         turn = agent.model.next()
         assert f"You are bob/{name}." in turn.text and ("Done." in turn.text) == has_history
         turn.say()
         assert lab.bob.reaches(id, "read")
+
+
+@pytest.mark.parametrize("kind", [Copilot, Pi, Qwen], ids=["copilot", "pi", "qwen"])
+def test_long_a_resumed_conversation_is_woken_before_its_first_prompt(lab, kind):
+    agent = kind(lab.bob)
+    window = idle(agent)
+    window.type("/quit")
+    assert window.shows("ENDED") and until(lambda: lab.bob.agent()["state"] == "kept")
+    agent.interactive("--continue")
+    id = lab.bob.mail("me/mcp", "after-resume")
+    turn = agent.model.next()
+    assert "after-resume" in turn.new and "Done." in turn.text
+    turn.say()
+    assert lab.bob.reaches(id, "read")
 
 
 @pytest.mark.parametrize("kind", [Pi, Qwen], ids=["pi", "qwen"])

@@ -149,12 +149,22 @@ impl Seat {
         let family = Family::mine()?;
         let host = family.agents_host()?;
         caller::record_host(host);
-        if Harness::parse(wish.agent.as_str()).is_some_and(|it| it.row().hooks.replaces_server) {
+        let harness = Harness::parse(wish.agent.as_str());
+        let variable = harness.and_then(|it| it.row().hooks.conversation_variable);
+        if variable.is_some() {
             // Give the last conversation's server time to end, so that its address passes to this one.
             let is_alone = || of_host(place, host).iter().all(|it| it.record.server == family.me);
             processes::until(Duration::from_secs(2), is_alone);
         }
-        Self::take_in(&folder::of(place)?, place, &family, wish)
+        let seat = Self::take_in(&folder::of(place)?, place, &family, wish)?;
+        // Bind the seat now, because a hook cannot choose between two that have had no prompt.
+        let shown = seat.found().shown;
+        if let Some(id) = variable.and_then(|name| std::env::var(name).ok())
+            && look(&shown).conversation.is_none()
+        {
+            conversations::bind(&shown, Some(&id));
+        }
+        Some(seat)
     }
 
     fn take_in(folder: &Path, place: &Place, family: &Family, wish: Wish) -> Option<Self> {

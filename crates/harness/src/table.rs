@@ -206,8 +206,9 @@ pub struct Hooks {
     pub(crate) reports_idle: bool,
     /// One server serves several conversations, each as a session of its own.
     pub(crate) shares_server: bool,
-    /// A new conversation starts its own server, just before the last conversation's server ends.
-    pub(crate) replaces_server: bool,
+    /// Each conversation starts its own server, with its id in this variable. The server of a
+    /// conversation that it replaces ends just afterwards.
+    pub(crate) conversation_variable: Option<&'static str>,
     /// Tool calls do not identify their conversation, so the session's address moves to the
     /// conversation in which the person last sent a prompt.
     pub(crate) follows_prompts: bool,
@@ -256,7 +257,7 @@ impl Hooks {
         may_ignore_hold: false,
         reports_idle: false,
         shares_server: false,
-        replaces_server: false,
+        conversation_variable: None,
         follows_prompts: false,
         keeps_interrupted_text: false,
         runs_scripts: false,

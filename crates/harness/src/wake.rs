@@ -38,9 +38,6 @@ const REST: Duration = Duration::from_secs(3);
 const TICK: Duration = Duration::from_millis(50);
 /// The variable in which an extension names its conversation.
 const CONVERSATION: &str = "MESSAGING_CONVERSATION";
-/// Tells the person why mail to their usual address does not appear in this conversation.
-const NEW_ADDRESS: &str = "Messaging: this conversation has its own address (see `messaging agents`). The earlier one \
-    keeps its address, and handles its mail in the background. Use /clear to keep an address.";
 /// How long one `news.wait` call lasts before it is made again.
 const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -151,9 +148,13 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
         None
     };
     if named.is_some() {
-        let own = find()?.record.server;
-        if seat::of_host(place, host).iter().any(|other| other.record.server != own) {
-            let _ = writeln!(std::io::stderr(), "{NEW_ADDRESS}");
+        let own = find()?;
+        if seat::of_host(place, host).len() > 1
+            && let Some(name) = direct::name(place, &own)
+        {
+            let others = "Each one in the background keeps its own address, and handles its mail.";
+            let _ =
+                writeln!(std::io::stderr(), "Messaging: this conversation is me/{name}. {others}");
         }
     }
     repeat(place, find, |_| writeln!(std::io::stdout(), "{NUDGE}").ok())

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
+use messaging_core::ids::SessionName;
 use messaging_ipc::call::{SessionRegister, SessionUnregister};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
@@ -13,9 +14,10 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
 use super::stop::Wait;
-use super::{CALLS, Hook, Options};
+use super::{CALLS, Hook, Options, state_of};
 use crate::input::{Event, Harness, Moment};
 use crate::seat::{Found, conversations};
+use crate::shown::look;
 use crate::turn::Turn;
 
 /// How long the end of a turn waits for the agent's workers.
@@ -83,4 +85,11 @@ fn unregister(mut daemon: Blocking, seat: &Found) -> Option<()> {
         daemon.call::<SessionUnregister>(&KeyOnly { key: register.key }).ok()?;
     }
     Some(())
+}
+
+/// Returns the name that the daemon gave a seat's session.
+pub(crate) fn name(place: &Place, seat: &Found) -> Option<SessionName> {
+    let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS).ok()?;
+    let register = seat.record.registration(state_of(look(&seat.shown).turn.is_running()))?;
+    Some(daemon.call::<SessionRegister>(&register).ok()?.name)
 }

@@ -98,7 +98,7 @@ fn add(first: &Found) -> Option<Found> {
     Some(Found { record, shown: path.with_extension("shown") })
 }
 
-fn bind(shown: &Path, conversation: Option<&str>) -> Option<()> {
+pub(super) fn bind(shown: &Path, conversation: Option<&str>) -> Option<()> {
     let mut held = Held::open_by(shown, Instant::now() + PATIENCE)?;
     held.shown = Shown { conversation: conversation.map(str::to_owned), ..Shown::default() };
     held.save().ok()

@@ -20,6 +20,7 @@ use crate::settings::{Form, Generated, Places, Scope, Shape, Target};
 use crate::tool_input::ToolCall;
 
 const FOLDER: &str = "COPILOT_HOME";
+const SESSION: &str = "COPILOT_AGENT_SESSION_ID";
 
 pub(super) const ROW: Row = Row {
     name: "copilot",
@@ -28,7 +29,7 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: Some(FOLDER),
     targets,
-    variables: &["COPILOT_AGENT_SESSION_ID", "COPILOT_CLI"],
+    variables: &[SESSION, "COPILOT_CLI"],
     hooks: Hooks {
         // `PermissionRequest` is of no use: it runs before the person's rules, for every call.
         events: &[
@@ -50,7 +51,7 @@ pub(super) const ROW: Row = Row {
         wake_step: Some("start it as `copilot --experimental`, which loads extensions."),
         edit_tools: &["Write", "Edit"],
         shell_tools: &["Bash"],
-        replaces_server: true,
+        conversation_variable: Some(SESSION),
         follows_prompts: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         was_interrupted: Some(events::was_interrupted),
@@ -117,7 +118,7 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     }
     event.has_failed = event.name == "PostToolUseFailure";
     match event.moment {
-        // Each conversation has a server of its own, which has none yet.
+        // Each conversation has a server of its own, and must not take another's.
         Moment::Start { .. } => event.moment = Moment::Start { afresh: true },
         Moment::Prompt(_) => {
             let moved = std::env::var_os(FOLDER).map(PathBuf::from);

@@ -18,6 +18,11 @@ use super::{files, options};
 /// The permission by which a plugin asks about files. An older plugin without it never asks.
 const ASKS_FILES: &str = "messaging_files";
 
+/// Whether a server's arguments guard files, or allow them on purpose.
+pub(super) fn decides_files(server: &[String]) -> bool {
+    server.iter().any(|word| word == "--ask-files" || word == "--allow-files")
+}
+
 /// Our settings in one harness's files, for one scope.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Installed {
@@ -86,13 +91,10 @@ impl Installed {
         }
         installed.lacks_wake_setting =
             installed.wakes && (installed.lacks_wake_setting || lacks_wake_file);
-        let has = |flag: &str| installed.server.iter().any(|word| word == flag);
         // If Claude Code's plugin provides the server, `installed.server` is empty. Setup never
         // approves that server's tools.
-        installed.is_unsafe |= is_approved
-            && !installed.server.is_empty()
-            && !has("--ask-files")
-            && !has("--allow-files");
+        installed.is_unsafe |=
+            is_approved && !installed.server.is_empty() && !decides_files(&installed.server);
         installed.programs.sort();
         installed.programs.dedup();
         Ok((installed.has_server || installed.has_hooks).then_some(installed))

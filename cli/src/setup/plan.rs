@@ -11,7 +11,7 @@ use super::diff::diff;
 use super::edit::Refused;
 use super::files::{self, Former, Kept, Problem};
 use super::form::{Edit as _, Want, check_nesting};
-use super::installed::Installed;
+use super::installed::{Installed, decides_files};
 use super::options::Added;
 use super::toml;
 
@@ -74,6 +74,7 @@ impl Plan {
     ) -> Result<Self, Trouble> {
         let mut changes = Vec::new();
         let mut hooks_off = false;
+        let mut is_approved = false;
         for target in (harness.row().targets)(places, scope) {
             let path = target.path;
             let now = files::read(&path).map_err(|problem| Trouble::File(path.clone(), problem))?;
@@ -108,8 +109,15 @@ impl Plan {
                     file(target.form.set(text, harness, want, &mut added).map_err(refused)?)
                 }
             };
+            is_approved |= after.as_ref().is_some_and(|text| target.form.approves(text));
             let removing = want.is_none() || after.is_none();
             changes.push(Change { path, now, after, former, kept, added, removing });
+        }
+        // The person's own rules approve our tools as `--allow` would, so files need the same guard.
+        if let Some(want) = want.filter(|want| is_approved && !decides_files(&want.server)) {
+            let mut guarded = want.clone();
+            guarded.server.push("--ask-files".to_owned());
+            return Self::new(harness, scope, places, home, Some(&guarded));
         }
         Ok(Self { changes, hooks_off })
     }

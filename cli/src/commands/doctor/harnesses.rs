@@ -176,15 +176,12 @@ impl Subject<'_> {
             }
             Blocked::ServerOff(setting, path) => {
                 let next = format!("change {setting} in {}.", path_of(&path));
-                self.warn("server_off", "the MCP server is switched off", next)
+                self.warn("server_off", &format!("{setting} switches the MCP server off"), next)
             }
             Blocked::Syntax(line, path) => self.warn(
                 "settings_invalid",
-                &format!("{title} cannot read its settings"),
-                format!(
-                    "remove the trailing comma or the comment in line {line} of {}.",
-                    path_of(&path)
-                ),
+                &format!("{title} cannot read line {line} of {}", path_of(&path)),
+                "remove the trailing comma or the comment there.",
             ),
             Blocked::Hooks => self.warn(
                 "hooks_untrusted",

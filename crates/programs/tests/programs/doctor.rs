@@ -318,6 +318,27 @@ fn each_fault_of_a_set_up_is_named() {
 }
 
 #[test]
+fn files_stay_guarded_when_the_persons_own_rule_approves_our_tools() {
+    let rule = r#"{"permissions": {"allow": ["mcp__messaging__messaging_send"]}}"#;
+    let geminis = r#"{"tools": {"allowed": ["mcp_messaging_messaging_send"]}}"#;
+    for (harness, file, text) in [
+        ("claude-code", ".claude/settings.json", rule),
+        ("qwen", ".qwen/settings.json", rule),
+        ("gemini", ".gemini/settings.json", geminis),
+    ] {
+        let user = User::new();
+        user.write(".gemini/trustedFolders.json", r#"{"/": "TRUST_FOLDER"}"#);
+        user.write(file, text);
+        assert!(
+            user.run(&["setup", harness, "--print"]).stdout.contains("--ask-files"),
+            "{harness}"
+        );
+        user.set_up(&[harness]);
+        assert_eq!(user.findings(harness), ["ok"], "{harness}");
+    }
+}
+
+#[test]
 fn setup_refuses_an_option_that_the_harness_does_not_support() {
     let user = User::new();
     let ran = user.run(&["setup", "cursor", "--wake", "--yes"]);

@@ -42,9 +42,12 @@ def descendants(pid):
 def until(look, seconds=30, pause=0.05):
     """What `look` gives once that is true, or its last answer."""
     end = time.monotonic() + seconds
-    while not (seen := look()) and time.monotonic() < end:
-        time.sleep(pause)
-    return seen
+    while True:
+        began = time.monotonic()
+        if (seen := look()) or time.monotonic() >= end:
+            return seen
+        # A look that starts a program gets a longer pause, to leave the processor to the harnesses.
+        time.sleep(max(pause, min(0.3, 8 * (time.monotonic() - began))))
 
 
 def free_port():

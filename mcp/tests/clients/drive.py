@@ -21,7 +21,7 @@ async def main():
             result = await client.call_tool(name, arguments)
             structured = result.structured_content
             if structured is not None:
-                jsonschema.validate(structured, tools[name].output_schema)
+                jsonschema.Draft202012Validator(tools[name].output_schema).validate(structured)
             answers.append({"error": bool(result.is_error), "structured": structured, "text": result.content[0].text})
     print(json.dumps({"tools": sorted(tools), "answers": answers}))
 

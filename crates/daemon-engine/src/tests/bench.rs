@@ -3,6 +3,7 @@
 mod directory;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{LazyLock, Mutex};
 
 use messaging_core::consent::{AskLevel, GrantDraft, Levels, Subject, VerifiedGrant};
 use messaging_core::ids::{Label, MachineId, PersonId, RelayUrl, Req, RosterPerson, Ulid};
@@ -181,7 +182,7 @@ impl Bench {
         let keys = IdentityFile::generate(&mut SeededRandom::new(99 + at as u64));
         self.daemons.push(Daemon::new(keys, Config::default(), at as u64));
         self.daemons[at].has_keys = false;
-        self.start(at, Store::memory(&LAYOUT, &[]).unwrap());
+        self.start(at, empty_store());
         self.settle();
         at
     }
@@ -643,7 +644,7 @@ impl Daemon {
 
 /// Builds the database of a home that joined this team.
 pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
-    let store = Store::memory(&LAYOUT, &[]).unwrap();
+    let store = empty_store();
     let me = verified.member(keys.machine()).unwrap();
     let config = kv::IdentityConfig {
         relay_key: None,
@@ -702,6 +703,13 @@ pub(crate) fn write(
     let act: Act = Box::new(act);
     assert!(running.turn(START, [act]).is_empty(), "the write failed");
     running.into_store()
+}
+
+/// Copies an empty store, which is several times faster than running the migrations.
+fn empty_store() -> Store {
+    static EMPTY: LazyLock<Mutex<Store>> =
+        LazyLock::new(|| Mutex::new(Store::memory(&LAYOUT, &[]).unwrap()));
+    Store::copy_of(&EMPTY.lock().unwrap().view(), &LAYOUT).unwrap()
 }
 
 struct Writer;

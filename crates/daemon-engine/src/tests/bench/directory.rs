@@ -3,13 +3,11 @@
 
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
-use messaging_store::Store;
 use serde_json::{Value, json};
 
 use super::{Bench, CONN, Daemon, START};
 use crate::config::Config;
 use crate::identity::IdentityFile;
-use crate::store::LAYOUT;
 use crate::tests::key_directory::Directory;
 use crate::turn::input::LinkId;
 
@@ -35,7 +33,7 @@ impl Bench {
         self.daemons.push(Daemon::new(keys, config, at as u64));
         self.daemons[at].has_keys = false;
         self.daemons[at].email = Some(email.to_owned());
-        self.start(at, Store::memory(&LAYOUT, &[]).unwrap());
+        self.start(at, super::empty_store());
         self.settle();
         let machine = self.machine(at);
         let token = self.directory.as_ref().unwrap().token(email, &machine, self.now.wall);

@@ -16,6 +16,12 @@ jobs:
   linux:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ["", long, platforms]
+    env:
+      CI_SEEDS: "60"
     steps:
       - uses: actions/checkout@v4
         with:
@@ -38,8 +44,8 @@ jobs:
         run: cargo deny --locked --workspace check advisories
       - name: Allow the user namespaces that tests create
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Run every check, as root so that no test is skipped
-        run: sudo --preserve-env env "PATH=$PATH" .ci/run
+      - name: Run the checks, as root so that no test is skipped
+        run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.step }}
 
   macos:
     runs-on: macos-15

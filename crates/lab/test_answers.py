@@ -129,7 +129,7 @@ def test_codex_without_its_daemon_promises_no_wake_before_a_prompt_or_after_esc(
     assert "type any prompt" in bob.run("send", "me/mcp", "second").stderr
 
 
-def test_claude_code_answers_more_questions_in_a_row_than_any_limit(lab):
+def test_long_claude_code_answers_more_questions_in_a_row_than_any_limit(lab):
     agent = ClaudeCode(lab.bob)
     init(agent, "web")
     open_window(agent, "web")

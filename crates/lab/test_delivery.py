@@ -159,7 +159,7 @@ def test_claude_code_shows_mail_again_after_its_person_took_the_prompt_back(lab)
     assert lab.bob.reaches(id, "read")
 
 
-def test_each_codex_window_has_its_own_address_and_keeps_it_after_new(lab):
+def test_long_each_codex_window_has_its_own_address_and_keeps_it_after_new(lab):
     agent, bob = Codex(lab.bob), lab.bob
     agent.setup("--allow", "--allow-shell")
     first = agent.interactive()

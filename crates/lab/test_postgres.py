@@ -8,13 +8,8 @@ import socket
 import subprocess
 import time
 
-import pytest
-
 from lab import BIN, Lab, free_port, listens, until
 from servers import PASSWORD, Postgres, Relay, balance, get, relay_command, start_debian
-
-# The engine's tests that make hundreds of databases, or very many queries.
-SLOW = ["faults::each_step", "storms::", "forgetting::a_page"]
 
 
 def run_engine_tests(lab: Lab, *filters: str, **variables: str) -> None:
@@ -25,12 +20,11 @@ def run_engine_tests(lab: Lab, *filters: str, **variables: str) -> None:
     assert done.returncode == 0, done.stdout.partition("failures:")[2]
 
 
-@pytest.mark.parametrize("filters", [[f"--skip={name}" for name in SLOW], SLOW], ids=["quick", "long_rest"])
-def test_the_engines_tests_pass_on_postgres(lab, filters):
+def test_long_the_engines_tests_pass_on_postgres(lab):
     server = Postgres(lab)
     server.set(fsync="off")
-    run_engine_tests(lab, *filters, MESSAGING_TEST_POSTGRES=server.url)
-    assert int(server.sql("SELECT count(*) FROM pg_tables WHERE tablename = 'lease'")) > 100
+    run_engine_tests(lab, MESSAGING_TEST_POSTGRES=server.url)
+    assert int(server.sql("SELECT count(*) FROM pg_tables WHERE tablename = 'lease'")) > 200
 
 
 def test_the_shards_of_released_versions_open_whole(lab: Lab) -> None:

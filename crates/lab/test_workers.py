@@ -48,7 +48,7 @@ def waits(person):
     return until(lambda: any('"waiting":true' in path.read_text() for path in seats.glob("*.*.*.*.shown")))
 
 
-def test_claude_code_spawns_three_harnesses_steers_one_and_is_shown_each_result_once(lab):
+def test_long_claude_code_spawns_three_harnesses_steers_one_and_is_shown_each_result_once(lab):
     lead, *workers = install(lab.bob, ClaudeCode, Codex, Gemini, OpenCode)
     jobs = {"tests": "Fix the failing tests", "docs": "Update the README", "review": "Review the diff"}
     results = ["All 42 tests pass.", "The README describes the new flag.", "The diff has no problems."]

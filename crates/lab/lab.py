@@ -39,7 +39,7 @@ def descendants(pid):
             yield from descendants(int(child))
 
 
-def until(look, seconds=30, pause=0.05):
+def until(look, seconds=30, pause=None):
     """What `look` gives once that is true, or its last answer."""
     end = time.monotonic() + seconds
     while True:
@@ -47,7 +47,7 @@ def until(look, seconds=30, pause=0.05):
         if (seen := look()) or time.monotonic() >= end:
             return seen
         # A look that starts a program gets a longer pause, to leave the processor to the harnesses.
-        time.sleep(max(pause, min(0.3, 8 * (time.monotonic() - began))))
+        time.sleep(pause or max(0.05, min(0.3, 8 * (time.monotonic() - began))))
 
 
 def free_port():

@@ -90,7 +90,9 @@ def test_esc_leaves_an_idle_agent_and_the_sender_is_told_the_truth(lab, agent):
     agent.model.next()
     assert until(lambda: lab.bob.agent()["state"] == "busy")
     if isinstance(agent, Copilot):  # It wants two in quick succession, and takes the prompt back.
-        assert until(lambda: window.keys("Escape") or until(lambda: "Working" not in window.screen, 0.3))
+        assert until(
+            lambda: window.keys("Escape") or until(lambda: "Working" not in window.screen, 0.3, 0.05), 30, 0.05
+        )
         assert is_idle(lab.bob)
     else:  # OpenCode wants it twice.
         assert until(lambda: window.keys("Escape") or until(lambda: lab.bob.agent()["state"] == "idle", 3), 15)

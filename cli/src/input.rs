@@ -18,10 +18,10 @@ use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, Typ
 use clap::{Arg, Command};
 use messaging_core::ids::{ChannelName, GroupName, Label, RosterPerson, SessionName, Ulid};
 use messaging_core::input;
+use messaging_harness::table::Harness;
 use messaging_runtime::variables;
 
 use crate::address;
-use crate::setup::Harness;
 
 pub(crate) use date::{deadline, since};
 pub(crate) use pasted::{Pasted, card};

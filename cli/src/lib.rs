@@ -10,9 +10,8 @@
 //! comment is its help, and `usage` reports usage errors.
 //! # What a command is lent
 //! `context` holds the settings, the terminal and the daemon connection. `environment` reads the
-//! variables, `mailbox` is the terminal's own session, `control` manages the daemon's process, and
-//! `setup` edits the files of coding harnesses. `address` and `body` parse a message's recipient
-//! and content.
+//! variables, `mailbox` is the terminal's own session, and `control` manages the daemon's process.
+//! `address` and `body` parse a message's recipient and content.
 //! # What is shown
 //! `render` formats tables, facts, times and JSON, and `qr` draws QR codes. `screen` describes the
 //! terminal, and `prompt` and `progress` write to stderr. `fault`, `remedy` and `exit` define
@@ -46,7 +45,6 @@ mod reference;
 mod remedy;
 mod render;
 mod screen;
-mod setup;
 mod shell_completion;
 mod typo;
 mod untrusted;

@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
 use messaging_harness::settings::{Form, Generated};
+use messaging_harness::settings::{Places, Scope};
+use messaging_harness::setup::{Action, Installed, Plan, Refused, Trouble, Want};
 use messaging_harness::shell::Shell;
+use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
 use messaging_harness::worker::Preset;
 use serde_json::{Value, json};
@@ -14,7 +17,6 @@ use serde_json::{Value, json};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{self, Report};
-use crate::setup::{Action, Harness, Installed, Places, Plan, Refused, Scope, Trouble, Want};
 
 /// Add the messaging tools to a coding harness, or remove them
 ///
@@ -404,7 +406,7 @@ fn fault(trouble: Trouble) -> Fault {
 pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
     let (path, what, next) = match trouble {
         Trouble::File(path, problem) => {
-            let (what, next) = crate::setup::words_of(problem);
+            let (what, next) = messaging_harness::setup::words_of(problem);
             (path, what.to_owned(), next)
         }
         Trouble::Text(path, refused) => {

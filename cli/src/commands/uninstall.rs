@@ -4,6 +4,9 @@
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
+use messaging_harness::settings::Scope;
+use messaging_harness::setup::{Action, Installed, Kept, Plan, Trouble};
+use messaging_harness::table::Harness;
 use messaging_harness::worker::Worktree;
 use messaging_ipc::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
@@ -19,7 +22,6 @@ use crate::control;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{self, Report};
-use crate::setup::{Action, Harness, Installed, Kept, Plan, Scope, Trouble};
 
 /// Undo `messaging init`: remove the harness settings and the service, and stop the daemon and workers
 ///

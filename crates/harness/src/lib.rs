@@ -5,7 +5,7 @@
 //! A harness starts an MCP server for an agent, and runs hooks during the agent's work. Both run as
 //! the same person for the same agent, so they share one session with the daemon.
 //!
-//! - [`table`]: the facts about each harness. [`settings`]: its settings files.
+//! - [`table`]: the facts about each harness. [`settings`]: its settings files. [`setup`] edits them.
 //! - [`seat`]: the session's key, which the server writes for the hooks and the agent's shell.
 //!   [`folder`]: where it is stored.
 //! - [`hook`]: handles one hook event. [`input`]: each harness's event format. [`note`]: the text
@@ -30,6 +30,7 @@ pub mod note;
 pub mod save;
 pub mod seat;
 pub mod settings;
+pub mod setup;
 pub mod shell;
 pub mod shown;
 pub mod table;

@@ -9,13 +9,13 @@ use messaging_core::code::Code;
 use messaging_core::input;
 use messaging_core::json as wire;
 use messaging_daemon_engine::config::{CONFIG_BYTES, Config};
+use messaging_harness::setup::{Refused, Trouble, edit};
 use messaging_runtime::files as disk;
 use serde_json::Value;
 
 use super::keys::Key;
 use crate::commands::setup::{describe, path_of};
 use crate::fault::Fault;
-use crate::setup::{Refused, Trouble, edit};
 
 /// The settings file of a home.
 pub(in crate::commands) struct ConfigFile<'a> {

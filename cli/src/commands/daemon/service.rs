@@ -11,13 +11,13 @@ use std::process::{Command, Stdio};
 
 use messaging_core::code::Code;
 use messaging_core::peer_text::terminal_safe;
+use messaging_harness::setup::sha256;
 use messaging_runtime::files as disk;
 use messaging_runtime::program::lasting_path;
 
 use crate::context::Context;
 use crate::environment::Environment;
 use crate::fault::Fault;
-use crate::setup::sha256;
 
 /// A service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

@@ -5,6 +5,9 @@
 
 use std::path::{Path, PathBuf};
 
+use messaging_harness::settings::{Places, Scope};
+use messaging_harness::setup::{Blocked, Installed};
+use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
@@ -14,7 +17,6 @@ use super::Check;
 use crate::commands::setup::{describe, on_path, path_of, places};
 use crate::context::{Context, Link};
 use crate::render;
-use crate::setup::{Blocked, Harness, Installed, Places, Scope};
 
 /// Checks every harness. With a `link` to the daemon, also checks that idle agents can be woken.
 pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check> {

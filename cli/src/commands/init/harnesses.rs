@@ -1,6 +1,9 @@
 //! The harness step of `init`: finds the installed harnesses and sets each up.
 //! Spec: §11
 
+use messaging_harness::settings::{Places, Scope};
+use messaging_harness::setup::{Action, Installed, Plan, Trouble};
+use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 
 use crate::commands::setup::{Setup, describe, on_path, path_of, permissions, places, word};
@@ -8,7 +11,6 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Facts;
 use crate::screen::Style;
-use crate::setup::{Action, Harness, Installed, Places, Plan, Scope, Trouble};
 
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
 /// others.

@@ -4,8 +4,8 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_harness::settings::{Form, Places, Scope};
-use messaging_harness::table::Harness;
+use crate::settings::{Form, Places, Scope};
+use crate::table::Harness;
 
 use super::diff::diff;
 use super::edit::Refused;
@@ -17,7 +17,7 @@ use super::toml;
 
 /// The reason why nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub enum Trouble {
     /// The file cannot be read or written.
     File(PathBuf, Problem),
     /// The file's content cannot be edited.
@@ -26,7 +26,7 @@ pub(crate) enum Trouble {
 
 /// The action planned for a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Action {
+pub enum Action {
     /// The file needs no change.
     Nothing,
     /// The file is created.
@@ -39,9 +39,9 @@ pub(crate) enum Action {
 
 /// The planned change to one file.
 #[derive(Clone, Debug)]
-pub(crate) struct Change {
+pub struct Change {
     /// The file.
-    pub(crate) path: PathBuf,
+    pub path: PathBuf,
     now: Option<String>,
     after: Option<String>,
     former: Former,
@@ -53,11 +53,11 @@ pub(crate) struct Change {
 
 /// The planned changes to all files of a harness.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
+pub struct Plan {
     /// The files, in the order in which they are written.
-    pub(crate) changes: Vec<Change>,
+    pub changes: Vec<Change>,
     /// Whether the harness's own settings switch hooks off.
-    pub(crate) hooks_off: bool,
+    pub hooks_off: bool,
 }
 
 impl Plan {
@@ -65,7 +65,7 @@ impl Plan {
     /// `home`.
     ///
     /// Errors: a file cannot be parsed. Nothing was changed.
-    pub(crate) fn new(
+    pub fn new(
         harness: Harness,
         scope: &Scope,
         places: &Places,
@@ -123,12 +123,12 @@ impl Plan {
     }
 
     /// Whether there is nothing to do.
-    pub(crate) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.changes.iter().all(|change| change.action() == Action::Nothing)
     }
 
     /// Makes every change, or none.
-    pub(crate) fn apply(&self) -> Result<(), Trouble> {
+    pub fn apply(&self) -> Result<(), Trouble> {
         let mut done: Vec<&Change> = Vec::new();
         let changes = || self.changes.iter().filter(|change| change.action() != Action::Nothing);
         if let Some(change) = changes().find(|change| files::is_locked(&change.path)) {
@@ -159,7 +159,7 @@ impl Plan {
 
 impl Change {
     /// Returns the action planned for the file.
-    pub(crate) fn action(&self) -> Action {
+    pub fn action(&self) -> Action {
         match (&self.now, &self.after) {
             (now, after) if now == after => Action::Nothing,
             (None, _) => Action::Create,
@@ -169,12 +169,12 @@ impl Change {
     }
 
     /// Returns the changed lines.
-    pub(crate) fn diff(&self) -> Vec<String> {
+    pub fn diff(&self) -> Vec<String> {
         diff(self.now.as_deref().unwrap_or_default(), self.after.as_deref().unwrap_or_default())
     }
 
     /// Returns the path of the file's backup, or `None` if the file does not exist.
-    pub(crate) fn backup(&self) -> Option<PathBuf> {
+    pub fn backup(&self) -> Option<PathBuf> {
         self.now.as_ref().map(|_| self.kept.backup())
     }
 

@@ -8,7 +8,7 @@
 //! `messaging doctor`.
 
 mod diff;
-pub(crate) mod edit;
+pub mod edit;
 mod files;
 mod form;
 mod generated;
@@ -20,18 +20,15 @@ mod plan;
 mod toml;
 mod trust;
 
-pub(crate) use edit::Refused;
-pub(crate) use files::Kept;
-pub(crate) use files::sha256;
-pub(crate) use form::Want;
-pub(crate) use installed::Installed;
-pub(crate) use messaging_harness::settings::{Places, Scope};
-pub(crate) use messaging_harness::table::Harness;
-pub(crate) use plan::{Action, Plan, Trouble};
-pub(crate) use trust::Blocked;
+pub use edit::Refused;
+pub use files::{Kept, Problem, sha256};
+pub use form::Want;
+pub use installed::Installed;
+pub use plan::{Action, Change, Plan, Trouble};
+pub use trust::Blocked;
 
 /// Returns the description of a file problem, worded to follow the file's name, and the next step.
-pub(crate) const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
+pub const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
     match problem {
         files::Problem::Unreadable => ("cannot be read", "check its owner and permissions."),
         files::Problem::NotText => {

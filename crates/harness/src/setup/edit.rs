@@ -10,7 +10,7 @@ use super::jsonc::{self, Container, Item, Node};
 
 /// The reason why a file cannot be edited.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Refused {
+pub enum Refused {
     /// The file is not valid JSON at this line and column.
     Malformed(usize, usize),
     /// The value at this path has a different type than the harness expects.
@@ -28,7 +28,7 @@ pub(crate) enum Refused {
 }
 
 /// Returns the value at `path`, or `None` if there is none.
-pub(crate) fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Refused> {
+pub fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Refused> {
     let root = read(text)?;
     let Some(mut node) = root.as_ref() else { return Ok(None) };
     for depth in 0..path.len() {
@@ -42,7 +42,7 @@ pub(crate) fn get(text: &str, path: &[&str]) -> Result<Option<Value>, Refused> {
 }
 
 /// Sets the value at `path`, creating parent objects as needed.
-pub(crate) fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
+pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
     let Some(root) = read(text)? else {
         let style = Style::of(text);
         let mut out = text.to_owned();
@@ -76,7 +76,7 @@ pub(crate) fn set(text: &str, path: &[&str], value: &Value) -> Result<String, Re
 }
 
 /// Appends an item to the array at `path`, creating the array if needed.
-pub(crate) fn push(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
+pub fn push(text: &str, path: &[&str], value: &Value) -> Result<String, Refused> {
     let Some(mut wanted) = get(text, path)? else {
         return set(text, path, &Value::Array(vec![value.clone()]));
     };
@@ -92,7 +92,7 @@ pub(crate) fn push(text: &str, path: &[&str], value: &Value) -> Result<String, R
 }
 
 /// Removes the value at `path`, and every parent object that is left without members or comments.
-pub(crate) fn remove(text: &str, path: &[&str]) -> Result<String, Refused> {
+pub fn remove(text: &str, path: &[&str]) -> Result<String, Refused> {
     let Some((last, above)) = path.split_last() else { return Ok(text.to_owned()) };
     if get(text, path)?.is_none() {
         return Ok(text.to_owned());
@@ -109,7 +109,7 @@ pub(crate) fn remove(text: &str, path: &[&str]) -> Result<String, Refused> {
 }
 
 /// Removes an item from the array at `path`, and any containers that are left empty.
-pub(crate) fn remove_item(text: &str, path: &[&str], index: usize) -> Result<String, Refused> {
+pub fn remove_item(text: &str, path: &[&str], index: usize) -> Result<String, Refused> {
     let root = read(text)?;
     let found = walk(root.as_ref(), path).and_then(|node| Some((node, node.container()?)));
     let Some((node, array)) = found.filter(|(_, array)| index < array.items.len()) else {

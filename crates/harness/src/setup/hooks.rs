@@ -2,8 +2,8 @@
 //!
 //! Spec: §11
 
-use messaging_harness::shell::Shell;
-use messaging_harness::table::{Harness, HookEvent, Kind};
+use crate::shell::Shell;
+use crate::table::{Harness, HookEvent, Kind};
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};

@@ -23,7 +23,7 @@ const LARGEST: u64 = 64 * 1024 * 1024;
 
 /// Why a file could not be read or written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Problem {
+pub enum Problem {
     /// The file is not a regular file, is too large, or cannot be read.
     Unreadable,
     /// The file is not text.
@@ -104,7 +104,7 @@ pub(crate) fn replace(
 
 /// The backup and undo data of one edited file.
 #[derive(Clone, Debug)]
-pub(crate) struct Kept {
+pub struct Kept {
     folder: PathBuf,
 }
 
@@ -167,7 +167,7 @@ impl Kept {
     }
 
     /// Lists the files that setup has changed and not restored.
-    pub(crate) fn paths(home: &Path) -> Vec<PathBuf> {
+    pub fn paths(home: &Path) -> Vec<PathBuf> {
         let folders = fs::read_dir(home.join("setup")).into_iter().flatten().flatten();
         folders.filter_map(|folder| Some(Undo::read(&folder.path())?.path)).collect()
     }
@@ -213,7 +213,8 @@ impl Kept {
     }
 }
 
-pub(crate) fn sha256(text: &str) -> String {
+/// Returns a text's SHA-256 in lowercase hex.
+pub fn sha256(text: &str) -> String {
     Sha256::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use messaging_harness::settings::Generated;
+use crate::settings::Generated;
 use serde_json::{Value, json};
 
 use super::form::Want;

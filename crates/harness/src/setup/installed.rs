@@ -4,8 +4,8 @@
 
 use std::path::PathBuf;
 
-use messaging_harness::settings::{Form, Generated, Places, Scope};
-use messaging_harness::table::{Harness, Kind};
+use crate::settings::{Form, Generated, Places, Scope};
+use crate::table::{Harness, Kind};
 use serde_json::Value;
 
 use super::edit::{self, Refused};
@@ -25,28 +25,28 @@ pub(super) fn decides_files(server: &[String]) -> bool {
 
 /// Our settings in one harness's files, for one scope.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Installed {
+pub struct Installed {
     /// Our programs, as the files name them.
-    pub(crate) programs: Vec<String>,
+    pub programs: Vec<String>,
     /// Whether the harness has our tools.
-    pub(crate) has_server: bool,
+    pub has_server: bool,
     /// The MCP server's program and arguments; empty when Claude Code's plugin provides it.
-    pub(crate) server: Vec<String>,
+    pub server: Vec<String>,
     /// Whether the harness runs our hook, directly or through a plugin.
-    pub(crate) has_hooks: bool,
+    pub has_hooks: bool,
     /// Whether something differs from what this version writes.
-    pub(crate) is_outdated: bool,
+    pub is_outdated: bool,
     /// Whether it was set up with `--wake`.
-    pub(crate) wakes: bool,
+    pub wakes: bool,
     /// Whether a setting that `--wake` needs is missing.
-    pub(crate) lacks_wake_setting: bool,
+    pub lacks_wake_setting: bool,
     /// Whether the person chose to let `messaging send` leave the sandbox.
-    pub(crate) allows_shell: bool,
+    pub allows_shell: bool,
     /// Whether the setup lets the agent use files or leave its sandbox, although the person never
     /// chose that.
-    pub(crate) is_unsafe: bool,
+    pub is_unsafe: bool,
     /// Whether Claude Code has our tools from both its plugin and `messaging setup`.
-    pub(crate) is_doubled: bool,
+    pub is_doubled: bool,
     /// The file with the hooks.
     pub(super) hooks_file: PathBuf,
     /// The hooks, each with its event.
@@ -57,11 +57,7 @@ impl Installed {
     /// Reads a harness's files. Returns `None` if they contain none of our settings.
     ///
     /// Errors: a file that mentions us cannot be parsed.
-    pub(crate) fn read(
-        harness: Harness,
-        scope: &Scope,
-        places: &Places,
-    ) -> Result<Option<Self>, Trouble> {
+    pub fn read(harness: Harness, scope: &Scope, places: &Places) -> Result<Option<Self>, Trouble> {
         let mut installed = Self::default();
         let mut lacks_wake_file = false;
         let mut is_approved = false;

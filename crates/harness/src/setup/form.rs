@@ -4,9 +4,9 @@
 
 use std::path::Path;
 
-use messaging_harness::settings::{Form, Shape};
-use messaging_harness::shell::Shell;
-use messaging_harness::table::Harness;
+use crate::settings::{Form, Shape};
+use crate::shell::Shell;
+use crate::table::Harness;
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};
@@ -16,23 +16,23 @@ use super::{hooks, toml};
 
 /// The desired setup.
 #[derive(Clone, Debug)]
-pub(crate) struct Want {
+pub struct Want {
     /// The `messaging` program.
-    pub(crate) program: String,
+    pub program: String,
     /// The server's program and its arguments.
-    pub(crate) server: Vec<String>,
+    pub server: Vec<String>,
     /// The hook's program and its arguments; `None` for no hooks.
-    pub(crate) hook: Option<Vec<String>>,
+    pub hook: Option<Vec<String>>,
     /// Whether our tools run without a permission prompt.
-    pub(crate) allow: bool,
+    pub allow: bool,
     /// Whether `messaging send` may leave Codex's sandbox.
-    pub(crate) allow_shell: bool,
+    pub allow_shell: bool,
     /// Whether the files are a project's, and not the user's.
-    pub(crate) is_project: bool,
+    pub is_project: bool,
     /// Whether mail wakes an idle agent.
-    pub(crate) wake: bool,
+    pub wake: bool,
     /// The shell that runs the hook.
-    pub(crate) shell: Shell,
+    pub shell: Shell,
 }
 
 impl Want {

@@ -269,7 +269,7 @@ mod tests {
             allow_shell: false,
             is_project: false,
             wake: false,
-            shell: messaging_harness::shell::Shell::Posix,
+            shell: crate::shell::Shell::Posix,
         };
         super::set(text, &want, &mut Added::new())
     }

@@ -4,8 +4,8 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_harness::settings::{Form, Places, Scope, Target};
-use messaging_harness::table::Harness;
+use crate::settings::{Form, Places, Scope, Target};
+use crate::table::Harness;
 use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item};
 
@@ -16,7 +16,7 @@ use super::{edit, files, jsonc, toml};
 
 /// The reason why hooks do not run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Blocked {
+pub enum Blocked {
     /// This setting in this file disables the hooks.
     Off(&'static str, PathBuf),
     /// This setting in this file disables the server, without which the hooks do nothing.
@@ -31,7 +31,7 @@ pub(crate) enum Blocked {
 
 impl Installed {
     /// Returns the first reason why the hooks would not run in `folder`.
-    pub(crate) fn blocked(
+    pub fn blocked(
         &self,
         harness: Harness,
         scope: &Scope,

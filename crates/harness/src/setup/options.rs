@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use messaging_harness::approval::{TOOLS, WORKER_TOOLS};
+use crate::approval::{TOOLS, WORKER_TOOLS};
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};

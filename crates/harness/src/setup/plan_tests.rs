@@ -6,7 +6,7 @@ use super::*;
 #[cfg(unix)]
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
-use messaging_harness::shell::Shell;
+use crate::shell::Shell;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -493,7 +493,7 @@ fn a_file_that_changes_while_the_person_is_asked_is_left_alone_and_so_are_the_ot
 fn the_plugin_for_claude_code_says_what_setup_writes() {
     let plugin = |file: &str| -> Value {
         let folder =
-            Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/claude-code-plugin"));
+            Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/claude-code-plugin"));
         json_of(&folder.join(file))
     };
     let machine = Machine::new();

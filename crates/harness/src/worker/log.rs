@@ -25,6 +25,12 @@ pub fn path(place: &Place, task: &Ulid) -> Option<PathBuf> {
     Some(folder::of(place)?.join("logs").join(format!("{task}.log")))
 }
 
+/// Whether a file has the name of a task's log.
+fn is_log(path: &std::path::Path) -> bool {
+    let task = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".log"));
+    task.is_some_and(|task| Ulid::parse(task).is_ok())
+}
+
 /// One of the two streams that a log interleaves by lines.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Stream {
@@ -55,7 +61,7 @@ impl Log {
             fs::read_dir(logs)
                 .ok()?
                 .flatten()
-                .filter(is_old)
+                .filter(|entry| is_log(&entry.path()) && is_old(entry))
                 .for_each(|old| drop(fs::remove_file(old.path())));
             folder::open(&path, true)
         };

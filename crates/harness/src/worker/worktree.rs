@@ -7,6 +7,7 @@
 mod commit;
 mod create;
 mod review;
+mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -54,8 +55,7 @@ struct Origin {
 
 impl Origin {
     fn read_now(git: &Git<'_>, base: String) -> io::Result<Self> {
-        let branches = git.run(["for-each-ref", "--format=%(refname:lstrip=2)", "refs/heads"])?;
-        let branches = branches.lines().map(str::to_owned).collect();
+        let branches = all_branches(git)?;
         Ok(Self { base, branches, programs: git.programs()?, copied: BTreeMap::new() })
     }
 }
@@ -66,12 +66,14 @@ pub(super) struct Claimed {
     pub(super) worktree: Worktree,
     /// Read before the worker runs, because the worker could rewrite the file.
     origin: Origin,
+    /// The branches that existed when the worktree was locked.
+    existing: BTreeSet<String>,
     _lock: Locked,
 }
 
 impl Worktree {
-    /// Finds the worktree that contains a worker's folder. Returns `None` if there is none, or it
-    /// was removed.
+    /// Finds the worktree that contains a worker's folder. Returns `None` if there is none, it was
+    /// removed or moved, or the person made it.
     #[must_use]
     pub fn containing(folder: &Path) -> Option<Self> {
         let mut nested =
@@ -82,7 +84,27 @@ impl Worktree {
         let common = Git::at(checkout).path("--git-common-dir").ok()?;
         let id = path.file_name()?.to_str()?.to_owned();
         let found = Self { checkout: checkout.to_owned(), common, path: path.to_owned(), id };
-        found.git_dir().is_dir().then_some(found)
+        found.is_ours().then_some(found)
+    }
+
+    /// Whether the repository's entry of this name is one that we created, and still belongs to
+    /// this folder. Git names an entry after its first folder, and reuses the name of a removed one.
+    fn is_ours(&self) -> bool {
+        let read = |name| {
+            let bytes = fs::read(self.git_dir().join(name)).unwrap_or_default();
+            String::from_utf8_lossy(&bytes).into_owned()
+        };
+        // Only the end is compared, because the path may be relative, or the checkout renamed.
+        let link = Path::new(FOLDER).join(&self.id).join(".git");
+        let is_in_place = Path::new(read("gitdir").trim_end()).ends_with(link);
+
+        // Earlier versions left no file of ours, and neither does a keeper that was killed early.
+        let branch = self.own_branch();
+        let began_on_our_branch = || {
+            read("HEAD").trim_end() == format!("ref: refs/heads/{branch}")
+                || read("logs/HEAD").contains(&format!("moving from {branch} to "))
+        };
+        is_in_place && (self.origin_file().exists() || began_on_our_branch())
     }
 
     /// Lists the worktrees of the checkout that `folder` is in.
@@ -124,6 +146,17 @@ impl Worktree {
         self.git_dir().join("messaging.json")
     }
 
+    fn branches_file(&self) -> PathBuf {
+        self.git_dir().join("messaging.branches.json")
+    }
+
+    /// Reads the branches that the worker or its keeper created, each with the commit that we last
+    /// gave it. The worktree's first branch is not among them.
+    fn created_branches(&self) -> BTreeMap<String, String> {
+        let bytes = fs::read(self.branches_file()).unwrap_or_default();
+        serde_json::from_slice(&bytes).unwrap_or_default()
+    }
+
     fn exclude_file(&self) -> PathBuf {
         self.git_dir().join("messaging.exclude")
     }
@@ -161,7 +194,9 @@ impl Worktree {
     /// Locks the worktree and reads its origin. Errors: a worker is running in it, or the origin
     /// cannot be read.
     pub(super) fn claim(&self) -> io::Result<Claimed> {
-        Ok(Claimed { _lock: self.lock()?, origin: self.origin()?, worktree: self.clone() })
+        let lock = self.lock()?;
+        let existing = all_branches(&Git::at(&self.checkout))?;
+        Ok(Claimed { _lock: lock, origin: self.origin()?, existing, worktree: self.clone() })
     }
 
     /// Returns a git runner for the worktree. The runner ignores any filter or hook that was
@@ -196,6 +231,8 @@ impl Worktree {
             }
             _ => Ok(()),
         };
+        // Without its index the worktree counts as empty, so an interrupted deletion can be repeated.
+        let _ = fs::remove_file(self.git_dir().join("index"));
         remove(&self.path)?;
         let _lock = self.lock_repository(&|| false)?;
         remove(&self.git_dir())?;
@@ -226,8 +263,13 @@ pub(super) fn has_program(cwd: &Path, program: &OsStr) -> bool {
     path.is_absolute() || path.components().count() == 1 || is_committed()
 }
 
+fn all_branches(git: &Git<'_>) -> io::Result<BTreeSet<String>> {
+    let names = git.run(["for-each-ref", "--format=%(refname:lstrip=2)", "refs/heads"])?;
+    Ok(names.lines().map(str::to_owned).collect())
+}
+
 /// Lists the first names, and counts the rest.
-fn some_of(names: &[impl AsRef<str>]) -> String {
+pub(super) fn some_of(names: &[impl AsRef<str>]) -> String {
     const SHOWN: usize = 5;
     let first = Vec::from_iter(names.iter().take(SHOWN).map(AsRef::as_ref)).join(", ");
     match names.len().saturating_sub(SHOWN) {

@@ -387,3 +387,76 @@ fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
         std::fs::remove_file(&marker).unwrap();
     }
 }
+
+#[test]
+fn clean_leaves_the_worktrees_that_the_person_moved_locked_or_made() {
+    let shop = Shop::new();
+    let remove = "git worktree remove .messaging-worktrees/ID";
+    for (script, folder) in [
+        ("git worktree move .messaging-worktrees/ID ../ID-moved", "../ID-moved"),
+        ("git worktree move .messaging-worktrees/ID ../ID", "../ID"),
+        ("mv .messaging-worktrees/ID ../ID", "../ID"),
+        ("git worktree lock .messaging-worktrees/ID", ".messaging-worktrees/ID"),
+        (&format!("{remove}; git worktree add -qb ID ../ID"), "../ID"),
+        (&format!("{remove}; git worktree add -q ../ID worker-ID"), "../ID"),
+        (
+            &format!("{remove}; git worktree add -q .messaging-worktrees/ID"),
+            ".messaging-worktrees/ID",
+        ),
+        ("git worktree add -q .messaging-worktrees/mine", ".messaging-worktrees/mine"),
+    ] {
+        let (worker, _) = shop.work("w", "true");
+        let id = worker["branch"].as_str().unwrap().strip_prefix("worker-").unwrap();
+        shop.sh(&format!("{script}; cd {folder}; echo mine > b; git add b").replace("ID", id));
+        let state = format!("cd {folder}; git status --porcelain --branch").replace("ID", id);
+        let before = shop.sh(&state);
+        for clean in ["clean w", "clean", "clean w --force", "clean --force --yes"] {
+            shop.workers(clean);
+            assert_eq!(shop.sh(&state), before, "{script}: {clean}");
+        }
+    }
+}
+
+#[test]
+fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
+    let shop = Shop::new();
+    let detach = "git commit -q --allow-empty -m one; git switch -q --detach HEAD^; touch b";
+    for (work, person, kept) in [
+        (
+            "touch b",
+            "git branch OWN-reviewed OWN; git branch OWN-final",
+            "OWN-final\nOWN-reviewed\n",
+        ),
+        ("touch b", "git -C TREE switch -qc OWN-reviewed", "OWN-reviewed\n"),
+        ("touch b", "git -C TREE switch -qc review; touch TREE/c", "review\n"),
+        ("touch b", "git branch -m OWN renamed", "renamed\n"),
+        (
+            "git switch -qc side",
+            "git -C TREE switch -q OWN; git -C TREE commit -q --allow-empty -m x; git branch -f side OWN; touch TREE/c",
+            "side\n",
+        ),
+        ("git switch -qc feature; touch b", "true", ""),
+        (detach, "true", ""),
+    ] {
+        let (worker, _) = shop.work("w", work);
+        let folder = worker["cwd"].as_str().unwrap();
+        let own = format!("worker-{}", folder.rsplit('/').next().unwrap());
+        shop.sh(&person.replace("OWN", &own).replace("TREE", &format!("'{folder}'")));
+        assert_eq!(shop.workers("clean w").status, 1, "{person}");
+        shop.ok("clean w --force");
+        let left = shop.sh("git branch --format='%(refname:short)' | sed /^main$/d");
+        assert_eq!(left, kept.replace("OWN", &own), "{work}; {person}");
+        shop.sh(&format!("for it in {}; do git branch -qD $it; done", left.replace('\n', " ")));
+    }
+}
+
+#[test]
+fn a_worktree_without_our_records_is_still_cleaned() {
+    let shop = Shop::new();
+    for work in ["touch b", "git switch -qc feature; touch b"] {
+        shop.work("w", work);
+        shop.sh("rm .git/worktrees/*/messaging.*");
+        shop.ok("clean w --force");
+        shop.assert_nothing_is_left();
+    }
+}

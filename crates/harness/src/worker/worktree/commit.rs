@@ -214,7 +214,8 @@ impl Claimed {
             Some(head) if git.resolve("HEAD^{tree}").as_ref() == Some(&tree) => head,
             head => git.commit(&tree, head.as_deref().as_slice(), message)?,
         };
-        let branch = format!("refs/heads/{}", self.branch_for(git, &tip));
+        let name = self.branch_for(git, &tip);
+        let branch = format!("refs/heads/{name}");
         // The worker's processes are gone, so any lock file was left by a git process that was
         // killed.
         for locked in [
@@ -227,7 +228,20 @@ impl Claimed {
         git.run(["update-ref", "--no-deref", "-m", message, &branch, &tip])?;
         git.run(["symbolic-ref", "HEAD", &branch])?;
         index.persist(worktree.git_dir().join("index"))?;
+        self.record_branch(name, tip)?;
         Ok(outside)
+    }
+
+    /// Records a branch for `workers clean`, if it appeared while we held the worktree or is
+    /// recorded already.
+    fn record_branch(&self, name: String, tip: String) -> io::Result<()> {
+        let mut created = self.worktree.created_branches();
+        let is_created = !self.existing.contains(&name) || created.contains_key(&name);
+        if !is_created || name == self.worktree.own_branch() {
+            return Ok(());
+        }
+        created.insert(name, tip);
+        files::replace(&self.worktree.branches_file(), &serde_json::to_vec(&created)?)
     }
 
     /// Chooses the branch for `tip`: the current one if the worker created it, or else one of ours.
@@ -241,7 +255,7 @@ impl Claimed {
         })
     }
 
-    /// Whether a branch was created for this worker or by it.
+    /// Whether a branch may have been created for this worker or by it, and so may take its commits.
     pub(super) fn owns(&self, branch: &str) -> bool {
         branch.starts_with(&self.worktree.own_branch())
             || !(branch.starts_with(BRANCH_PREFIX) || self.origin.branches.contains(branch))

@@ -13,7 +13,7 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::{Claimed, FOLDER, Origin, Worktree, some_of};
+use super::{Claimed, FOLDER, Origin, Worktree, all_branches, some_of};
 use crate::git::{Cancel, Git};
 use crate::settings::{Places, Scope};
 use crate::table::Harness;
@@ -120,7 +120,8 @@ impl Draft {
         fs::create_dir_all(self.cwd())?;
         files::replace(&worktree.origin_file(), &serde_json::to_vec(&origin)?)?;
         let notes = left_behind(&source, &origin.copied, &empty)?;
-        Ok((Claimed { worktree: worktree.clone(), origin, _lock: lock }, notes))
+        let existing = all_branches(&source)?;
+        Ok((Claimed { worktree: worktree.clone(), origin, existing, _lock: lock }, notes))
     }
 
     /// Adds the branch, and the worktree without its files.

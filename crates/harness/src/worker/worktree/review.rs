@@ -109,11 +109,12 @@ impl Worktree {
         Ok(Merged { branch, into, folder, commits, outside })
     }
 
-    /// Removes its folder and branches. Work counts as merged as for [`has_unmerged_commits`](Self::has_unmerged_commits).
+    /// Removes its folder, and the branches that we created for it. Work counts as merged as for [`has_unmerged_commits`](Self::has_unmerged_commits).
     ///
-    /// Errors: it is in use, or has unmerged work and `force` is false.
+    /// Errors: it is in use, locked or missing, or has unmerged work and `force` is false.
     pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<()> {
         let claimed = self.claim()?;
+        self.check_removable()?;
         let outside = if force { Vec::new() } else { claimed.commit_left_over()? };
         if !outside.is_empty() {
             return Err(io::Error::other(format!(
@@ -123,15 +124,9 @@ impl Worktree {
             )));
         }
         let git = Git::at(&self.checkout);
-        let ours = git.run([
-            "for-each-ref",
-            "--format=%(refname:lstrip=2)",
-            &format!("refs/heads/{}*", self.own_branch()),
-        ])?;
-        let mut branches = Vec::from_iter(ours.lines().map(str::to_owned));
-        let current =
-            git.branch_of(&self.head()).filter(|it| claimed.owns(it) && !branches.contains(it));
-        branches.extend(current);
+        let ours = claimed.deletable_branches(&git);
+        let current = git.branch_of(&self.head()).filter(|it| claimed.owns(it));
+        let branches = Vec::from_iter(ours.iter().cloned().chain(current));
         let is_unmerged = |branch: &&String| {
             !self.is_merged(&format!("refs/heads/{branch}"), &claimed.origin.base, &branches, cwd)
         };
@@ -142,7 +137,23 @@ impl Worktree {
         }
         // Windows cannot delete the lock's file while it is open.
         drop(claimed);
-        self.delete(&branches)
+        self.delete(&ours)
+    }
+
+    /// Refuses a worktree that the person has locked, or may have moved without git.
+    fn check_removable(&self) -> io::Result<()> {
+        let has = |name| self.git_dir().join(name).exists();
+        // Git itself locks a worktree while it adds it, which is before we write the origin.
+        if has("locked") && self.origin_file().exists() {
+            return Err(io::Error::other("it is locked; run `git worktree unlock` first"));
+        }
+        if has("index") && !self.path.exists() {
+            return Err(io::Error::other(format!(
+                "its folder is missing; if you moved it, run `git worktree repair` there, or else `git worktree prune` and `git branch -D {}`",
+                self.own_branch()
+            )));
+        }
+        Ok(())
     }
 
     /// Returns the checkout of this repository that `cwd` is in, unless that is this worktree.
@@ -174,6 +185,15 @@ impl Worktree {
 }
 
 impl Claimed {
+    /// Lists the worktree's first branch, and the recorded ones that nobody has moved since.
+    fn deletable_branches(&self, git: &Git<'_>) -> Vec<String> {
+        let tip = |name: &str| git.resolve(&format!("refs/heads/{name}"));
+        let mut created = self.worktree.created_branches();
+        created.retain(|name, recorded| self.owns(name) && tip(name).as_ref() == Some(recorded));
+        let first = Some(self.worktree.own_branch()).filter(|name| tip(name).is_some());
+        first.into_iter().chain(created.into_keys()).collect()
+    }
+
     fn commit_left_over(&self) -> io::Result<Vec<String>> {
         match self.worktree.is_filled() {
             true => self.commit(&self.worktree.git(&self.origin, None)?, LEFT_OVER),

@@ -10,6 +10,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use messaging_core::code::Failure;
+use messaging_daemon_engine::identity::OwnKeys;
 use messaging_daemon_engine::events::{Level, LogEvent};
 use messaging_daemon_engine::{
     Boot, DaemonEngine, In, LAYOUT, Service, StartError as EngineError, Tier,
@@ -41,7 +42,7 @@ use crate::reactor::Reactor;
 use crate::snapshot::{self, Snapshots};
 use crate::wake::Waker;
 use crate::web::{self, Web};
-use crate::{awake, keys, link, log, repair};
+use crate::{awake, keys, link, log, offers, repair};
 
 /// The options for starting a daemon.
 #[derive(Debug, Clone)]
@@ -125,12 +126,14 @@ impl Daemon {
         let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
         let max_bytes = config.max_file_bytes;
         let refuses_secrets = config.refuse_secrets;
+        let own_keys = watch::Sender::new(identity.as_ref().map(OwnKeys::of).unwrap_or_default());
         let boot = Boot {
             host,
             config,
             unknown_keys,
             identity,
             pairing,
+            offers: offers::keys(&home),
             pid: std::process::id(),
             version: release(),
         };
@@ -158,6 +161,7 @@ impl Daemon {
             inbox: inbox.downgrade(),
             max_bytes,
             refuses_secrets,
+            own_keys: own_keys.subscribe(),
             uploads: Default::default(),
         };
         let at = home.root().to_path_buf();
@@ -181,6 +185,7 @@ impl Daemon {
             clock,
             home,
             identity_store,
+            own_keys,
             log: log.clone(),
             health,
             tau_reloads: watch::Sender::new(()),

@@ -33,6 +33,7 @@ mod link;
 pub mod lock;
 mod log;
 mod notify;
+mod offers;
 mod owner;
 mod private_file;
 mod program;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use messaging_core::time::Ms;
-use messaging_daemon_engine::{Copied, In, LAYOUT, SaveToken};
+use messaging_daemon_engine::{Copied, In, LAYOUT, SNAPSHOT_EDITS, SaveToken};
 use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_runtime::access;
 use messaging_runtime::files as disk;
@@ -154,7 +154,7 @@ fn copy(
         move || gives_up.load(Ordering::Relaxed)
     };
     let store = staged.join(STORE);
-    Store::copy(&home.store(), &store, &LAYOUT, &NOT_COPIED, stop).map_err(io::Error::other)?;
+    Store::copy(&home.store(), &store, &LAYOUT, &SNAPSHOT_EDITS, stop).map_err(io::Error::other)?;
     let mut files = vec![listed(STORE, &store, gives_up)?];
     if let Some((bytes, _)) = private_file::read_private(&home.config(), CONFIG_BYTES)? {
         let config = staged.join(CONFIG);
@@ -203,12 +203,25 @@ fn clear(home: &Home) -> io::Result<()> {
     for path in [staged, folder] {
         match access::stat(&path)? {
             None => {}
-            Some(found) if found.is_directory() => fs::remove_dir_all(&path)?,
+            Some(found) if found.is_directory() => remove_copy(&path)?,
             // Remove a file or link without following it.
             Some(_) => fs::remove_file(&path)?,
         }
     }
     Ok(())
+}
+
+/// Deletes a snapshot's files, and then its folder unless that has other entries.
+fn remove_copy(folder: &Path) -> io::Result<()> {
+    let beside = ["-journal", "-wal", "-shm"].map(|ending| format!("{STORE}{ending}"));
+    let names = [STORE, CONFIG, MANIFEST].into_iter().chain(beside.iter().map(String::as_str));
+    for path in names.map(|name| folder.join(name)).filter(|path| !disk::is_gone(path)) {
+        fs::remove_file(path)?;
+    }
+    match fs::remove_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
+        removed => removed,
+    }
 }
 
 fn places(home: &Home) -> (PathBuf, PathBuf) {
@@ -219,8 +232,6 @@ fn places(home: &Home) -> (PathBuf, PathBuf) {
 const STORE: &str = "messaging.db";
 const CONFIG: &str = "config.json";
 const MANIFEST: &str = "manifest.json";
-/// Sensitive records, which are left out of snapshots.
-const NOT_COPIED: [&str; 1] = ["wake.pending"];
 /// The read limit for `config.json`, which is larger than any valid configuration.
 const CONFIG_BYTES: usize = 1 << 20;
 const CHUNK: usize = 256 * 1_024;

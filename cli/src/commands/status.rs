@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::jcs;
+use messaging_daemon_engine::TURNED_OFF;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::results::activity::Approvals;
 use messaging_ipc::results::notice::Counts;
+use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonHealth, DaemonState, DaemonStatus, DeviceStatus, DirectoryHealth,
-    IdentityView, RealmKind, RelayState, RelayView,
+    IdentityView, Notice, RealmKind, RelayState, RelayView,
 };
 pub(in crate::commands) use messaging_ui::words::counted;
 use serde_json::{Value, json};
@@ -97,6 +99,8 @@ pub(in crate::commands) struct Overview {
     pub(in crate::commands) device: Option<DeviceStatus>,
     /// The counts of items waiting for the person.
     counts: Option<Counts>,
+    /// The alerts about approvers, browsers and offers that were turned off.
+    turned_off: Vec<Notice>,
     /// The pending permission prompts.
     approvals: Approvals,
     /// The running SCP servers.
@@ -108,17 +112,23 @@ pub(in crate::commands) struct Overview {
 impl Overview {
     /// Fetches the overview from the daemon, with the person's counts if `counts` is set.
     pub(in crate::commands) async fn ask(link: &Link<'_>, counts: bool) -> Result<Self, Fault> {
-        let waiting = async { if counts { Some(person_counts(link).await) } else { None } };
-        let (device, counts) = tokio::join!(link.call::<call::DeviceStatus>(&Nothing {}), waiting);
+        let waiting = async {
+            let all = ListNotices { limit: Count::clamped(u64::MAX), ..ListNotices::default() };
+            if counts { Some(link.call::<call::NoticeList>(&all).await) } else { None }
+        };
+        let (device, notices) = tokio::join!(link.call::<call::DeviceStatus>(&Nothing {}), waiting);
         // Fetch these last, so that they reflect any database damage that the calls above found.
         let (health, status) = tokio::try_join!(
             link.call::<call::DaemonHealth>(&Nothing {}),
             link.call::<call::DaemonStatus>(&Nothing {})
         )?;
         let is_damaged = status.damaged.is_some();
+        let notices = notices.map_or(Ok(None), |notices| unless_damaged(is_damaged, notices))?;
+        let listed = notices.iter().flat_map(|it| &it.notices);
         Ok(Self {
+            turned_off: listed.filter(|it| it.id.starts_with(TURNED_OFF)).cloned().collect(),
             device: unless_damaged(is_damaged, device)?,
-            counts: counts.map_or(Ok(None), |counts| unless_damaged(is_damaged, counts))?,
+            counts: notices.map(|it| it.counts),
             names: Names::of(link, &status.identity).await,
             approvals: link.approvals().await,
             scp: Vec::new(),
@@ -156,6 +166,9 @@ impl Overview {
             members.extend(self.device.iter().map(|device| ("device".to_owned(), value(device))));
             members.extend(self.counts.iter().map(|counts| ("counts".to_owned(), value(counts))));
         }
+        if !self.turned_off.is_empty() {
+            document["turnedOff"] = value(&self.turned_off);
+        }
         if let Some(counts) = document.get_mut("counts") {
             counts["approvals"] = self.approvals.approvals.len().into();
         }
@@ -172,6 +185,9 @@ impl Overview {
         let mut facts = Facts::default();
         for alarm in self.alarms() {
             facts.styled("Alarm", alarm, Style::Bad);
+        }
+        for text in self.turned_off.iter().filter_map(|it| it.line.as_ref()) {
+            facts.styled("Turned off", text, Style::Warn);
         }
         let state = match status.state {
             DaemonState::Starting => "starting",

@@ -70,7 +70,7 @@ pub(crate) enum Web {
     /// See also: messaging web pair, messaging web remove
     #[command(alias = "ls", verbatim_doc_comment)]
     List,
-    /// Unpair a browser at once
+    /// Unpair a browser at once, and cancel the open tasks that it gave
     ///
     /// Examples:
     ///   messaging web remove iphone

@@ -144,6 +144,7 @@ fn daemon(path: &Path, lines: u64) -> Loop<DaemonEngine> {
         identity: Some(keys),
         pairing: None,
         host: None,
+        offers: None,
         pid: 1,
         version: "0.0.0",
     };

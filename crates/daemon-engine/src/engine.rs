@@ -26,6 +26,7 @@ use crate::clients::turns::Turns;
 use crate::config::Config;
 use crate::events::LogEvent;
 use crate::handlers;
+use crate::identity::OwnKeys;
 use crate::inbound::Inbound;
 use crate::judging::{self, Judging};
 use crate::membership::appends::Appends;
@@ -152,7 +153,7 @@ impl DaemonEngine {
             supervisor: boot.host.map(Supervisor::new),
             facts: Facts { pid: boot.pid, version: boot.version, started: now },
             config: boot.config,
-            home: Home { keys: boot.identity, machine, pairing: boot.pairing },
+            home: Home { own_keys: boot.identity.as_ref().map(OwnKeys::of).unwrap_or_default(), keys: boot.identity, machine, pairing: boot.pairing },
             realm,
             link: Link::default(),
             clock: Clock::new(now),
@@ -174,7 +175,7 @@ impl DaemonEngine {
             key_directory: KeyDirectory::default(),
             rotation,
             snapshot: Snapshot::default(),
-            lifecycle: Lifecycle::new(boot.unknown_keys),
+            lifecycle: Lifecycle::new(boot.unknown_keys, boot.offers),
             timers: Timers::new(now.mono),
             health_cache: HealthCache::default(),
             wakes: Wakes::default(),

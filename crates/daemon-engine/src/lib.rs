@@ -39,9 +39,11 @@ mod turn;
 
 pub use agents::wake;
 pub use engine::{Boot, DaemonEngine, StartError, Ticket};
+pub use process::restore::{OfferKeys, TURNED_OFF};
 pub use realm::host::Host;
 pub use realm::repair;
 pub use store::LAYOUT;
+pub use store::kv::SNAPSHOT_EDITS;
 pub use transport::link::{Cause, TWIN, cause_of};
 pub use turn::input::{
     ConnId, Copied, In, JUDGE_OUTPUT_BYTES, JudgeId, Lineage, LinkFault, LinkId, Notification,

@@ -3,6 +3,7 @@
 //! Owns `lifecycle`, `timers`, `health_cache` and `snapshot`.
 
 pub(crate) mod lifecycle;
+pub(crate) mod restore;
 pub(crate) mod snapshot;
 pub(crate) mod status;
 pub(crate) mod timers;

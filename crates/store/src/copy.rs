@@ -12,8 +12,8 @@ use crate::open::{BUSY_TIMEOUT, READ_ONLY, READ_WRITE, Store, create_new_private
 
 impl Store {
     /// Copies the store at `from` to `to`, which must not exist. The copy is a compacted snapshot,
-    /// has mode 0600, and is synced. The records named in `without` are deleted from it and their
-    /// bytes overwritten.
+    /// has mode 0600, and is synced. The SQL statements in `edits` are run on it, and the bytes
+    /// that they delete are overwritten.
     ///
     /// The owner can keep writing, and its WAL grows until the copy ends. `stop` is polled to
     /// cancel the copy. Errors: as [`Store::check`]; [`StoreError::Full`] and [`StoreError::Io`]
@@ -23,7 +23,7 @@ impl Store {
         from: &Path,
         to: &Path,
         layout: &Layout,
-        without: &[&str],
+        edits: &[&str],
         stop: impl Fn() -> bool + Send + 'static,
     ) -> Result<(), OpenError> {
         let name = to.to_str().ok_or(StoreError::Io)?;
@@ -34,21 +34,20 @@ impl Store {
         conn.progress_handler(STEPS, Some(stop))?;
         conn.execute("VACUUM INTO ?1", [name])?;
         drop(conn);
-        forget(to, layout, without)?;
+        edit(to, edits)?;
         crate::file_identity::sync(to)?;
         Ok(())
     }
 }
 
-/// Deletes records from a copy that no other process has open. The journal is kept in memory, so
-/// the old pages reach no file.
-fn forget(path: &Path, layout: &Layout, records: &[&str]) -> Result<(), OpenError> {
+/// Changes a copy that no other process has open. The journal is kept in memory, so the old pages
+/// reach no file.
+fn edit(path: &Path, statements: &[&str]) -> Result<(), OpenError> {
     let conn = Connection::open_with_flags(path, READ_WRITE)?;
     conn.pragma_update(None, "journal_mode", "memory")?;
     conn.pragma_update(None, "secure_delete", "ON")?;
-    let sql = format!("DELETE FROM \"{}\" WHERE key = ?1", layout.records);
-    for record in records {
-        conn.execute(&sql, [record])?;
+    for statement in statements {
+        conn.execute(statement, [])?;
     }
     Ok(())
 }

@@ -18,8 +18,9 @@ use serde_json::json;
 
 use super::addresses::{self, Known};
 use super::tasks::executor;
-use crate::clients::lineage;
+use crate::clients::{self, lineage};
 use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
 use crate::people::consent;
 use crate::people::notices::{self, Alert};
 use crate::realm::Recipient;
@@ -58,11 +59,6 @@ impl Policy {
     /// Stores an offer's policy.
     pub(crate) fn store(&self, tx: &mut Tx<'_>, name: &SessionName) -> Result<(), StoreError> {
         kv::set(tx, &Self::key(name), &json!(self).to_string())
-    }
-
-    /// Deletes an offer's policy.
-    pub(crate) fn delete(tx: &mut Tx<'_>, name: &SessionName) -> Result<(), StoreError> {
-        kv::delete(tx, &Self::key(name))
     }
 
     fn load(view: &View<'_>, name: &SessionName) -> Result<Self, StoreError> {
@@ -128,6 +124,27 @@ pub(crate) fn screen(
         }
     }
     Ok(found)
+}
+
+/// Ends an offer and its tasks, and stops its workers.
+pub(crate) fn remove(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    offer: &SessionRow,
+) -> Result<(), StoreError> {
+    for task in tasks::open(cx.tx, TaskRole::Executor)? {
+        if task.session == offer.id {
+            end(engine, cx, task, TaskState::Canceled, "the offer was removed")?;
+        }
+    }
+    super::workers::stop(&mut engine.workers, cx, offer.id)?;
+
+    clients::sessions::end(cx, offer)?;
+    kv::delete(cx.tx, &Policy::key(&offer.name))?;
+    engine.ipc.release(offer);
+    engine.presence.changed();
+    cx.log(LogEvent::OfferSet { name: offer.name.clone(), action: "remove" });
+    Ok(())
 }
 
 fn judge(

@@ -49,6 +49,8 @@ struct Connection {
     conv: bool,
     /// Whether the connection subscribes to the traffic of the person's agents.
     agents: bool,
+    /// The token hash of the browser for which the page's server uses this connection.
+    browser: Option<String>,
 }
 
 /// Whether a subscriber also gets the start of each chat message.
@@ -128,6 +130,18 @@ impl Ipc {
     /// Whether the client is this service of the daemon.
     pub(crate) fn is_service(&self, conn: ConnId, service: Service) -> bool {
         self.connections.get(&conn).is_some_and(|it| it.lineage.service == Some(service))
+    }
+
+    /// Records that the connection's later calls are made for the browser with this token hash.
+    pub(crate) fn set_browser(&mut self, conn: ConnId, token_hash: String) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.browser = Some(token_hash);
+        }
+    }
+
+    /// Returns the token hash of the browser that a connection acts for.
+    pub(crate) fn browser(&self, conn: ConnId) -> Option<String> {
+        self.connections.get(&conn)?.browser.clone()
     }
 
     /// Records a process that runs an agent, so that its descendants are not mistaken for the
@@ -328,6 +342,7 @@ pub(crate) fn opened(
         notices: None,
         conv: false,
         agents: false,
+        browser: None,
     };
     ipc.connections.insert(conn, connection);
     cx.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });

@@ -7,6 +7,7 @@ use crate::config::Config;
 use crate::events::ConfigKey;
 use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
+use crate::process::restore::OfferKeys;
 use crate::realm::host::Host;
 
 /// The values that the daemon's I/O layer passes to the engine at startup.
@@ -19,6 +20,8 @@ pub struct Boot {
     pub identity: Option<IdentityFile>,
     /// Keys that await admission to the team, if `pairing.json` exists.
     pub pairing: Option<PairingFile>,
+    /// The offers in `offers.json`, or `None` if that file is unreadable.
+    pub offers: Option<OfferKeys>,
     /// The host that runs the daemon on the person's behalf, if any.
     pub host: Option<Host>,
     /// The process id.

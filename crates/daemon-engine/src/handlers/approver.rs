@@ -11,6 +11,7 @@ use super::{Answer, Call, Handled, not_found};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::approvers::{self, MAX_APPROVERS};
+use crate::process::restore::Access;
 use crate::turn::ctx::{Ctx, Halt};
 
 /// Lists the approver devices.
@@ -54,6 +55,7 @@ pub(super) fn set(
             return Err(Halt::refused(Code::TooLarge, "a device has at most 16 approvers"));
         }
         ids.push(device);
+        Access::Approver(&device).clear_alert(cx.tx)?;
     }
     approvers::store(cx.tx, &ids)?;
     cx.log(LogEvent::ApproverSet { device, action: if listed { "add" } else { "remove" } });

@@ -34,7 +34,7 @@ use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::judging::{self, Letter};
 use crate::membership::key_directory;
-use crate::people::approvers;
+use crate::people::{approvers, browsers};
 use crate::realm::Recipient;
 use crate::store::judging::Side;
 use crate::store::news;
@@ -65,6 +65,8 @@ pub(super) fn send(
     if params.metadata.as_ref().is_some_and(|it| it.members().contains_key(approvers::EXTENSION)) {
         return Err(field("metadata", "only the daemon writes the approval extension"));
     }
+    let browser = engine.ipc.browser(call.conn());
+    browser.iter().try_for_each(|browser| browsers::check(cx, browser))?;
     let address = match &params.to {
         Target::Agent(address) => address,
         Target::Person(person) => {
@@ -132,7 +134,13 @@ pub(super) fn send(
             room.write(cx)?;
             outbound::send(engine, cx, prepared)?
         }
-        About::NewTask { parent } => request::send(engine, cx, &letter, parent.as_ref())?,
+        About::NewTask { parent } => {
+            let row = request::send(engine, cx, &letter, parent.as_ref())?;
+            if let (Some(browser), Some(task)) = (&browser, row.task_id) {
+                browsers::add_task(cx, browser, task)?;
+            }
+            row
+        }
     };
     if row.stage.is_final() {
         news::forget_sent(cx.tx, &row)?;

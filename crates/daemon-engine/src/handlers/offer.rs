@@ -2,25 +2,20 @@
 //! Spec: §11 "Offers"
 
 use messaging_core::code::Code;
-use messaging_core::task::TaskState;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::offer::{RemoveOffer, SetOffer};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::offer::{OfferSet, OfferTasks};
-use messaging_ipc::shapes::TaskRole;
-use serde_json::json;
 
 use super::worker::refuse_under_host;
 use super::{Answer, Call, Handled, not_found};
 use crate::agents::offers::{self, Policy};
-use crate::agents::tasks::executor;
-use crate::agents::workers;
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::approvers;
+use crate::process::restore::Access;
 use crate::store::sessions::{self as rows, SessionRow};
-use crate::store::tasks as task_rows;
 use crate::turn::ctx::{Ctx, Halt};
 use crate::turn::input::{Out, Service};
 
@@ -44,6 +39,7 @@ pub(super) fn set(
     }
     sessions::add_offer(cx, sessions::key_hash(&offer_key)?, name.clone())?;
     Policy { devices: devices.into_vec(), agents, max: max.value() }.store(cx.tx, &name)?;
+    Access::Offer(&name).clear_alert(cx.tx)?;
     engine.presence.changed();
     cx.emit(Out::Reload(Service::Offers));
     cx.log(LogEvent::OfferSet { name, action: "add" });
@@ -60,19 +56,8 @@ pub(super) fn remove(
     refuse_under_host(engine)?;
     let offer = rows::by_name(cx.tx, &name)?.filter(SessionRow::is_offer);
     let offer = offer.ok_or_else(|| not_found("there is no offer with that name"))?;
-    for task in task_rows::open(cx.tx, TaskRole::Executor)? {
-        if task.session == offer.id {
-            let why = json!([{"text": "the offer was removed"}]);
-            executor::end(engine, cx, task, TaskState::Canceled, Some(why))?;
-        }
-    }
-    workers::stop(&mut engine.workers, cx, offer.id)?;
-    sessions::end(cx, &offer)?;
-    Policy::delete(cx.tx, &name)?;
-    engine.ipc.release(&offer);
-    engine.presence.changed();
+    offers::remove(engine, cx, &offer)?;
     cx.emit(Out::Reload(Service::Offers));
-    cx.log(LogEvent::OfferSet { name, action: "remove" });
     Ok(Answer::Now(Done::OK))
 }
 

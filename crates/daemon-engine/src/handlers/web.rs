@@ -13,12 +13,14 @@ use messaging_store::StoreError;
 
 use super::worker::refuse_under_host;
 use super::{Answer, Call, Handled, not_found};
+use crate::agents::tasks::requester;
 use crate::clients::ipc::Ipc;
 use crate::clients::sessions::key_hash;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::browsers::{self, CODE_MS, Page, Paired};
 use crate::people::notices::{self, Alert};
+use crate::process::restore::Access;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, Service};
 
@@ -76,16 +78,17 @@ pub(super) fn list(
     Ok(Answer::Now(found))
 }
 
-/// Ends a browser's token and its push subscription.
+/// Ends a browser's token and its push subscription, and cancels the tasks that it gave.
 pub(super) fn remove(
-    _: &mut DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     _: &Call,
     OneBrowser { name }: OneBrowser,
 ) -> Handled<Done> {
     let mut all = browsers::load(cx.tx, cx.wall())?;
-    all.remove(position(&all, &name)?);
+    let removed = all.remove(position(&all, &name)?);
     browsers::store(cx.tx, &all)?;
+    requester::withdraw(engine, cx, &removed.tasks)?;
     cx.log(LogEvent::BrowserSet { name, action: "remove" });
     Ok(Answer::Now(Done::OK))
 }
@@ -98,8 +101,10 @@ pub(super) fn report(
     ReportServer { error, port_taken }: ReportServer,
 ) -> Handled<Done> {
     require_server(&engine.ipc, call)?;
-    if port_taken && !browsers::load(cx.tx, cx.wall())?.is_empty() {
+    let exposed = if port_taken { browsers::load(cx.tx, cx.wall())? } else { Vec::new() };
+    if !exposed.is_empty() {
         browsers::store(cx.tx, &[])?;
+        exposed.iter().try_for_each(|browser| requester::withdraw(engine, cx, &browser.tasks))?;
         let text = "Another program has the phone page's port, and may have collected its tokens. Every browser was unpaired.";
         alert(engine, cx, text.to_owned())?;
     }
@@ -128,8 +133,9 @@ pub(super) fn redeem(
     let token = SessionKey::parse(&b64::encode(&random::bytes::<32>(cx.rng)));
     let token = token.map_err(|_| StoreError::Other)?;
     let view = Browser::new(name.clone(), cx.wall());
-    all.push(Paired { view, token_hash: key_hash(&token)?, subscription: None });
+    all.push(Paired { view, token_hash: key_hash(&token)?, subscription: None, tasks: Vec::new() });
     browsers::store(cx.tx, &all)?;
+    Access::Browser(&name).clear_alert(cx.tx)?;
     let text = format!(
         "A browser named {name} was paired, and can act as you. If that was not you, run `messaging web remove {name}`."
     );
@@ -138,7 +144,7 @@ pub(super) fn redeem(
     Ok(Answer::Now(Redeemed { token }))
 }
 
-/// Returns the browser that has a token.
+/// Returns the browser that has a token. The connection acts for that browser from now on.
 pub(super) fn authenticate(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -152,6 +158,7 @@ pub(super) fn authenticate(
     let found = all.iter_mut().find(|browser| browser.token_hash == hash);
     let found = &mut found.ok_or_else(|| not_found("this browser is not paired"))?.view;
     let view = found.clone();
+    engine.ipc.set_browser(call.conn(), hash);
     if found.used_at.0.abs_diff(now.0) >= USE_MS {
         found.used_at = now;
         browsers::store(cx.tx, &all)?;

@@ -1,15 +1,19 @@
 //! Keeps the browsers that are paired with the phone page, and the code that pairs the next one.
 //! Spec: §11 "The phone page"
 
+use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
 use messaging_core::random::{self, Random};
 use messaging_core::time::{Mono, Ms};
 use messaging_ipc::params::web::Subscription;
 use messaging_ipc::results::web::Browser;
+use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, Tx, View};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::store::kv;
+use crate::store::{kv, tasks};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::ConnId;
 
 /// How long a pairing code is valid.
@@ -86,6 +90,9 @@ pub(crate) struct Paired {
     pub(crate) view: Browser,
     pub(crate) token_hash: String,
     pub(crate) subscription: Option<Subscription>,
+    /// The tasks that it gave. Those that have ended are dropped when it gives the next.
+    #[serde(default)]
+    pub(crate) tasks: Vec<Ulid>,
 }
 
 /// Returns the browsers whose token has not expired.
@@ -99,4 +106,29 @@ pub(crate) fn load(view: &View<'_>, now: Ms) -> Result<Vec<Paired>, StoreError> 
 /// Replaces the list of browsers.
 pub(crate) fn store(tx: &mut Tx<'_>, browsers: &[Paired]) -> Result<(), StoreError> {
     kv::set(tx, kv::BROWSERS, &json!(browsers).to_string())
+}
+
+/// Checks that a browser is still paired, because it may have been removed during its request.
+///
+/// Errors: `forbidden`.
+pub(crate) fn check(cx: &Ctx<'_, '_>, token_hash: &str) -> CallResult<()> {
+    match load(cx.tx, cx.wall())?.iter().any(|browser| browser.token_hash == token_hash) {
+        true => Ok(()),
+        false => Err(Halt::refused(Code::Forbidden, "this browser is no longer paired")),
+    }
+}
+
+/// Records that a browser gave a task, so that unpairing it can cancel the task.
+pub(crate) fn add_task(
+    cx: &mut Ctx<'_, '_>,
+    token_hash: &str,
+    task: Ulid,
+) -> Result<(), StoreError> {
+    let open = tasks::open(cx.tx, TaskRole::Requester)?;
+    let mut all = load(cx.tx, cx.wall())?;
+    for browser in all.iter_mut().filter(|browser| browser.token_hash == token_hash) {
+        browser.tasks.retain(|id| open.iter().any(|row| row.id == *id));
+        browser.tasks.push(task);
+    }
+    store(cx.tx, &all)
 }

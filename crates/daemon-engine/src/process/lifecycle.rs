@@ -11,6 +11,7 @@ use crate::engine::DaemonEngine;
 use crate::events::{ConfigKey, LogEvent};
 use crate::membership::{flows, key_directory};
 use crate::people::notices;
+use crate::process::restore::{self, OfferKeys};
 use crate::process::snapshot;
 use crate::realm;
 use crate::realm::home::MemberStatus;
@@ -24,6 +25,7 @@ use crate::turn::input::Out;
 pub(crate) struct Lifecycle {
     stage: Stage,
     unknown_keys: Vec<ConfigKey>,
+    offers: Option<OfferKeys>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,8 +40,8 @@ enum Stage {
 }
 
 impl Lifecycle {
-    pub(crate) fn new(unknown_keys: Vec<ConfigKey>) -> Self {
-        Self { stage: Stage::Starting, unknown_keys }
+    pub(crate) fn new(unknown_keys: Vec<ConfigKey>, offers: Option<OfferKeys>) -> Self {
+        Self { stage: Stage::Starting, unknown_keys, offers }
     }
 
     /// Whether a stop was requested.
@@ -91,6 +93,8 @@ pub(crate) fn start_once(
     }
     key_directory::resume(engine, cx)?;
     sessions::keep_all(cx)?;
+    let offers = engine.lifecycle.offers.clone();
+    restore::run(engine, cx, offers.as_ref())?;
     restore_config(engine, cx)?;
     flows::record_team(engine, cx);
     notices::tell(engine, cx)?;

@@ -21,6 +21,12 @@ pub(crate) const APPROVERS: &str = "approvals.approvers";
 pub(crate) const BROWSERS: &str = "web.browsers";
 /// The prefix of an offer's policy, which is JSON. The offer's name follows.
 pub(crate) const OFFER: &str = "offer.";
+/// Set only in a snapshot, until a daemon opens it.
+pub(crate) const SNAPSHOT: &str = "snapshot";
+/// A snapshot's [`APPROVERS`].
+pub(crate) const SNAPSHOT_APPROVERS: &str = "snapshot.approvals.approvers";
+/// A snapshot's [`BROWSERS`].
+pub(crate) const SNAPSHOT_BROWSERS: &str = "snapshot.web.browsers";
 /// The last presence sequence number used.
 pub(crate) const PRESENCE_SEQ: &str = "presence.seq";
 /// The active divergence alarms, as a JSON list.
@@ -51,6 +57,15 @@ pub(crate) const DIRECTORY_AT: &str = "alarm.directory";
 /// When a duplicate instance of this home was detected. Set only while it runs.
 pub(crate) const TWIN_AT: &str = "alarm.twin";
 
+/// The statements that turn a copy of the database into a snapshot. They delete the wake ticket,
+/// move the approvers and browsers to keys that authorize nobody, and set the mark. The copy
+/// therefore gives no access back even to a version that does not know the mark.
+pub const SNAPSHOT_EDITS: [&str; 3] = [
+    "DELETE FROM kv WHERE key = 'wake.pending'",
+    "UPDATE OR REPLACE kv SET key = 'snapshot.' || key WHERE key IN ('approvals.approvers', 'web.browsers')",
+    "INSERT OR REPLACE INTO kv (key, value) VALUES ('snapshot', '')",
+];
+
 /// The values that joining writes to the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IdentityConfig {
@@ -80,6 +95,15 @@ pub(crate) fn set(tx: &mut Tx<'_>, key: &str, value: &str) -> Result<(), StoreEr
 pub(crate) fn delete(tx: &mut Tx<'_>, key: &str) -> Result<(), StoreError> {
     tx.execute("DELETE FROM kv WHERE key = ?1", params![key])?;
     Ok(())
+}
+
+/// Deletes `key`, and returns its text.
+pub(crate) fn take(tx: &mut Tx<'_>, key: &str) -> Result<Option<String>, StoreError> {
+    let text = get(tx, key)?;
+    if text.is_some() {
+        delete(tx, key)?;
+    }
+    Ok(text)
 }
 
 /// Returns the device that this database belongs to.

@@ -99,6 +99,12 @@ pub(crate) fn ack(tx: &mut Tx<'_>, id: &str, at: Ms) -> Result<bool, StoreError>
     Ok(acked > 0)
 }
 
+/// Deletes a notification, so that its id can be used again.
+pub(crate) fn forget(tx: &mut Tx<'_>, id: &str) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM notices WHERE id = ?1", params![id])?;
+    Ok(())
+}
+
 /// Deletes the notifications of a deleted room.
 pub(crate) fn forget_room(tx: &mut Tx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     tx.execute("DELETE FROM notices WHERE room = ?1", params![room.to_string()])?;

@@ -279,3 +279,21 @@ fn a_removed_approver_drops_its_prompts_and_says_why() {
     assert!(listed(&mut bench, LAPTOP).is_empty());
     assert!(refusal(&mut bench, &prompt).contains("was removed"));
 }
+
+#[test]
+fn a_restore_turns_an_approver_off_until_it_is_added_again_and_a_restart_does_not() {
+    let (mut bench, _) = devices();
+    let approvers = |bench: &mut Bench| {
+        connect_person(bench, SERVER);
+        let listed = bench.call(SERVER, PERSON, "approver.list", json!({})).unwrap();
+        listed["approvers"].as_array().unwrap().len()
+    };
+    bench.restore(SERVER);
+    bench.configure(SERVER, |_| ());
+    assert_eq!(approvers(&mut bench), 0);
+    assert!(matches!(&bench.turned_off(SERVER)[..], [text] if text.contains("approver laptop")));
+
+    set(&mut bench, LAPTOP, true).unwrap();
+    bench.configure(SERVER, |_| ());
+    assert_eq!((approvers(&mut bench), bench.turned_off(SERVER)), (1, vec![]));
+}

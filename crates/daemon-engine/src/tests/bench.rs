@@ -56,6 +56,8 @@ pub(crate) struct Daemon {
     pub(crate) has_keys: bool,
     /// `pairing.json`.
     pub(crate) pairing: Option<PairingFile>,
+    /// `offers.json`, if it is readable.
+    pub(crate) offers: Option<crate::OfferKeys>,
     /// Whether files can be written.
     pub(crate) can_save: bool,
     pub(crate) config: Config,
@@ -197,6 +199,7 @@ impl Bench {
             identity: daemon.has_keys.then(|| daemon.keys.clone()),
             pairing: daemon.pairing.clone(),
             host: daemon.host.clone(),
+            offers: daemon.offers.clone(),
             pid: 7,
             version: "0.0.0",
         };
@@ -214,6 +217,24 @@ impl Bench {
             self.hung_up(at, link);
         }
         self.daemons[at].running.take().unwrap().into_store()
+    }
+
+    /// Restarts a daemon from a snapshot of its database.
+    pub(crate) fn restore(&mut self, at: usize) {
+        let store = self.kill(at);
+        for statement in crate::SNAPSHOT_EDITS {
+            store.write(|tx| tx.execute(statement, ())).unwrap();
+        }
+        self.start(at, store);
+    }
+
+    /// Returns the texts of the alerts about what is turned off.
+    pub(crate) fn turned_off(&mut self, at: usize) -> Vec<String> {
+        self.admin(at);
+        let listed = self.call(at, CONN, "notice.list", json!({})).unwrap();
+        let notices = listed["notices"].as_array().unwrap().iter();
+        let off = notices.filter(|it| it["id"].as_str().unwrap().starts_with(crate::TURNED_OFF));
+        off.map(|it| it["line"].as_str().unwrap().to_owned()).collect()
     }
 
     /// Changes a daemon's configuration and restarts it.
@@ -600,6 +621,7 @@ impl Daemon {
             keys,
             has_keys: true,
             pairing: None,
+            offers: None,
             can_save: true,
             config,
             host: None,

@@ -107,3 +107,73 @@ fn what_the_server_sends_is_marked_as_typed_in_a_browser() {
     let got = bench.ask(&agent, "inbox.get", json!({"id": id, "message": true})).unwrap();
     assert_eq!(got["message"]["metadata"]["urn:messaging:ext:provenance:v1"]["typedIn"], "browser");
 }
+
+/// Gives a task as the page's server does for a browser, and returns its id.
+fn give(bench: &mut Bench, token: &Value, to: &str) -> Result<Value, String> {
+    is_paired(bench, token);
+    let key = "k".repeat(32);
+    bench.call(0, PAGE, "session.register", json!({"key": key, "agent": "cli"})).unwrap();
+    let send = json!({"key": key, "to": to, "kind": "task", "parts": [{"text": "Fix it."}]});
+    let task = bench.call(0, PAGE, "msg.send", send)?["results"][0]["taskId"].take();
+    bench.settle();
+    Ok(task)
+}
+
+#[test]
+fn however_a_browser_is_unpaired_its_tasks_are_canceled_on_every_device() {
+    for how in ["removed", "port taken", "restored"] {
+        let mut bench = serving(Bench::connected(&[("alice", "desk"), ("alice", "server")]));
+        let agents = [bench.session(0, "api", json!({})), bench.session(1, "ci", json!({}))];
+        bench.advance(10_000);
+        let phone = pair(&mut bench);
+        let other = pair(&mut bench);
+        let tasks = [&phone, &other]
+            .map(|token| ["alice/api", "alice/ci"].map(|to| give(&mut bench, token, to).unwrap()));
+
+        match how {
+            "removed" => bench.call(0, PERSON, "web.remove", json!({"name": "phone"})).map(drop),
+            "port taken" => bench.call(0, PAGE, "web.report", json!({"portTaken": true})).map(drop),
+            _ => {
+                bench.restore(0);
+                Ok(())
+            }
+        }
+        .unwrap();
+        bench.advance(60_000);
+
+        let agents = agents.map(|agent| bench.resume(&agent));
+        for (given, is_canceled) in tasks.iter().zip([true, how != "removed"]) {
+            for (agent, task) in agents.iter().zip(given) {
+                let got = bench.ask(agent, "task.get", json!({"taskId": task})).unwrap();
+                let state = &got["task"]["status"]["state"];
+                assert_eq!(state == "TASK_STATE_CANCELED", is_canceled, "{how}: {got}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_browser_that_is_removed_during_its_request_sends_nothing() {
+    let mut bench = serving(Bench::connected(&[("alice", "desk")]));
+    bench.session(0, "api", json!({}));
+    let phone = pair(&mut bench);
+    assert!(is_paired(&mut bench, &phone));
+    bench.call(0, PERSON, "web.remove", json!({"name": "phone"})).unwrap();
+    assert_eq!(give(&mut bench, &phone, "alice/api").unwrap_err(), "forbidden");
+}
+
+#[test]
+fn a_restore_unpairs_every_browser_until_it_is_paired_again_and_a_restart_does_not() {
+    let mut bench = serving(Bench::homeless());
+    for _ in 0..2 {
+        let phone = pair(&mut bench);
+        bench.configure(0, |_| ());
+        bench = serving(bench);
+        assert!(is_paired(&mut bench, &phone) && bench.turned_off(0).is_empty());
+
+        bench.restore(0);
+        bench = serving(bench);
+        assert!(!is_paired(&mut bench, &phone));
+        assert!(matches!(&bench.turned_off(0)[..], [text] if text.contains("browser phone")));
+    }
+}

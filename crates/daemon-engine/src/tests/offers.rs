@@ -314,3 +314,49 @@ fn the_person_is_notified_of_each_end_of_their_own_task_but_a_cancel() {
         assert_eq!(titles, Vec::from_iter(expected), "{state}");
     }
 }
+
+#[test]
+fn an_offer_that_the_file_lacks_is_named_and_its_tasks_are_refused() {
+    let file = |name: &str, key: &str| {
+        Some(serde_json::from_value::<crate::OfferKeys>(json!({name: key})).unwrap())
+    };
+    let empty = Some(crate::OfferKeys::new());
+    for (is_restore, stored, off) in [
+        (true, file("tests", KEY), &[][..]),
+        (true, empty.clone(), &["tests"]),
+        (true, None, &["tests"]),
+        (true, file("tests", "the-key-of-a-later-offer-of-that-name"), &["tests"]),
+        (true, file("later", KEY), &["tests", "later"]),
+        (false, file("tests", KEY), &[]),
+        (false, None, &[]),
+        (false, empty, &["tests"]),
+    ] {
+        let case = format!("{is_restore} {stored:?}");
+        let (mut bench, _) = devices(true);
+        let laptop = terminal(&mut bench, LAPTOP);
+        let queued = give(&mut bench, &laptop);
+        bench.daemons[SERVER].offers = stored;
+        match is_restore {
+            true => bench.restore(SERVER),
+            false => bench.configure(SERVER, |_| ()),
+        }
+        bench.advance(60_000);
+
+        let alerts = bench.turned_off(SERVER);
+        let named = Vec::from_iter(alerts.iter().map(|text| text.split(' ').nth(2).unwrap()));
+        assert_eq!(named, off, "{case}");
+        let is_off = !off.is_empty();
+        assert_eq!(status(&mut bench, &laptop, &queued).contains("CANCELED"), is_off, "{case}");
+        let next = request(&mut bench, &laptop, json!({"to": OFFER}));
+        let waits = next.is_ok_and(|task| status(&mut bench, &laptop, &task).contains("SUBMITTED"));
+        assert_eq!(waits, !is_off, "{case}");
+
+        open(&mut bench, PERSON, Lineage { host: Some(SHELL), ..Lineage::default() });
+        let key = "n".repeat(32);
+        let devices = [bench.machine(LAPTOP)];
+        let again =
+            json!({"offerKey": key, "name": "tests", "devices": devices, "agents": true, "max": 1});
+        bench.call(SERVER, PERSON, "offer.set", again).unwrap();
+        assert!(!bench.turned_off(SERVER).concat().contains("tests"), "{case}");
+    }
+}

@@ -112,6 +112,7 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
         identity: None,
         pairing: None,
         host: None,
+        offers: None,
         pid: 7,
         version: "0.0.0",
     };

@@ -30,6 +30,7 @@ fn start(
         identity,
         pairing: None,
         host: None,
+        offers: None,
         pid: 7,
         version: "0.0.0",
     };
@@ -224,6 +225,7 @@ fn a_start_whose_writes_fail_is_made_good_later() {
         identity: Some(keys),
         pairing: None,
         host: None,
+        offers: None,
         pid: 7,
         version: "0.0.0",
     };

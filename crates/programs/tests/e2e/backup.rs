@@ -181,3 +181,27 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     back.agent("api").send("bob/desk", "we are back");
     assert_eq!(desk.holds(1), ["we are back"]);
 }
+
+#[test]
+fn a_restored_snapshot_brings_back_no_approver_and_status_says_so() {
+    let house = House::new();
+    let mut desk = house.founder("alice", "desk");
+    let _tablet = house.stranger(&desk, "alice", "tablet");
+    wait("the tablet", || desk.ok(&["device", "list"]).contains("tablet").then_some(()));
+    let add = ["device", "approver", "add", "tablet", "--yes"];
+    desk.ok(&add);
+    let copy = house.path().join("copy");
+    desk.ok(&["snapshot", "--to", copy.to_str().unwrap()]);
+    let approvers = |desk: &Machine| desk.call("approver.list", json!({}))["approvers"].take();
+    assert_ne!(approvers(&desk), json!([]), "the snapshot changes only its copy");
+
+    desk.stop();
+    let _ = fs::remove_file(desk.home().join("messaging.db-wal"));
+    fs::copy(copy.join("messaging.db"), desk.home().join("messaging.db")).unwrap();
+    desk.start();
+    assert_eq!(approvers(&desk), json!([]));
+    assert!(desk.ok(&["status"]).contains("The approver tablet is off since a restore."));
+
+    desk.ok(&add);
+    assert_eq!(desk.json(&["status"]).get("turnedOff"), None);
+}

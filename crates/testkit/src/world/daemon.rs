@@ -182,6 +182,7 @@ impl World {
             identity: daemon.files.identity(),
             pairing: daemon.files.pairing(),
             host: None,
+            offers: None,
             pid: 1_000 * daemon.life + u32::try_from(machine).unwrap_or_default(),
             version: "0.0.0",
         };

@@ -276,6 +276,24 @@ pub(crate) fn cancel(
     Ok((row, true))
 }
 
+/// Cancels the tasks that a browser gave, because it is no longer paired. A task whose cancel
+/// cannot be sent ends on this side, so that the unpairing never fails.
+pub(crate) fn withdraw(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    tasks: &[Ulid],
+) -> Result<(), StoreError> {
+    const REASON: &str = "the browser that gave the task was unpaired";
+    for task in tasks {
+        let Some(row) = of(cx, task)? else { continue };
+        if let Err(refusal) = split_refusal(cancel(engine, cx, None, row.clone(), Some(REASON)))? {
+            let text = format!("the cancel was not sent: {}", refusal.as_code().as_str());
+            end_here(engine, cx, row, TaskState::Canceled, &text)?;
+        }
+    }
+    Ok(())
+}
+
 fn send_cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

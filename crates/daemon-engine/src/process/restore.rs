@@ -1,0 +1,143 @@
+//! Keeps off the access that a restored snapshot would give back, and tells the person about each
+//! approver, browser and offer.
+//! Spec: §8.2 "Backups"
+//!
+//! The person may have removed any of them since the snapshot, and nothing else records that.
+
+use std::collections::BTreeMap;
+
+use messaging_core::ids::{MachineId, SessionName};
+use messaging_core::jcs;
+use messaging_ipc::scalars::SessionKey;
+use messaging_store::{StoreError, Tx};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::agents::offers;
+use crate::agents::tasks::requester;
+use crate::clients::sessions::key_hash;
+use crate::engine::DaemonEngine;
+use crate::people::approvers;
+use crate::people::browsers::Paired;
+use crate::people::notices::{self, Alert};
+use crate::store::sessions::{self, SessionRow};
+use crate::store::{kv, notices as notice_rows};
+use crate::turn::ctx::{Ctx, split_refusal};
+
+/// The start of the id of each alert about an approver, a browser or an offer that was turned off.
+pub const TURNED_OFF: &str = "a_off_";
+
+/// The key of each offer in `offers.json`.
+pub type OfferKeys = BTreeMap<SessionName, SessionKey>;
+
+/// Something that the person gave access to this device.
+pub(crate) enum Access<'a> {
+    Approver(&'a MachineId),
+    Browser(&'a SessionName),
+    Offer(&'a SessionName),
+}
+
+impl Access<'_> {
+    /// Withdraws the alert that this is off, because the person has added it again.
+    pub(crate) fn clear_alert(&self, tx: &mut Tx<'_>) -> Result<(), StoreError> {
+        notice_rows::forget(tx, &format!("a_{}", self.source()?))
+    }
+
+    fn alert(
+        &self,
+        engine: &DaemonEngine,
+        cx: &mut Ctx<'_, '_>,
+        text: String,
+    ) -> Result<(), StoreError> {
+        // The person may have acknowledged the same alert after an earlier restore.
+        self.clear_alert(cx.tx)?;
+        let source = self.source()?;
+        let at = cx.wall();
+        notices::alert(engine, cx, Alert { source, person: None, device: None, text, at })
+    }
+
+    /// Returns the alert's source. It is a hash, because an id has at most 64 characters.
+    fn source(&self) -> Result<String, StoreError> {
+        let named = match self {
+            Self::Approver(id) => json!({"approver": id}),
+            Self::Browser(name) => json!({"browser": name}),
+            Self::Offer(name) => json!({"offer": name}),
+        };
+        let hash = jcs::canonical(&named).map_err(|_| StoreError::Other)?.hash();
+        Ok(format!("off_{}", hash.as_str()))
+    }
+}
+
+/// Takes over a snapshot, if the database is one, and ends the offers that `offers.json` lacks.
+/// `stored` is `None` if that file is unreadable.
+pub(crate) fn run(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    stored: Option<&OfferKeys>,
+) -> Result<(), StoreError> {
+    if kv::take(cx.tx, kv::SNAPSHOT)?.is_none() {
+        // The person may still repair an unreadable file, so its offers stay.
+        return stored.map_or(Ok(()), |stored| end_missing_offers(engine, cx, stored));
+    }
+
+    for id in take_list::<MachineId>(cx.tx, kv::SNAPSHOT_APPROVERS)? {
+        let device = approvers::sibling(engine, &id);
+        let name = device.map_or(id.as_str(), |device| device.label.as_str());
+        let text = format!(
+            "The approver {name} is off since a restore. To add it again, run `messaging device approver add {name}`."
+        );
+        Access::Approver(&id).alert(engine, cx, text)?;
+    }
+
+    for Paired { view, tasks, .. } in take_list(cx.tx, kv::SNAPSHOT_BROWSERS)? {
+        requester::withdraw(engine, cx, &tasks)?;
+        let name = &view.name;
+        let text = format!(
+            "The browser {name} is unpaired since a restore. To pair it again, run `messaging web pair`."
+        );
+        Access::Browser(name).alert(engine, cx, text)?;
+    }
+
+    let none = OfferKeys::new();
+    let stored = stored.unwrap_or(&none);
+    for name in stored.keys() {
+        // The offer is newer than the snapshot.
+        if !sessions::by_name(cx.tx, name)?.is_some_and(|row| row.is_offer()) {
+            alert_offer(engine, cx, name)?;
+        }
+    }
+    end_missing_offers(engine, cx, stored)
+}
+
+/// Ends each offer whose key is not stored. No server could attach to it, so its tasks would wait
+/// for ever. `offer add` makes a new key each time, so an equal key means equal settings.
+fn end_missing_offers(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    stored: &OfferKeys,
+) -> Result<(), StoreError> {
+    for offer in sessions::open(cx.tx)?.into_iter().filter(SessionRow::is_offer) {
+        let hash = stored.get(&offer.name).map(|key| split_refusal(key_hash(key))).transpose()?;
+        if hash.and_then(Result::ok).as_ref() != Some(&offer.key_hash) {
+            offers::remove(engine, cx, &offer)?;
+            alert_offer(engine, cx, &offer.name)?;
+        }
+    }
+    Ok(())
+}
+
+fn alert_offer(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    name: &SessionName,
+) -> Result<(), StoreError> {
+    let text = format!(
+        "The offer {name} is off, and its tasks are refused. To add it again, run `messaging offer add {name}`."
+    );
+    Access::Offer(name).alert(engine, cx, text)
+}
+
+/// Deletes a JSON list and returns it. A damaged one counts as empty, so that the daemon starts.
+fn take_list<T: DeserializeOwned>(tx: &mut Tx<'_>, key: &str) -> Result<Vec<T>, StoreError> {
+    Ok(kv::take(tx, key)?.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default())
+}

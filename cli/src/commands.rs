@@ -32,6 +32,7 @@ mod mailbox;
 mod man;
 mod notices;
 mod offer;
+mod own_files;
 mod people;
 mod read;
 mod replace;

@@ -117,6 +117,7 @@ impl Init {
         let mut facts = team_facts(&status);
         facts.maybe("Archive", archive.as_deref().map(super::setup::path_of));
         facts.add("Daemon", startup.outcome());
+        facts.maybe("Resumed", (!startup.resumed.is_empty()).then(|| startup.resumed.join(", ")));
         facts.maybe("At logout", startup.at_logout(context));
         harnesses.describe(&mut facts, self.no_setup);
         let identity = status.identity.as_ref();
@@ -129,6 +130,7 @@ impl Init {
             "relay": status.relay.url,
             "service": startup.service_file().map(|file| file.to_string_lossy()),
             "archive": archive.as_ref().map(|folder| folder.to_string_lossy()),
+            "resumed": startup.resumed,
             "harnesses": harnesses.to_json(),
         });
         let heading = match (harnesses.has_failed(), steps.is_empty()) {

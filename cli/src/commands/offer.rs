@@ -77,6 +77,16 @@ pub(super) fn check_file(home: &std::path::Path) -> Result<(), Fault> {
     Offers::read(home).map(drop)
 }
 
+/// Lists the names of the home's offers. An unreadable file has none, and runs none.
+pub(super) fn names(home: &std::path::Path) -> Vec<SessionName> {
+    Offers::read(home).unwrap_or_default().offers.into_keys().collect()
+}
+
+/// Removes an offer while the daemon is stopped. The daemon cancels its tasks at the next start.
+pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Result<(), Fault> {
+    Offers::change(home, |offers| drop(offers.remove(name)))
+}
+
 async fn list(context: &Context) -> Result<Report, Fault> {
     let offers = Offers::read(&context.home()?)?;
     let link = context.connect().await?;
@@ -130,7 +140,8 @@ async fn is_removed(link: &Link<'_>, requester: &Requester) -> bool {
     }
 }
 
-async fn remove(context: &Context, name: SessionName) -> Result<Report, Fault> {
+/// Removes an offer, cancels its tasks and stops its workers.
+pub(super) async fn remove(context: &Context, name: SessionName) -> Result<Report, Fault> {
     let link = context.connect().await?;
     let home = context.home()?;
     // The file changes first, because the call restarts the server, which reads it.

@@ -1,6 +1,7 @@
 //! `messaging uninstall`.
 //! Spec: §11
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
@@ -11,11 +12,15 @@ use messaging_harness::worker::Worktree;
 use messaging_ipc::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
+use messaging_runtime::files;
 use messaging_runtime::hosting::Hosting;
+use messaging_web::Settings;
 use serde_json::{Value, json};
 
 use super::config::ConfigFile;
 use super::daemon::service::Service;
+use super::offer;
+use super::own_files::OwnFiles;
 use super::setup::{describe, path_of, places, word};
 use crate::context::Context;
 use crate::control;
@@ -25,8 +30,9 @@ use crate::render::{self, Report};
 
 /// Undo `messaging init`: remove the harness settings and the service, and stop the daemon and workers
 ///
-/// It shows the plan and asks once. Keys and mail are kept unless you add --purge. Worktrees are always kept, and those
-/// with unmerged work are listed. The programs themselves are not removed.
+/// It shows the plan and asks once. Offers are removed, and the phone page is turned off. Keys and mail are kept unless
+/// you add --purge. Worktrees are always kept, and those with unmerged work are listed. The programs themselves are not
+/// removed.
 ///
 /// Examples:
 ///   messaging uninstall
@@ -36,7 +42,7 @@ use crate::render::{self, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Uninstall {
-    /// Also delete the home, with your private keys and all mail; this cannot be undone
+    /// Also delete messaging's files in the home, with your private keys and all mail; this cannot be undone
     #[arg(long)]
     purge: bool,
 }
@@ -61,6 +67,8 @@ impl Uninstall {
         let running = Vec::from_iter(
             workers.iter().filter(|it| it.result.is_none()).map(|it| it.name.as_str()),
         );
+        let offers = offer::names(&home);
+        let has_page = Settings::read(&home).is_ok_and(|settings| settings.is_some());
 
         let mut steps = Vec::new();
         for (harness, plan) in &plans {
@@ -70,6 +78,8 @@ impl Uninstall {
                 changes.map(|it| format!("    {} {}", word(it.action()), path_of(&it.path))),
             );
         }
+        steps.extend(offers.iter().map(|name| format!("Remove the offer {name}")));
+        steps.extend(has_page.then(|| "Turn off the phone page".to_owned()));
         steps.extend(
             (!running.is_empty()).then(|| format!("Stop the workers {}", running.join(", "))),
         );
@@ -82,10 +92,12 @@ impl Uninstall {
                 "This computer hosts your team's relay, so THE TEAM LOSES ITS RELAY.".to_owned(),
             );
         }
-        steps
-            .extend(purges.then(|| {
-                format!("Delete {}, with your PRIVATE KEYS and all mail", path_of(&home))
-            }));
+        steps.extend(purges.then(|| {
+            format!(
+                "Delete messaging's files in {}, with your PRIVATE KEYS and all mail",
+                path_of(&home)
+            )
+        }));
         if purges
             && ConfigFile::read(&home).is_ok_and(|file| matches!(file.get(&["relay"]), Ok(Some(_))))
         {
@@ -104,6 +116,21 @@ impl Uninstall {
         for (_, plan) in &plans {
             plan.apply().map_err(refusal)?;
         }
+        // The offers go before the workers, or a queued task would start another worker.
+        for name in offers {
+            match is_running {
+                true => offer::remove(context, name).await.map(drop)?,
+                false => offer::remove_stored(&home, &name)?,
+            }
+        }
+        if has_page {
+            Settings::stop(&home).map_err(|error| {
+                Fault::local(
+                    format!("the phone page could not be turned off: {}", error.kind()),
+                    "run `messaging web stop`.",
+                )
+            })?;
+        }
         if !running.is_empty() {
             stop_workers(context).await?;
         }
@@ -121,12 +148,18 @@ impl Uninstall {
                 path_of(file)
             );
         }
+        let mut left = Vec::new();
         if purges {
+            let user = places(context)?.user;
             text += &keychain_note(&home).unwrap_or_default();
-            purge(&home)?;
+            left = purge(&home, &user).map_err(|error| {
+                let message = format!("{} could not be emptied: {}", path_of(&home), error.kind());
+                Fault::local(message, "delete messaging's files there yourself.")
+            })?;
+            text += &left_note(&left);
             // All homes share the record of host processes, so delete it only when the default home
             // is deleted.
-            if home == places(context)?.user.join(".messaging") {
+            if home == user.join(".messaging") {
                 messaging_harness::caller::forget_hosts();
             }
         } else if home.exists() {
@@ -138,7 +171,7 @@ impl Uninstall {
         let paths = |paths: &[PathBuf]| {
             Vec::from_iter(paths.iter().map(|it| it.to_string_lossy().into_owned()))
         };
-        let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "kept": paths(&projects)});
+        let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "kept": paths(&projects), "left": paths(&left)});
         Ok(Report::new(document, text))
     }
 }
@@ -202,7 +235,7 @@ async fn stop_workers(context: &Context) -> Result<(), Fault> {
 /// Lists the worktrees that have unmerged work, among those of these workers and those of the
 /// repository in the current folder.
 fn unmerged(workers: &[Worker]) -> Vec<PathBuf> {
-    let here = messaging_runtime::files::real(".").unwrap_or_default();
+    let here = files::real(".").unwrap_or_default();
     let known =
         workers.iter().filter_map(|worker| Worktree::containing(Path::new(worker.cwd.as_ref()?)));
     let has_work = |it: &Worktree| {
@@ -224,14 +257,32 @@ fn keychain_note(home: &Path) -> Option<String> {
     ))
 }
 
-/// Deletes the home. It is renamed first, so that a running agent's hook cannot write into it meanwhile.
-fn purge(home: &Path) -> Result<(), Fault> {
-    let aside = home.with_extension(format!("deleted-{}", std::process::id()));
-    let folder = if std::fs::rename(home, &aside).is_ok() { &aside } else { home };
-    std::fs::remove_dir_all(folder).map_err(|error| {
-        Fault::local(
-            format!("{} could not be deleted: {}", path_of(folder), error.kind()),
-            "delete it yourself.",
-        )
-    })
+/// Deletes our files in the home, and the home too if it has no others and is not the user's own
+/// folder. Returns the entries that are left.
+fn purge(home: &Path, user: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut found = OwnFiles::find(home, &[])?;
+    if files::real(user).is_ok_and(|user| files::real(home).is_ok_and(|home| home == user)) {
+        found.spare(home);
+    } else if found.others.is_empty() {
+        // Rename the home first, so that a running agent's hook cannot write into it meanwhile.
+        let aside = home.with_extension(format!("deleted-{}", std::process::id()));
+        if files::is_gone(&aside) && std::fs::rename(home, &aside).is_ok() {
+            found = OwnFiles::find(&aside, &[])?;
+        }
+    }
+    found.delete()?;
+    Ok(found.others)
+}
+
+/// Lists the first entries that a purge left, and counts the rest.
+fn left_note(left: &[PathBuf]) -> String {
+    const SHOWN: usize = 20;
+    if left.is_empty() {
+        return String::new();
+    }
+    let mut text =
+        "These entries are kept, because messaging does not know them as its own:\n".to_owned();
+    text.extend(left.iter().take(SHOWN).map(|path| format!("  {}\n", path_of(path))));
+    text.extend((left.len() > SHOWN).then(|| format!("  and {} more\n", left.len() - SHOWN)));
+    text
 }

@@ -5,12 +5,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_client::{Socket, hello};
+use messaging_web::Settings;
 
 use crate::commands::daemon::service::Service;
+use crate::commands::offer;
 use crate::commands::setup::path_of;
 use crate::context::Context;
 use crate::control;
 use crate::fault::Fault;
+use crate::render;
 
 /// The plan for starting the daemon.
 pub(super) struct Startup {
@@ -20,6 +23,8 @@ pub(super) struct Startup {
     must_install: bool,
     /// Whether the running daemon is an older version.
     is_outdated: bool,
+    /// The offers and the phone page that start with the daemon, if it is stopped.
+    pub(super) resumed: Vec<String>,
 }
 
 impl Startup {
@@ -41,7 +46,8 @@ impl Startup {
         };
         let is_outdated = is_running
             && hello(&context.place()?, Socket::Admin).await.is_ok_and(|it| it.is_older());
-        Ok(Self { is_running, service, must_install, is_outdated })
+        let resumed = if is_running { Vec::new() } else { remote_access(&context.home()?) };
+        Ok(Self { is_running, service, must_install, is_outdated, resumed })
     }
 
     /// Describes the planned steps.
@@ -53,6 +59,7 @@ impl Startup {
         install
             .into_iter()
             .chain((!self.is_running).then(|| "Start the daemon".to_owned()))
+            .chain(self.resumed.iter().map(|what| format!("Resume {what}")))
             .chain(
                 self.is_outdated
                     .then(|| "Restart the daemon, which is an older version".to_owned()),
@@ -110,6 +117,13 @@ impl Startup {
             }
         }
     }
+}
+
+/// Describes the home's settings that let another device run commands here.
+fn remote_access(home: &Path) -> Vec<String> {
+    let page = Settings::read(home).ok().flatten();
+    let page = page.map(|it| format!("the phone page at {}", render::line(&it.url())));
+    offer::names(home).iter().map(|name| format!("the offer {name}")).chain(page).collect()
 }
 
 /// How long a daemon may take to start.

@@ -23,6 +23,7 @@ use super::membership::{Invite, status};
 use super::refusal;
 use super::startup::START;
 use crate::commands::config::ConfigFile;
+use crate::commands::own_files::OwnFiles;
 use crate::commands::setup::path_of;
 use crate::context::Context;
 use crate::control;
@@ -58,7 +59,7 @@ pub(super) async fn join(
         // After these two errors the staged keys may already belong to a member, so keep them for
         // the next run.
         if !matches!(fault.code, Code::RelayUnavailable | Code::InvalidState) {
-            fs::remove_dir_all(&folder).map_err(failed)?;
+            clear(&home, &[STAGING]).map_err(failed)?;
         }
         return Err(fault);
     }
@@ -129,7 +130,7 @@ fn lock(home: &Path) -> Result<File, Fault> {
 fn archive(home: &Path) -> io::Result<PathBuf> {
     let archives = home.join("archive");
     let partial = archives.join("partial");
-    absent(fs::remove_dir_all(&partial))?;
+    clear(home, &["archive", "partial"])?;
     disk::create_private_folders(&partial.join("cli"))?;
     let mut names: Vec<PathBuf> = FILES.map(PathBuf::from).into();
     if let Ok(mailboxes) = fs::read_dir(home.join("cli")) {
@@ -163,7 +164,12 @@ fn move_up(home: &Path) -> io::Result<()> {
         absent(disk::rename(folder.join(name), home.join(name)))?;
         disk::sync(home)?;
     }
-    fs::remove_dir_all(folder)
+    clear(home, &[COMMITTED])
+}
+
+/// Deletes one of the home's working folders, except for entries that are not ours.
+fn clear(home: &Path, folder: &[&str]) -> io::Result<()> {
+    OwnFiles::find(home, folder)?.delete()
 }
 
 /// Treats a missing file as success.

@@ -53,6 +53,7 @@ mod tasks;
 mod tau;
 mod tau_spine;
 mod ui;
+mod uninstall;
 mod upgrade;
 mod users;
 mod wake;

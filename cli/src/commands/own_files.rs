@@ -1,0 +1,247 @@
+//! Finds and deletes the files that messaging made in a home.
+//! Spec: §8.1
+//!
+//! Any folder can be named as the home, also one with the person's own files. A file is therefore
+//! ours only if it has one of our names, and, where that name is common, our format too. Links are
+//! never followed or deleted.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
+
+use messaging_core::file::FileId;
+use messaging_core::ids::Ulid;
+use messaging_daemon_engine::config::Config;
+use messaging_harness::folder;
+use messaging_ipc::scalars::SessionKey;
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+use super::config::ConfigFile;
+
+/// The entries below a folder of a home, by who made them.
+#[derive(Debug, Default)]
+pub(super) struct OwnFiles {
+    files: Vec<PathBuf>,
+    /// The folders that have only our entries, each after its subfolders.
+    folders: Vec<PathBuf>,
+    /// The entries that are not known to be ours. A folder stands for its contents.
+    pub(super) others: Vec<PathBuf>,
+}
+
+impl OwnFiles {
+    /// Sorts the entries of a home, or of its subfolder `within`. A missing folder has none.
+    pub(super) fn find(home: &Path, within: &[&str]) -> io::Result<Self> {
+        let mut found = Self::default();
+        let folder = within.iter().fold(home.to_owned(), |path, name| path.join(name));
+        match folder.symlink_metadata() {
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Ok(it) if !it.is_dir() => found.others.push(folder),
+            _ => found.visit(&folder, within)?,
+        }
+        found.others.sort();
+        Ok(found)
+    }
+
+    /// Keeps a folder, even if it ends up empty.
+    pub(super) fn spare(&mut self, folder: &Path) {
+        self.folders.retain(|it| it != folder);
+    }
+
+    /// Deletes our files, and our folders that are then empty.
+    pub(super) fn delete(&self) -> io::Result<()> {
+        let files = self.files.iter().map(fs::remove_file);
+        let mut results = files.chain(self.folders.iter().map(fs::remove_dir));
+        results.try_for_each(|result| match result.as_ref().map_err(io::Error::kind) {
+            // A running agent's hook may have changed the folder meanwhile.
+            Err(ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
+            _ => result,
+        })
+    }
+
+    fn visit(&mut self, folder: &Path, names: &[&str]) -> io::Result<()> {
+        let files_before = self.files.len();
+        let others_before = self.others.len();
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let path = entry.path();
+            let name = entry.file_name().into_string().unwrap_or_default();
+            let names = [names, &[name.as_str()]].concat();
+            let kind = entry.file_type()?;
+            if kind.is_dir() && is_own_folder(&names) {
+                self.visit(&path, &names)?;
+            } else if !kind.is_dir() && !kind.is_symlink() && is_own_file(&path, &names) {
+                self.files.push(path);
+            } else {
+                self.others.push(path);
+            }
+        }
+
+        let has_ours = self.files.len() > files_before;
+        let has_others = self.others.len() > others_before;
+        // An empty folder is ours only if it is private, as we make them.
+        if !has_others && (has_ours || folder::is_usable(folder)) {
+            self.folders.push(folder.to_owned());
+        } else if !has_ours {
+            self.others.truncate(others_before);
+            self.others.push(folder.to_owned());
+        }
+        Ok(())
+    }
+}
+
+/// Strips the folder of an archived or a staged team, which is a home itself.
+fn in_inner_home<'a>(names: &'a [&'a str]) -> Option<&'a [&'a str]> {
+    match names {
+        ["archive", name, rest @ ..] if *name == "partial" || is_number(name) => Some(rest),
+        ["joining" | "joined", rest @ ..] => Some(rest),
+        _ => None,
+    }
+}
+
+fn is_own_folder(names: &[&str]) -> bool {
+    match in_inner_home(names).unwrap_or(names) {
+        []
+        | ["archive" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
+        | ["scp" | "setup" | "tau" | "web"]
+        | ["harness", "logs"]
+        | ["relay", "relay.db-files"]
+        | ["relay", "relay.db-files", _]
+        | ["run", "snapshot" | "snapshot.new"] => true,
+        ["setup", hash] => hash.len() == 16 && hash.bytes().all(|it| it.is_ascii_hexdigit()),
+        _ => false,
+    }
+}
+
+fn is_own_file(path: &Path, names: &[&str]) -> bool {
+    let is_beside = |name: &str| path.with_file_name(name).is_file();
+    let inner = in_inner_home(names);
+    match inner.unwrap_or(names) {
+        ["identity.json" | "pairing.json"] => has_members(path, &["machine", "enc"]),
+        ["identity.json.new" | "pairing.json.new"] => has_members(path, &["machine", "enc"]),
+        ["config.json" | "config.json.new"] if inner.is_some() => is_beside(DATABASE),
+        ["config.json"] => has_only_settings(path),
+        ["offers.json"] => has_members(path, &["offers"]),
+        ["drafts.json"] => {
+            serde_json::from_slice::<Vec<(IgnoredAny, String)>>(&start(path)).is_ok()
+        }
+        [name] => is_own_database(name) || (inner.is_some() && is_temporary(name)),
+        ["cli", name] => name.ends_with(".key") && is_session_key(path),
+        ["files", name] => name.split_once('.').is_some_and(|(id, state)| {
+            FileId::parse(id).is_some() && matches!(state, "part" | "up" | "local")
+        }),
+        ["harness", "lock" | "gemini-worker.toml"] | ["relay", "relay.db-files", _, _] => true,
+        ["harness", name] => {
+            name.ends_with(".seat") || name.ends_with(".shown") || is_temporary(name)
+        }
+        ["harness", "logs", name] => {
+            name.strip_suffix(".log").is_some_and(|task| Ulid::parse(task).is_ok())
+        }
+        ["logs", name] => is_own_log(path, name),
+        ["relay", "host.json" | "stopped.json"] => has_members(path, &["relay", "founder"]),
+        ["relay", name] => {
+            let is_named = is_database(name, "relay.db")
+                || matches!(*name, "relay.log" | "relay.db-lock")
+                || matches!(*name, "relay.db-tls.crt" | "relay.db-tls.key");
+            is_named && (is_beside("relay.db-lock") || is_beside("relay.db-tls.key"))
+        }
+        ["run", ".lock" | "messagingd.lock" | "messagingd.owner"] => true,
+        ["run", name] => {
+            let socket = name.strip_suffix(".sock").or_else(|| name.strip_suffix(".pipe"));
+            is_database(name, "messagingd.lock.db")
+                || matches!(socket, Some("agent" | "admin" | "files"))
+        }
+        ["run", _, "config.json" | "manifest.json"] => is_beside(DATABASE),
+        ["run", _, name] => is_database(name, DATABASE),
+        ["scp", name] => ["scp", "kyora-relay"].iter().any(|protocol| {
+            let database = format!("{protocol}.db");
+            let is_record = matches!(name.strip_prefix(protocol), Some(".lock" | ".json"));
+            is_database(name, &database) || (is_record && is_beside(&database))
+        }),
+        ["setup", _, name] => matches!(*name, "backup" | "undo" | "undo.json" | "added.json"),
+        ["tau", "identity.json"] => has_members(path, &["sign_seed", "box_seed"]),
+        ["tau", "settings.json" | "token"] => {
+            has_members(&path.with_file_name("settings.json"), &["spine"])
+        }
+        ["tau", "hub.lock" | "status.json" | "status.json.new"] => is_beside("tau.db"),
+        ["tau", name] => is_database(name, "tau.db"),
+        ["web", "settings.json" | "stopped.json"] => {
+            has_members(path, &["origin", "port"]) || has_members(path, &["origin", "socket"])
+        }
+        // PKCS #8 in DER starts with a sequence.
+        ["web", "push.key"] => start(path).starts_with(&[0x30, 0x81]),
+        ["web", "page.sock"] => !path.is_file(),
+        _ => false,
+    }
+}
+
+/// Whether a name is that of an SQLite database, or of a file that SQLite keeps beside it.
+fn is_database(name: &str, database: &str) -> bool {
+    matches!(name.strip_prefix(database), Some("" | "-wal" | "-shm" | "-journal"))
+}
+
+/// Whether a name is that of the daemon's database, or of one that a repair left.
+fn is_own_database(name: &str) -> bool {
+    let time = name.strip_prefix("messaging.db.damaged-").and_then(|rest| rest.split('-').next());
+    let damaged = time.filter(|it| is_number(it)).map(|it| format!("{DATABASE}.damaged-{it}"));
+    let fixed = [DATABASE, "messaging.db.repairing", "messaging.db.repaired"];
+    fixed.into_iter().chain(damaged.as_deref()).any(|database| is_database(name, database))
+}
+
+fn is_own_log(path: &Path, name: &str) -> bool {
+    let rotated = name.rsplit_once('.').filter(|(_, number)| is_number(number));
+    match rotated.map_or(name, |(name, _)| name) {
+        "messagingd.log" => true,
+        "offers.log" | "scp.log" | "tau.log" | "web.log" => {
+            let text = start(path);
+            text.is_empty() || text.starts_with(b"{\"ts\":")
+        }
+        _ => false,
+    }
+}
+
+/// Whether a name is that of a file that was being written atomically.
+fn is_temporary(name: &str) -> bool {
+    name.strip_prefix(".tmp").is_some_and(|random| random.len() == 6)
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<u64>().is_ok()
+}
+
+fn is_session_key(path: &Path) -> bool {
+    let text = String::from_utf8(start(path)).unwrap_or_default();
+    text.trim().len() == KEY_CHARS && SessionKey::parse(text.trim()).is_ok()
+}
+
+fn has_members(path: &Path, members: &[&str]) -> bool {
+    let bytes = start(path);
+    let text = messaging_core::input::text(&bytes).unwrap_or_default();
+    let value = serde_json::from_str::<Value>(&text).unwrap_or_default();
+    members.iter().all(|member| value.get(member).is_some())
+}
+
+/// Whether a `config.json` has only our settings. The daemon also starts with another program's.
+fn has_only_settings(path: &Path) -> bool {
+    let read = || {
+        let home = path.parent().filter(|_| path.is_file())?;
+        let stored = ConfigFile::read(home).ok()?.get(&[]).ok()??;
+        Config::read(&stored).ok()
+    };
+    read().is_some_and(|(_, unknown)| unknown.is_empty())
+}
+
+/// Reads the start of a file. Anything else, such as a named pipe, reads as empty.
+fn start(path: &Path) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    if path.is_file() {
+        let _ = File::open(path).and_then(|file| file.take(READ_BYTES).read_to_end(&mut bytes));
+    }
+    bytes
+}
+
+const DATABASE: &str = "messaging.db";
+/// The length of a mailbox's key: 32 bytes in base64url.
+const KEY_CHARS: usize = 43;
+/// How much of a file is read to recognize its format.
+const READ_BYTES: u64 = 16 << 20;

@@ -1,0 +1,80 @@
+"""A removal lasts: an unpaired phone's tasks, a restored snapshot, and a purge of every kind of file."""
+
+import shutil
+
+from lab import Person, until
+from test_offers import reaches, second_device
+from test_phone import new_token, post
+
+
+def busy_offer(person):
+    """Offers a stand-in for Claude Code whose workers never end."""
+    program = person.home / "bin/claude"
+    program.parent.mkdir()
+    program.write_text('#!/bin/sh\n[ "$1" = --version ] || exec sleep inf\n')
+    program.chmod(0o755)
+    person.env["PATH"] = f"{program.parent}:{person.env['PATH']}"
+    person.cli("offer", "add", "tests", "--harness", "claude-code", "--from", "desk", "--max", "1", "--yes")
+
+
+def give_from_phone(token, count):
+    for key in range(count):
+        status, text = post("act", {"action": {"task": "bob/tests@desk"}, "text": "Work.", "key": f"k{key}"}, token)
+        assert status == 200, text
+
+
+def workers(person):
+    return person.cli("workers", "--all")["workers"]
+
+
+def test_a_removed_phones_tasks_end_and_a_restore_brings_back_nothing(lab):
+    bob = lab.bob
+    home = bob.home / ".messaging"
+    second_device(lab)
+    bob.cli("device", "approver", "add", "laptop", "--yes")
+    busy_offer(bob)
+    bob.cli("web", "start")
+    token = new_token(bob)
+    give_from_phone(token, 3)
+    assert until(lambda: workers(bob))
+    tasks = {task["id"] for task in bob.cli("task", "list")["tasks"]}
+    bob.cli("snapshot", "--to", "night")
+
+    bob.cli("web", "remove", "script")
+    for task in tasks:
+        reaches(bob, task, "canceled")
+    assert len(tasks) == 3 and until(lambda: [bool(it.get("result")) for it in workers(bob)] == [True])
+
+    bob.cli("offer", "remove", "tests")
+    bob.cli("daemon", "stop", "--yes")
+    (home / "messaging.db-wal").unlink(missing_ok=True)
+    shutil.copy(bob.work / "night/messaging.db", home)
+    bob.cli("daemon", "start")
+    assert until(lambda: bob.cli("web", "list")["serving"]) and post("state", {}, token)[0] == 401
+    status = bob.run("status").stdout
+    assert all(name in status for name in ("approver laptop", "browser script", "offer tests")), status
+    assert bob.run("task", "send", "me/tests@desk", "Work.").returncode != 0
+    for task in tasks:
+        reaches(bob, task, "canceled")
+    assert len(workers(bob)) == 1
+
+
+def test_a_purge_knows_the_files_of_an_archive_a_hosted_relay_and_scp(lab):
+    carol = Person(lab, "carol")
+    carol.cli("init", "--yes", "--no-setup")
+    carol.cli("config", "set", "scp.serve", "scp/1", "--yes")
+    carol.cli("daemon", "restart", "--yes")
+    carol.cli("team", "host", "--yes", "--address", "127.0.0.1")
+    dave = Person(lab, "dave")
+    dave.cli("init", "--yes", "--no-setup")
+    dave.cli("init", "--yes", "--no-setup", "--join", "-", stdin=carol.cli("team", "invite", "dave")["ticket"])
+    (dave.work / "big").write_bytes(bytes(2 << 20))
+    dave.cli("send", "carol", "A file.", "--file", "big")
+    dave.cli("send", "me/cli", "A file.", "--file", "big", "--as", "notes")
+    dave.cli("api", "daemon.snapshot")
+    assert until(lambda: any((carol.home / ".messaging/relay/relay.db-files").glob("*/*")))
+    assert (carol.home / ".messaging/scp/scp.db").exists() and (dave.home / ".messaging/archive/1").exists()
+
+    for person in (dave, carol):
+        assert person.cli("uninstall", "--purge", "--yes")["left"] == []
+        assert not any(person.home.glob(".messaging*"))

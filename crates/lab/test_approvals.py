@@ -265,3 +265,25 @@ def test_long_a_prompt_is_listed_and_only_qwens_is_answered_from_outside(lab, ki
         turn.start(touch(agent, "f-denied"))
         bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
         assert REASON in agent.model.next().new and ran(lab) == ["f-once"]
+
+
+@kinds(ClaudeCode, OpenCode)
+def test_a_prompt_shows_the_exact_command_its_folder_and_the_real_path(lab, kind):
+    bob = lab.bob
+    (bob.work / "sub").mkdir()
+    (bob.work / "link").symlink_to("sub")
+    (agent,) = install(bob, kind)
+    if kind is OpenCode:
+        merge(agent.settings, {"permission": {"bash": "ask", "edit": "ask"}})
+    agent.interactive().type("Work.")
+    tool, args = agent.shell("touch f-start\u00a0#" + "\n" * 200 + "true\n" * 80 + "touch f-end")
+    agent.model.next(60).start((tool, args | {"workdir": "sub"} if kind is OpenCode else args))
+    (prompt,) = prompts(bob)
+    assert prompt["folder"] == str(bob.work / "sub" if kind is OpenCode else bob.work)
+    question = Window(lab, ["messaging", "request", "once", prompt["id"]], bob.env, bob.work)
+    assert question.shows("Continue?") and "It starts: touch f-start[U+00A0]#[U+000A x200]true⏎" in question.screen
+    bob.cli("request", "decline", prompt["id"], REASON)
+
+    agent.model.next().start(agent.write(bob.work / "link/real.txt", "text"))
+    (prompt,) = prompts(bob)
+    assert f"Real path\t{bob.work}/sub/real.txt\n" in bob.run("request", "show", prompt["id"]).stdout

@@ -1,10 +1,14 @@
 //! Reads a harness's tool call: its command or path, and the hash by which a later event names it.
 //! Spec: §11 "Activity and approvals"
 
+use std::collections::BTreeSet;
+use std::path::{Component, Path, PathBuf};
+
 use messaging_core::secrets;
 use messaging_ipc::params::activity::{Detail, Digest, ToolName};
+use messaging_runtime::files::destination;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// A tool call in a hook's event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +27,23 @@ impl ToolCall {
         Detail::cut(&secrets::redact(messaging_core::json::utf16_cut(&whole, 16_384)))
     }
 
+    /// Lists the files that the input names through a symbolic link, with the links resolved.
+    pub(crate) fn real_paths(&self, cwd: &Path) -> BTreeSet<PathBuf> {
+        let mut found = BTreeSet::new();
+        for (name, value) in self.input.as_object().into_iter().flatten() {
+            // Read each member alone, so that a second or malformed one cannot hide a path.
+            let member = ToolInput::of(&json!({name: value}));
+            for file in member.files() {
+                let written = cwd.join(file);
+                let apparent = without_dots(&written);
+                // The system resolves `..` after a link, but a harness may remove it first.
+                let reached = [destination(&written), destination(&apparent)];
+                found.extend(reached.into_iter().filter(|it| without_dots(it) != apparent));
+            }
+        }
+        found
+    }
+
     /// Hashes its tool and input, without the `description` that Codex adds only to a permission prompt.
     pub(crate) fn digest(&self) -> Option<Digest> {
         let mut input = self.input.clone();
@@ -30,6 +51,19 @@ impl ToolCall {
         input.sort_all_objects();
         Digest::parse(&crate::seat::short_hash(format!("{} {input}", self.tool.as_str()))?).ok()
     }
+}
+
+/// Removes each `..` with the part before it.
+fn without_dots(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for part in path.components() {
+        if part == Component::ParentDir {
+            plain.pop();
+        } else {
+            plain.push(part);
+        }
+    }
+    plain
 }
 
 /// The input members that identify a call's target, covering the names used by all harnesses.
@@ -92,5 +126,49 @@ impl ToolInput {
             .or(self.pattern)
             .or(self.path)
             .unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_through_any_kind_of_link_is_resolved() {
+        let folder = tempfile::tempdir().unwrap();
+        let root = destination(folder.path());
+        let cwd = root.join("work");
+        std::fs::create_dir_all(root.join("away/deep")).unwrap();
+        std::fs::create_dir(&cwd).unwrap();
+        std::fs::write(root.join("away/old"), "").unwrap();
+        for (link, target) in [
+            ("file", "../away/old"),
+            ("dangling", "../away/new"),
+            ("chain", "dangling"),
+            ("folder", "../away/deep"),
+            ("cycle", "cycle"),
+        ] {
+            std::os::unix::fs::symlink(target, cwd.join(link)).unwrap();
+        }
+
+        let patch = "*** Begin Patch\n*** Add File: plain\n*** Update File: file\n*** End Patch";
+        for (input, expected) in [
+            (json!({"file_path": "plain"}), None),
+            (json!({"file_path": "missing/../plain"}), None),
+            (json!({"file_path": "cycle"}), None),
+            (json!({"file_path": cwd.join("file")}), Some("away/old")),
+            (json!({"filePath": "dangling"}), Some("away/new")),
+            (json!({"path": "chain"}), Some("away/new")),
+            (json!({"path": "folder/a/b"}), Some("away/deep/a/b")),
+            (json!({"path": "folder/../new"}), Some("away/new")),
+            (json!({"path": "missing/../file"}), Some("away/old")),
+            (json!({"filePath": "plain", "filepath": "file", "url": 1}), Some("away/old")),
+            (json!({"command": patch}), Some("away/old")),
+        ] {
+            let call = ToolCall { tool: ToolName::new("Write").unwrap(), input };
+            let expected = BTreeSet::from_iter(expected.map(|path| root.join(path)));
+            assert_eq!(call.real_paths(&cwd), expected, "{}", call.input);
+        }
     }
 }

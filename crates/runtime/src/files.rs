@@ -32,6 +32,26 @@ pub fn real(path: impl AsRef<Path>) -> io::Result<PathBuf> {
     dunce::canonicalize(path)
 }
 
+/// Returns the file that a write to `path` would reach. Unlike [`real`], it accepts parts that do
+/// not exist yet, and follows a link whose target is missing.
+#[must_use]
+pub fn destination(path: &Path) -> PathBuf {
+    // Linux's limit. It also ends a cycle of links.
+    const MOST_LINKS: usize = 40;
+
+    let mut path = path.to_owned();
+    for _ in 0..MOST_LINKS {
+        let Some(start) = path.ancestors().find(|it| it.symlink_metadata().is_ok()) else { break };
+        let rest = path.components().skip(start.components().count());
+        if let Ok(found) = real(start) {
+            return found.components().chain(rest).collect();
+        }
+        let Ok(target) = start.read_link() else { break };
+        path = folder_of(start).join(target).components().chain(rest).collect();
+    }
+    path
+}
+
 /// Creates a folder and any missing parents, private to this user.
 pub fn create_private_folders(path: &Path) -> io::Result<()> {
     let above = path.parent().filter(|above| !above.as_os_str().is_empty() && !above.exists());

@@ -363,7 +363,11 @@ impl<'a> Writer<'a> {
     }
 
     fn quote_in(&mut self, text: &str, style: Style) {
-        let rows = behind(self.width.saturating_sub(width(BAR)), "", "", text);
+        self.bar(behind(self.width.saturating_sub(width(BAR)), "", "", text), style);
+    }
+
+    /// Writes safe rows, each behind a vertical bar.
+    fn bar(&mut self, rows: Vec<String>, style: Style) {
         let lines = rows
             .into_iter()
             .map(|row| Line::from(vec![Span::styled(BAR, DIM), Span::styled(row, style)]));

@@ -17,7 +17,7 @@
 //! [`page`] builds the page's views from the same overview, and `calls` performs the actions that both offer.
 //! # Shared with the command line
 //! [`editor`] and [`keyboard`] read what is typed; [`text`], [`time`], [`names`] and [`words`] format what is shown;
-//! [`watch`] turns changes into events.
+//! [`permission`] lists what a permission prompt shows, in the notation of [`exact`]; [`watch`] turns changes into events.
 #![forbid(unsafe_code)]
 
 mod actions;
@@ -29,6 +29,7 @@ mod detail;
 mod drafts;
 mod draw;
 pub mod editor;
+pub mod exact;
 pub mod feed;
 pub mod keyboard;
 mod lists;
@@ -37,6 +38,7 @@ pub mod overview;
 pub mod page;
 mod pane;
 mod paste;
+pub mod permission;
 mod run;
 mod saver;
 #[cfg(test)]

@@ -22,38 +22,6 @@ pub fn preview(sentence: &str, answer: Answer) -> String {
     format!("{sentence}{}", if answer == Answer::Once { GUARDED } else { "" })
 }
 
-/// Splits a permission prompt's input into named texts. The model wrote both the names and the
-/// texts.
-pub fn tool_input(approval: &Approval) -> Vec<(&str, String)> {
-    let text = |value: &Value| value.as_str().map_or_else(|| format!("{value:#}"), str::to_owned);
-    match &approval.input {
-        Value::Null => vec![("summary", approval.detail.as_untrusted().to_owned())],
-        Value::Object(members) => {
-            members.iter().map(|(name, value)| (name.as_str(), text(value))).collect()
-        }
-        other => vec![("input", text(other))],
-    }
-}
-
-/// Lists what the person must know before answering a permission prompt.
-pub fn caveats(approval: &Approval) -> impl Iterator<Item = &'static str> {
-    let is_deny_only = approval.can_deny && !approval.can_allow;
-    [
-        (approval.unsandboxed, "The command may run outside the agent's sandbox."),
-        (!approval.can_deny, "Only the agent's own terminal can answer this prompt."),
-        (
-            is_deny_only && approval.label.is_none(),
-            "The input is too long to show, or was not reported, so it can only be denied.",
-        ),
-        (
-            is_deny_only && approval.label.is_some(),
-            "The input has a credential or is too large, and stayed on its device. Here it can only be denied.",
-        ),
-    ]
-    .into_iter()
-    .filter_map(|(applies, text)| applies.then_some(text))
-}
-
 /// Reports an answer to a permission prompt.
 pub fn answered(approval: &Approval, allow: bool) -> String {
     let race =

@@ -56,6 +56,13 @@ function time(at) {
 }
 
 /**
+ * Marks each run of spaces, which would be invisible where a row wraps.
+ *
+ * @param {string} text
+ */
+const spaced = (text) => text.split(/( +)/).map((part, at) => (at % 2 ? element("span", "space", part) : part))
+
+/**
  * @param {Button} of
  * @param {Press} press
  */
@@ -75,7 +82,7 @@ export function card(of, press, isMessage) {
   const top = element("div", "top", isMessage ? title : null, tag(of.tag), time(of.at))
   const facts = of.facts.flatMap(([label, value]) => [element("dt", "", label), element("dd", "", value)])
   const texts = of.texts.map(([label, text]) =>
-    element("div", "", label ? element("p", "label", label) : null, element("p", "text", text)),
+    element("div", "", label ? element("p", "label", label) : null, element("p", "text", ...(of.code ? spaced(text) : [text]))),
   )
   const classes = [isMessage && "message", of.mine && "mine", of.code && "code"]
   const made = element(

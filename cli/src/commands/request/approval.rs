@@ -2,19 +2,22 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::code::Code;
-use messaging_core::peer_text::one_line;
 use messaging_ipc::call;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Approval;
-use messaging_ui::words;
+use messaging_ui::{permission, words};
 use serde_json::json;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Cell, Facts, Report, behind, until, when};
-use crate::screen::Screen;
+use crate::screen::{self, Screen};
+
+const BAR: &str = "  | ";
+/// The rows that the question below a prompt may take.
+const QUESTION_ROWS: usize = 4;
 
 /// Returns a permission prompt's row in `request list`.
 pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
@@ -34,23 +37,33 @@ pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
 pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
     let mut facts = Facts::default();
     facts.add("Id", approval.id).add("Kind", "permission prompt").add("Agent", approval.asker());
-    facts
-        .add("Tool", approval.tool.one_line(usize::MAX))
-        .add("Folder", approval.folder.one_line(usize::MAX));
+    for (label, value) in permission::facts(approval) {
+        facts.add(label, value);
+    }
     facts.add("Came", when(screen, approval.since));
     facts.maybe("Ends", approval.can_deny.then(|| until(screen, approval.exp)));
+
     let mut lines = Vec::new();
-    for (name, text) in words::tool_input(approval) {
-        lines.extend(behind(
-            screen.columns(),
-            "  ",
-            "  ",
-            &format!("{}:", one_line(name, usize::MAX)),
-        ));
-        lines.extend(behind(screen.columns(), "  | ", "  | ", &text));
+    for field in permission::fields(approval) {
+        lines.extend(behind(screen.columns(), "  ", "  ", &format!("{}:", field.label)));
+        let rows = field.text.rows(screen.columns().saturating_sub(BAR.len()));
+        lines.extend(rows.iter().map(|row| format!("{BAR}{row}")));
     }
-    lines.extend(words::caveats(approval).map(str::to_owned));
+    lines.extend(permission::caveats(approval).map(str::to_owned));
     format!("{}\n{}\n", facts.render(screen), lines.join("\n"))
+}
+
+/// Renders a prompt for its question. If the start scrolls away, it is repeated at the end.
+fn before_question(approval: &Approval) -> String {
+    let screen = Screen::for_questions();
+    let shown = text(&screen, approval) + "\n";
+    let height = screen::size_for_questions().map_or(0, |(_, rows)| rows);
+    if shown.lines().count() + QUESTION_ROWS <= height {
+        return shown;
+    }
+
+    let reminder = behind(screen.columns(), "", "  ", &permission::reminder(approval));
+    format!("{shown}{}\n", reminder.join("\n"))
 }
 
 /// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.
@@ -79,7 +92,7 @@ pub(super) async fn answer(
     let reason = reason
         .map_err(|_| Fault::usage("the reason is too long", "use at most 2,000 characters."))?;
     if allow && approval.can_allow && !context.globals.yes {
-        context.tell(&(text(&Screen::for_questions(), approval) + "\n"));
+        context.tell(&before_question(approval));
         if !context.confirm(&format!("Allow this call of {}, once.", approval.asker())).await? {
             return Ok(Report::declined());
         }

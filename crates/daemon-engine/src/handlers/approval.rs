@@ -65,6 +65,7 @@ pub(super) fn ask(
         tool: tool_call.tool.clone(),
         detail: tool_call.detail.clone(),
         folder: params.folder.as_str().into(),
+        real_paths: params.real_paths.iter().map(|path| path.as_str().into()).collect(),
         since: cx.wall(),
         exp: cx.wall().plus(wait_ms),
         can_allow: waits && input.is_some(),

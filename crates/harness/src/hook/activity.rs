@@ -2,6 +2,7 @@
 //! person's answer to a permission prompt.
 //! Spec: §11 "Activity and approvals"
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use messaging_client::Socket;
@@ -18,7 +19,7 @@ use messaging_ipc::params::activity::{
 use messaging_ipc::results::activity::Decision;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::TmuxPane;
-use messaging_runtime::{clock, family};
+use messaging_runtime::{clock, family, files};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -28,6 +29,7 @@ use crate::collision::{self, Inspector, Intent, text};
 use crate::input::Moment;
 use crate::seat::{Found, worker};
 use crate::shown::Shown;
+use crate::tool_input::ToolCall;
 
 /// The longest wait for an answer.
 pub(super) const MOST_WAIT: Duration = Duration::from_secs(MOST_WAIT_SECONDS as u64);
@@ -186,12 +188,15 @@ impl Hook<'_> {
             return None;
         }
         let never_waits = seat.record.is_worker && std::env::var_os(worker::NO_ASK).is_some();
-        let folder = self.event.cwd.as_ref().map(|cwd| cwd.to_string_lossy()).unwrap_or_default();
+        let folder = self.event.cwd.as_deref().map(files::destination).unwrap_or_default();
+        let real_paths = real_paths(call, &folder);
+        let is_whole = real_paths.is_some() && is_showable(&call.input);
         let ask = AskApproval {
             key: seat.record.key.clone(),
             tool: call.tool.clone(),
-            input: if is_showable(&call.input) { call.input.clone() } else { Value::Null },
-            folder: Str::cut(&folder)?,
+            input: if is_whole { call.input.clone() } else { Value::Null },
+            folder: Str::cut(&folder.to_string_lossy())?,
+            real_paths: real_paths.unwrap_or_default(),
             deadline: clock::wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000),
             detail: call.detail(),
             digest: call.digest().filter(|_| self.event.names_call),
@@ -245,6 +250,13 @@ impl Hook<'_> {
             daemon = tries.take_while(|()| Instant::now() < back_by).find_map(|()| connect())?;
         }
     }
+}
+
+/// Lists the files that a call reaches through links, or returns `None` if they do not fit a prompt.
+fn real_paths(call: &ToolCall, folder: &Path) -> Option<List<Str<1, 4_096>, 0, 16>> {
+    let paths = call.real_paths(folder);
+    let texts: Option<_> = paths.iter().map(|path| Str::new(path.to_str()?).ok()).collect();
+    List::new(texts?).ok()
 }
 
 /// Whether a tool's input can be shown to the person unchanged: it is short, and stays within the

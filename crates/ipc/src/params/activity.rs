@@ -120,6 +120,9 @@ pub struct AskApproval {
     pub input: Value,
     /// The folder in which it would run.
     pub folder: Str<0, 4_096>,
+    /// The files that the input names through a symbolic link, with the links resolved.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    pub real_paths: List<Str<1, 4_096>, 0, 16>,
     /// The time after which the caller no longer waits.
     pub deadline: Ms,
     /// The input's command or path.

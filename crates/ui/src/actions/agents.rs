@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{Approval, Worker};
 use super::{Act, Binding, Intent, Purpose, Recipient, bind, cancel, open_tasks, write_to_own};
 use crate::content::Wanted;
 use crate::overview::Overview;
-use crate::words;
+use crate::{permission, words};
 
 /// The environment that the interface runs in.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +42,7 @@ pub(super) fn approval(
 ) -> Vec<Binding> {
     let id = &approval.id;
     let agent = approval.asker();
-    let caveats = String::from_iter(words::caveats(approval).map(|text| format!(" {text}")));
+    let caveats = String::from_iter(permission::caveats(approval).map(|text| format!(" {text}")));
     let question = format!("Allow this call of {agent}, once.{caveats}");
     let allow = bind(
         'o',

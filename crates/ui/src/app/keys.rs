@@ -11,7 +11,7 @@ use crate::content::Content;
 use crate::editor::Typed;
 use crate::lists::{Subject, View};
 use crate::theme::{DIM, WARN};
-use crate::words;
+use crate::{permission, words};
 
 /// How long action keys are ignored after the selection moved by itself. A key within that time was meant for the row
 /// that was selected before.
@@ -142,7 +142,13 @@ impl App {
                 self.is_open = true;
                 self.flash = Some(("Scroll to the end of the input first.".to_owned(), WARN));
             }
-            Intent::Confirm(question, act) => {
+            Intent::Confirm(mut question, act) => {
+                if let Act::Allow(id, _) = act
+                    && self.pane.top > 0
+                    && let Some(approval) = self.overview.as_ref().and_then(|it| it.approval(id))
+                {
+                    question = format!("{question}\n{}", permission::reminder(approval));
+                }
                 self.mode = Mode::Confirm { question, act, is_drawn: false }
             }
             Intent::Type(title, purpose) => {

@@ -3,10 +3,11 @@
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::shapes::{Activity, TurnRole};
 
-use super::Writer;
+use super::{BAR, Writer};
 use crate::actions::{open_tasks, parties};
+use crate::text::width;
 use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
-use crate::{lists, words};
+use crate::{lists, permission, words};
 
 /// The number of lines of a worker's output that are shown below its details.
 const LAST_LINES: usize = 12;
@@ -65,14 +66,15 @@ impl Writer<'_> {
     pub(super) fn approval(&mut self, id: Ulid) -> String {
         if let Some(approval) = self.overview.approval(id) {
             self.fact("Agent", &approval.asker(), STRONG);
-            self.maybe("Tool", Some(&approval.tool));
-            self.maybe("Folder", Some(&approval.folder));
+            for (label, value) in permission::facts(approval) {
+                self.fact(label, &value, PLAIN);
+            }
             self.time("Asked", approval.since);
-            words::caveats(approval).for_each(|text| self.prose(text, WARN));
+            permission::caveats(approval).for_each(|text| self.prose(text, WARN));
             self.blank();
-            for (name, text) in words::tool_input(approval) {
-                self.quote_in(&format!("{}:", crate::text::line(name)), DIM);
-                self.quote_in(&text, STRONG);
+            for field in permission::fields(approval) {
+                self.prose(&format!("{}:", field.label), DIM);
+                self.bar(field.text.rows(self.width.saturating_sub(width(BAR))), STRONG);
             }
         }
         "Permission prompt".to_owned()

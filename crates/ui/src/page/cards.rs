@@ -7,11 +7,13 @@ use messaging_ipc::shapes::{Approval, Notice, NoticeFrom, RequestView};
 use super::{Action, Button, Card, Open, Tag, Tone};
 use crate::actions::parties;
 use crate::overview::Overview;
+use crate::permission;
 use crate::text::line;
-use crate::words;
 
 /// The start of the ids of alerts about paired browsers.
 const PAIRING_ALERT: &str = "a_web_";
+/// The columns and rows of input that a small phone shows together with the buttons.
+const SMALL_SCREEN: (usize, usize) = (28, 12);
 
 pub(super) fn needs_you(overview: &Overview, paired_at: Ms) -> Vec<Card> {
     let notice = |id: &str, tag, text: &str, hint: &str| Card {
@@ -73,22 +75,21 @@ fn approval(approval: &Approval) -> Card {
     let deny = Button::new("Deny", Action::Deny(id), Tone::Plain);
     let deny = Button { input: Some("Reason, for the agent (optional)"), ..deny }
         .asking(format!("Deny the call of {}?", approval.asker()));
-    let allow = Button::new("Allow", Action::Allow(id), Tone::Good);
+
+    let fields = permission::fields(approval);
+    let rows: usize = fields.iter().map(|it| 2 + it.text.rows(SMALL_SCREEN.0).len()).sum();
+    let confirm = (rows > SMALL_SCREEN.1).then(|| permission::reminder(approval));
+    let allow = Button { confirm, ..Button::new("Allow", Action::Allow(id), Tone::Good) };
+
     let buttons = [approval.can_deny.then_some(deny), approval.can_allow.then_some(allow)];
     Card {
         id: id.to_string(),
         tag: Tag::new("Permission", Tone::Warn),
         title: approval.asker(),
         at: Some(approval.since),
-        facts: vec![
-            ("Tool", line(approval.tool.as_untrusted())),
-            ("Folder", line(approval.folder.as_untrusted())),
-        ],
-        warnings: words::caveats(approval).map(str::to_owned).collect(),
-        texts: words::tool_input(approval)
-            .into_iter()
-            .map(|(name, text)| (line(name), text))
-            .collect(),
+        facts: permission::facts(approval),
+        warnings: permission::caveats(approval).map(str::to_owned).collect(),
+        texts: fields.into_iter().map(|field| (field.label, field.text.unwrapped())).collect(),
         code: true,
         buttons: buttons.into_iter().flatten().collect(),
         ..Card::default()

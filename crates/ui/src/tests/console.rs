@@ -1,7 +1,10 @@
 //! Permission prompts, questions, workers and drafts on the screen.
 
+use std::collections::BTreeMap;
+
 use messaging_harness::worker::Preset;
 use ratatui::backend::Backend as _;
+use serde_json::json;
 
 use super::{Rig, scene};
 use crate::actions::{Act, Recipient, Surroundings};
@@ -22,14 +25,16 @@ impl Rig {
 
 #[test]
 fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_waits() {
-    let mut rig = Rig::busy(80, 24, &format!("ls\u{1b}[2K\u{202e}{}rm -rf ~", "\n".repeat(40)));
+    let mut rig = Rig::busy(80, 24, &format!("ls\u{1b}[2K\u{202e}{}rm -rf ~", ":\n".repeat(40)));
     assert!(rig.text().contains("ls[U+001B][2K[U+202E]"));
     rig.press("o");
     assert!(rig.text().contains("Scroll to the end") && !rig.text().contains("rm -rf"));
     assert_eq!(rig.press("y"), []);
     rig.press("G");
     assert!(rig.text().contains("rm -rf ~"));
-    assert!(matches!(rig.press("oy")[..], [Act::Allow(id, _)] if id == scene::id(41)));
+    rig.press("o");
+    assert!(rig.text().contains("║ ls[U+001B][2K[U+202E]:⏎"), "{}", rig.text());
+    assert!(matches!(rig.press("y")[..], [Act::Allow(id, _)] if id == scene::id(41)));
     rig.press("o");
     rig.show(scene::overview());
     assert_eq!(rig.press("y"), []);
@@ -41,6 +46,35 @@ fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_wa
     for reason in ["", "Use staging."] {
         let acts = rig.press(&format!("d{reason}<enter>"));
         assert!(matches!(&acts[..], [Act::Deny(_, given, _)] if given == reason), "{acts:?}");
+    }
+}
+
+#[test]
+fn different_inputs_never_give_the_same_screen() {
+    let word = "x".repeat(35);
+    let mut commands = vec![format!("{word} rm"), format!("{word}\nrm"), format!("{word}rm")];
+    let endings = ["", " ", "\n", "\\\n", "\\\r\n", " #", "\t#", "\u{a0}#", "⏎", "a", "\u{430}"];
+    commands.extend(endings.map(|ending| format!("ls{ending}")));
+    let mut inputs = Vec::from_iter(commands.iter().map(|command| json!({"command": command})));
+    inputs.extend([
+        json!({"a": 1}),
+        json!({"a": "1"}),
+        json!({"a (JSON)": "1"}),
+        json!({"a": "x", "b": "y"}),
+        json!({"a": "x\nb:\ny"}),
+        json!({"(input)": "x"}),
+        json!("x"),
+    ]);
+
+    for columns in [60, 75, 76, 77, 80] {
+        let mut screens = BTreeMap::new();
+        for input in &inputs {
+            let mut overview = scene::busy("ls");
+            overview.approvals.approvals[0].input = input.clone();
+            let mut rig = Rig::busy(columns, 24, "ls");
+            rig.show(overview);
+            assert_eq!(screens.insert(rig.text(), input), None, "{input} at {columns}");
+        }
     }
 }
 

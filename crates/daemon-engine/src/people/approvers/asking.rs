@@ -16,6 +16,7 @@ use super::signal::{self, Answer, Outcome, Signal};
 use super::{is_approver, is_supported, listed, sibling};
 use crate::clients::approvals::{Approvals, Prompt};
 use crate::engine::DaemonEngine;
+use crate::identity::OwnKeys;
 use crate::events::LogEvent;
 use crate::realm::Device;
 use crate::turn::ctx::{Ctx, split_refusal};
@@ -39,14 +40,16 @@ fn waiting(approvals: &Approvals) -> impl Iterator<Item = &Prompt> {
 }
 
 /// Returns a prompt as other devices see it. An input with a credential is withheld, so they can only deny it.
-fn shown(view: &Approval) -> Approval {
-    let call = json!({"data": [view.tool, view.folder, view.input]});
-    if secrets::scan(&call, &[]) == Ok(None) && depth(&view.input) <= INPUT_DEPTH {
+fn shown(view: &Approval, own_keys: &OwnKeys) -> Approval {
+    let call = json!({"data": [view.tool, view.folder, view.real_paths, view.input]});
+    let has_credential = own_keys.is_in_json(&call) || secrets::scan(&call, &[]) != Ok(None);
+    if !has_credential && depth(&view.input) <= INPUT_DEPTH {
         return view.clone();
     }
     Approval {
         tool: secrets::redact(view.tool.as_untrusted()).into(),
         folder: secrets::redact(view.folder.as_untrusted()).into(),
+        real_paths: Vec::new(),
         input: Value::Null,
         can_allow: false,
         ..view.clone()
@@ -90,7 +93,7 @@ pub(super) fn forward(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         {
             continue;
         }
-        for prompt in Vec::from_iter(missing.iter().map(|prompt| shown(&prompt.view))) {
+        for prompt in Vec::from_iter(missing.iter().map(|prompt| shown(&prompt.view, &engine.home.own_keys))) {
             let deadline = prompt.exp;
             let delivery = Delivery { deadline, is_stale: false };
             engine.approvers.forwarded.0.insert((prompt.id, approver.machine), delivery);
@@ -114,7 +117,7 @@ pub(super) fn answered(
         |prompt: &Prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until > cx.mono());
     let prompt =
         waiting(&engine.approvals).find(|prompt| prompt.view.id == id && is_in_time(prompt));
-    let checked = match prompt.map(|prompt| (prompt.session, shown(&prompt.view))) {
+    let checked = match prompt.map(|prompt| (prompt.session, shown(&prompt.view, &engine.home.own_keys))) {
         _ if !is_approver(engine, cx.tx, &device)? => Err((Outcome::NotListed, Code::Forbidden)),
         None => Err((Outcome::Over, Code::Expired)),
         Some((_, shown))

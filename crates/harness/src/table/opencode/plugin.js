@@ -11,7 +11,7 @@
 import { spawn } from "node:child_process"
 import { randomUUID } from "node:crypto"
 import { existsSync, realpathSync } from "node:fs"
-import { basename, join } from "node:path"
+import { basename, join, resolve } from "node:path"
 import { createInterface } from "node:readline"
 import { fileURLToPath } from "node:url"
 import { isDeepStrictEqual } from "node:util"
@@ -24,6 +24,7 @@ const START_TIMEOUT_MS = 10_000
 const RESTART_DELAY_MS = 1_000
 const WIND_DOWN_MS = 1_000
 const WAIT_WORKERS_S = 600
+const REMEMBERED_CALLS = 256
 /** After this time a stop hook that still runs is waiting for workers, and later events need not wait for it. */
 const STOP_HEAD_START_MS = 2_000
 
@@ -131,7 +132,8 @@ export const Messaging = async ({ client, directory, worktree }) => {
     },
 
     // An "always" answer in any session overrides a session's own rules, so the guard is enforced here too.
-    "tool.execute.before": async ({ sessionID, tool }, { args }) => {
+    "tool.execute.before": async ({ sessionID, callID, tool }, { args }) => {
+      conversations.remember(sessionID, callID, tool, args)
       const conversation = await conversations.of(sessionID)
       if (conversation.guardedPeer && !guardedTools.includes(tool)) {
         throw new Error("This turn is guarded: only the messaging tools are available.")
@@ -280,6 +282,8 @@ class Conversations {
   #waiters = new Map()
   /** The hook of each permission prompt that waits. @type {Map<string, ChildProcess>} */
   #prompts = new Map()
+  /** What a permission prompt omits of its call, by session and call id. @type {Map<string, { command?: string, workdir?: string, patchText?: string }>} */
+  #calls = new Map()
   #wakes = OPTIONS.wake && !HEADLESS
   #startedAt = Date.now()
   #client
@@ -349,14 +353,30 @@ class Conversations {
   }
 
   /**
+   * Keeps a shell call's command and folder, or a patch, for the call's permission prompts.
+   * @param {string} sessionID
+   * @param {string} callID
+   * @param {string} tool
+   * @param {any} args
+   */
+  remember(sessionID, callID, tool, args) {
+    const key = `${sessionID} ${callID}`
+    this.#calls.delete(key)
+    if (tool === "bash") this.#calls.set(key, { command: args?.command, workdir: args?.workdir })
+    if (tool === "apply_patch") this.#calls.set(key, { patchText: args?.patchText })
+    for (const old of [...this.#calls.keys()].slice(0, -REMEMBERED_CALLS)) this.#calls.delete(old)
+  }
+
+  /**
    * Lists a permission prompt for the person, and passes an answer on, unless the window's comes first.
    * @param {PermissionRequest} request
    */
-  async #askPerson({ id, sessionID, permission, patterns, metadata }) {
+  async #askPerson({ id, sessionID, permission, patterns, metadata, tool }) {
+    const { workdir, ...input } = this.#calls.get(`${sessionID} ${tool?.callID}`) ?? {}
     const hook = start(OPTIONS.hook, this.#directory)
     this.#prompts.set(id, hook)
-    const call = { tool_name: permission, tool_input: { pattern: patterns.join("\n"), ...metadata } }
-    const event = { session_id: (await this.of(sessionID)).id, cwd: this.#directory, hook_event_name: "PermissionRequest" }
+    const call = { tool_name: permission, tool_input: { pattern: patterns.join("\n"), ...metadata, ...input } }
+    const event = { session_id: (await this.of(sessionID)).id, cwd: resolve(this.#directory, workdir || "."), hook_event_name: "PermissionRequest" }
     const decision = (await answer(hook, { ...event, ...call }))?.hookSpecificOutput?.decision
     this.#prompts.delete(id)
     if (!decision) return

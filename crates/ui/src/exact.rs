@@ -1,0 +1,181 @@
+//! Shows text without loss, so that two different commands never look the same when approved.
+//! Spec: §11 "Activity and approvals"
+//!
+//! A line feed is `⏎`, a tab `⇥`, and a space at the end of a row `␣`. Any other character that could
+//! be overlooked or mistaken is `[U+00A0]`, and a long run of one is `[U+000A x200]`. So the end of a
+//! row means nothing, and every view can wrap the text to its own width.
+
+use messaging_core::peer_text::is_hidden;
+
+use crate::text::columns;
+
+const LINE_FEED: char = '⏎';
+const TAB: char = '⇥';
+const SPACE: char = '␣';
+/// The longest run of spaces that is written out, which allows for deep indentation.
+const SPACE_RUN: usize = 40;
+/// The longest run of line feeds, tabs or escaped characters that is written out.
+const OTHER_RUN: usize = 6;
+
+/// Which characters are shown as themselves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Alphabet {
+    /// ASCII letters, digits, `_`, `-` and `.`, for a name that stands beside our own words.
+    Name,
+    /// Visible ASCII, for commands and paths, in which a look-alike letter changes the effect.
+    Ascii,
+    /// Every visible character, for prose and the contents of files.
+    Unicode,
+}
+
+impl Alphabet {
+    fn has(self, c: char) -> bool {
+        match self {
+            Self::Name => c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'),
+            Self::Ascii => c.is_ascii_graphic(),
+            Self::Unicode => {
+                !is_hidden(c) && !c.is_whitespace() && !matches!(c, LINE_FEED | TAB | SPACE)
+            }
+        }
+    }
+}
+
+/// Text in this module's notation. It is safe for a terminal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exact(String);
+
+impl Exact {
+    pub(crate) fn new(text: &str, alphabet: Alphabet) -> Self {
+        let mut out = String::with_capacity(text.len());
+        let mut rest = text;
+        while let Some(c) = rest.chars().next() {
+            let after_run = rest.trim_start_matches(c);
+            let count = (rest.len() - after_run.len()) / c.len_utf8();
+            let code = u32::from(c);
+            let has_symbols = alphabet != Alphabet::Name;
+            // A combining mark needs a letter, or it would change one of our symbols.
+            let is_attached = columns(c) > 0 || out.ends_with(char::is_alphanumeric);
+
+            match c {
+                '[' if after_run.starts_with("U+") => out += &"[U+005B]".repeat(count),
+                _ if alphabet.has(c) && is_attached => out += &rest[..rest.len() - after_run.len()],
+                ' ' if has_symbols && count <= SPACE_RUN => out += &" ".repeat(count),
+                _ if count > OTHER_RUN => out += &format!("[U+{code:04X} x{count}]"),
+                '\n' if has_symbols => out += &format!("{LINE_FEED}\n").repeat(count),
+                '\t' if has_symbols => out.extend(std::iter::repeat_n(TAB, count)),
+                _ => out += &format!("[U+{code:04X}]").repeat(count),
+            }
+            rest = after_run;
+        }
+        Self(out)
+    }
+
+    /// Returns the text for a view that wraps it and marks its spaces, such as a browser.
+    pub(crate) fn unwrapped(&self) -> String {
+        self.rows(usize::MAX).join("\n")
+    }
+
+    /// Returns the text as one line without spaces, which may be wrapped anywhere.
+    #[must_use]
+    pub fn word(&self) -> String {
+        self.0.replace('\n', "").replace(' ', &SPACE.to_string())
+    }
+
+    /// Wraps the text into rows of at most `width` columns, after a space where possible.
+    #[must_use]
+    pub fn rows(&self, width: usize) -> Vec<String> {
+        let mut rows = Vec::new();
+        for mut rest in self.0.split_terminator('\n') {
+            while !rest.is_empty() {
+                let (row, left) = rest.split_at(row_end(rest, width));
+                let marked = row.strip_suffix(' ').map(|start| format!("{start}{SPACE}"));
+                rows.push(marked.unwrap_or_else(|| row.to_owned()));
+                rest = left;
+            }
+        }
+        rows
+    }
+}
+
+/// Returns the length in bytes of the first row of a line.
+fn row_end(line: &str, width: usize) -> usize {
+    let mut used = 0;
+    let mut after_space = None;
+    for (at, c) in line.char_indices() {
+        used += columns(c);
+        if used > width && at > 0 {
+            return after_space.unwrap_or(at);
+        }
+        if c == ' ' {
+            after_space = Some(at + 1);
+        }
+    }
+    line.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::peer_text::terminal_safe;
+    use messaging_core::random;
+    use messaging_core::testing::SeededRandom;
+
+    use super::*;
+
+    /// Reads the text back from what a person sees, which excludes the ends of rows.
+    fn decode(rows: &[String]) -> String {
+        let seen = String::from_iter(rows.iter().map(|row| row.trim_end())).replace(SPACE, " ");
+        let seen = seen.replace(LINE_FEED, "\n").replace(TAB, "\t");
+        let mut parts = seen.split("[U+");
+        let mut text = parts.next().unwrap().to_owned();
+        for part in parts {
+            let (escape, rest) = part.split_once(']').unwrap();
+            let (code, count) = escape.split_once(" x").unwrap_or((escape, "1"));
+            let c = char::from_u32(u32::from_str_radix(code, 16).unwrap()).unwrap();
+            text += &(c.to_string().repeat(count.parse().unwrap()) + rest);
+        }
+        text
+    }
+
+    #[test]
+    fn every_text_can_be_read_back_from_its_rows_at_every_width() {
+        let singles =
+            " \n\r\t\\#[]a\0\u{1b}\u{a0}\u{3000}\u{feff}\u{200d}\u{fe0f}\u{202e}\u{301}а世👍⏎⇥␣";
+        let mut pieces = Vec::from_iter(singles.chars().map(String::from));
+        pieces.extend(["\r\n", "U+", "[U+000A]", "[U+0020 x50]", "rm -rf"].map(String::from));
+        for seed in 0..2_000 {
+            let mut rng = SeededRandom::new(seed);
+            let mut below = |limit: usize| usize::from(random::bytes::<1>(&mut rng)[0]) % limit;
+            let mut text = String::new();
+            for _ in 0..below(12) {
+                let count = [1, 1, 1, 2, OTHER_RUN, OTHER_RUN + 1, SPACE_RUN, 200][below(8)];
+                text += &pieces[below(pieces.len())].repeat(count);
+            }
+            let width = 2 + below(80);
+
+            for alphabet in [Alphabet::Name, Alphabet::Ascii, Alphabet::Unicode] {
+                let exact = Exact::new(&text, alphabet);
+                let rows = exact.rows(width);
+                assert_eq!(decode(&rows), text, "seed {seed}");
+                assert_eq!(decode(&[exact.word()]), text, "seed {seed}");
+                for row in rows {
+                    assert!(crate::text::width(&row) <= width, "seed {seed}: {row}");
+                    assert_eq!(terminal_safe(&row), row, "seed {seed}");
+                    let is_plain = |c: char| c.is_ascii() || matches!(c, LINE_FEED | TAB | SPACE);
+                    assert!(alphabet == Alphabet::Unicode || row.chars().all(is_plain), "{row}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn ordinary_text_stays_readable_and_the_rest_is_named() {
+        let rows = |text: &str, alphabet| Exact::new(text, alphabet).rows(24);
+        assert_eq!(
+            rows("npm run migrate -- --env [a]", Alphabet::Ascii),
+            ["npm run migrate --␣", "--env [a]"]
+        );
+        assert_eq!(rows("a \\\r\n\tb\u{a0}#", Alphabet::Ascii), ["a \\[U+000D]⏎", "⇥b[U+00A0]#"]);
+        assert_eq!(rows(&format!("a{}b", "\n".repeat(200)), Alphabet::Ascii), ["a[U+000A x200]b"]);
+        assert_eq!(rows("Grüße, 世界, हिंदी", Alphabet::Unicode), ["Grüße, 世界, हिंदी"]);
+    }
+}

@@ -109,3 +109,58 @@ def test_a_command_that_is_no_agent_fails_with_the_reason(lab):
         lab.bob.cli("spawn", "--acp", "--name", "w", "Work.", "--", *command)
         ended = result(lab)
         assert ended["exit"] == status and why in ended["stderr"], ended
+
+
+# An agent that sends lines of just under 16 MiB, and then answers with the peak memory of its parent, the keeper.
+LARGE_LINES = r"""
+import json, os, re, sys
+
+def send(line):
+    sys.stdout.buffer.write(line.encode("latin-1") + b"\n")
+    sys.stdout.flush()
+
+def fill(template, piece):
+    return template.replace("@", piece * (((16 << 20) - len(template)) // len(piece)))
+
+def update(members):
+    return '{"method":"session/update","params":{"update":{%s}}}' % members
+
+def say(text):
+    return update('"sessionUpdate":"agent_message_chunk","content":{"text":"%s"}' % text)
+
+def answer(result):
+    send(json.dumps({"id": json.loads(input())["id"], "result": result}))
+
+answer({"protocolVersion": 1, "agentInfo": {"name": "gemini-cli"}})
+answer({"sessionId": "s"})
+prompt = json.loads(input())
+nested = '{"":' * 50 + "0" + "}" * 50 + ","
+for number in range(300):
+    send(update('"toolCallId":"%d","rawInput":[%s0]' % (number, nested * 250)))
+trees = ",".join('"%s":[%s0]' % (name, nested * 400) for name in ("rawInput", "rawOutput", "content"))
+call = '"toolCallId":"c","kind":"execute","status":"in_progress",'
+for template, piece in [
+    *((update(call + '"rawInput":[@0]'), piece) for piece in ("0,", '{"":0},', nested, '"%s",' % ("x" * 999))),
+    *((say("@"), piece) for piece in ("x", "a b\\n", "\x7f")),
+    (update(call + trees + ',"title":"@"'), "x\\n"),
+    (update(call + '"title":"@"'), "x"),
+    (update('"toolCallId":"d","content":[{"content":{"text":"[@0]"}}]'), '{\\"\\":0},'),
+    ('{"id":1,"method":"@"}', "\x7f"),
+    ("@", "\xff"),
+]:
+    send(fill(template, piece))
+send('{"id":"last","method":"x"}')
+while json.loads(input())["id"] != "last":
+    pass
+send(say("\\n" + re.search(r"VmHWM:\s*(\d+)", open(f"/proc/{os.getppid()}/status").read())[1]))
+send(json.dumps({"id": prompt["id"], "result": {"stopReason": "end_turn"}}))
+"""
+
+
+def test_lines_at_the_limit_keep_the_keeper_under_128_mib(lab):
+    lab.bob.cli("spawn", "--acp", "--name", "w", "Work.", "--", sys.executable, "-c", LARGE_LINES)
+    ended = result(lab)
+    assert ended["exit"] == 0, ended["stderr"]
+    peak = int(ended["output"].split()[-1]) >> 10
+    print(f"The keeper's peak was {peak} MiB.")
+    assert peak < 128

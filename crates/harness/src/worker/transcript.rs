@@ -51,7 +51,8 @@ impl Transcript {
 
     /// Appends to the model's answer, for harnesses that do not mark which message is the last.
     pub(crate) fn say_more(&mut self, text: &str) {
-        self.push(Stream::Output, text.as_bytes());
+        // Push it in pieces, because the log and the tail each copy what they are given.
+        text.as_bytes().chunks(65_536).for_each(|piece| self.push(Stream::Output, piece));
     }
 
     /// Replaces the answer.

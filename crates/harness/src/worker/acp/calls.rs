@@ -2,6 +2,8 @@
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeMap;
+use std::io::Cursor;
+use std::rc::Rc;
 
 use messaging_ipc::params::activity::INPUT_BYTES;
 use messaging_ipc::scalars::Str;
@@ -26,17 +28,27 @@ pub(super) struct Update {
 }
 
 impl Update {
-    /// Reads a command's title as its input, with the text that names its folder.
+    /// Reads a command's title as its input, with the text that names its folder. Null if too long.
     fn command(&self) -> Option<Value> {
         self.kind.as_ref().filter(|kind| kind.as_str() == "execute")?;
         let texts = self.content.iter().flatten().filter_map(|it| it["content"]["text"].as_str());
-        Some(json!({"command": self.title.as_ref()?, "details": Vec::from_iter(texts).join("\n")}))
+        let texts = Vec::from_iter(texts);
+        let title = self.title.as_ref()?;
+        if title.len() + texts.iter().map(|text| text.len()).sum::<usize>() > INPUT_BYTES {
+            return Some(Value::Null);
+        }
+        Some(json!({"command": title, "details": texts.join("\n")}))
     }
 
     /// Finds the input of a call that has no `rawInput` yet. Kimi Code writes it as JSON in the
-    /// content, and Gemini CLI has a diff there.
+    /// content, and Gemini CLI has a diff there. Null if too long.
     fn described_input(&self) -> Option<Value> {
         let [only] = self.content.as_deref()? else { return None };
+        let texts = [&only["path"], &only["oldText"], &only["newText"], &only["content"]["text"]];
+        if texts.iter().any(|it| it.as_str().is_some_and(|text| text.len() > 2 * INPUT_BYTES)) {
+            return Some(Value::Null);
+        }
+
         if only["type"] == "diff" {
             return Some(
                 json!({"path": only["path"], "oldText": only["oldText"], "newText": only["newText"]}),
@@ -51,11 +63,23 @@ impl Update {
 pub(super) struct Call {
     title: Option<Str<1, 128>>,
     kind: Option<Str<1, 128>>,
-    /// Null while the input is unknown or too long to show. The person can then only deny the call.
-    input: Value,
+    /// The input's JSON, which takes less memory than its tree. `None` while the input is unknown
+    /// or too long to show. The person can then only deny the call.
+    input: Option<Rc<str>>,
+    /// The `workdir` of any input so far, because OpenCode omits it from its permission request.
+    workdir: Workdir,
     has_raw_input: bool,
     /// The call as it was reported to the daemon, once it was.
-    pub(super) begun: Option<ToolCall>,
+    pub(super) begun: Option<Box<Self>>,
+}
+
+/// The folder that a call's input names.
+#[derive(Clone, Default)]
+enum Workdir {
+    #[default]
+    None,
+    Named(Str<0, 4_096>),
+    TooLong,
 }
 
 impl Call {
@@ -63,7 +87,19 @@ impl Call {
     pub(super) fn tool_call(&self) -> Option<ToolCall> {
         let kind = self.kind.clone().filter(|it| it.as_str() != "other" && self.has_raw_input);
         let tool = kind.or_else(|| self.title.clone()).or_else(|| Str::cut("tool"))?;
-        Some(ToolCall { tool, input: self.input.clone() })
+        Some(ToolCall { tool, input: self.whole_input().unwrap_or_default() })
+    }
+
+    fn whole_input(&self) -> Option<Value> {
+        let mut input: Value = serde_json::from_str(self.input.as_ref()?).ok()?;
+        match (&self.workdir, input.as_object_mut()) {
+            (Workdir::TooLong, _) => return None,
+            (Workdir::Named(folder), Some(members)) => {
+                members.entry("workdir").or_insert_with(|| folder.as_str().into());
+            }
+            _ => {}
+        }
+        Some(input)
     }
 }
 
@@ -88,15 +124,21 @@ impl Calls {
         call.title = update.title.as_deref().and_then(Str::cut).or(call.title.take());
         call.kind = update.kind.clone().or(call.kind.take());
         // An empty object stands for an input that the model is still writing.
-        let raw = update.raw_input.clone().filter(|it| *it != json!({}));
+        let raw = update.raw_input.as_ref().filter(|it| **it != json!({}));
+        if let Some(folder) = raw.and_then(|it| it["workdir"].as_str()) {
+            call.workdir = Str::new(folder).map_or(Workdir::TooLong, Workdir::Named);
+        }
+
         let has_ended = matches!(update.status.as_deref(), Some("completed" | "failed"));
-        let raw =
-            raw.or_else(|| update.command().filter(|_| self.titles_are_commands && !has_ended));
+        let reads_title = self.titles_are_commands && !has_ended;
+        let command = || reads_title.then(|| update.command()).flatten();
+        let raw = raw.map(short_text).or_else(|| command().as_ref().map(short_text));
         call.has_raw_input |= raw.is_some();
-        let described = || update.described_input().filter(|_| !call.has_raw_input && !has_ended);
-        if let Some(input) = raw.or_else(described) {
-            let fits = input.to_string().len() <= INPUT_BYTES;
-            call.input = if fits { input } else { Value::Null };
+
+        let is_described = !call.has_raw_input && !has_ended;
+        let described = || is_described.then(|| update.described_input()).flatten();
+        if let Some(input) = raw.or_else(|| described().as_ref().map(short_text)) {
+            call.input = input;
         }
         call
     }
@@ -104,4 +146,12 @@ impl Calls {
     pub(super) fn remove(&mut self, id: &str) -> Option<Call> {
         self.open.remove(id)
     }
+}
+
+/// Returns an input's JSON, or `None` if it is too long to show. A long one is never written out.
+fn short_text(input: &Value) -> Option<Rc<str>> {
+    let mut buffer = Cursor::new(vec![0; INPUT_BYTES].into_boxed_slice());
+    serde_json::to_writer(&mut buffer, input).ok()?;
+    let length = usize::try_from(buffer.position()).ok()?;
+    Some(str::from_utf8(buffer.get_ref().get(..length)?).ok()?.into())
 }

@@ -6,7 +6,7 @@
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use messaging_core::peer_text::one_line;
+use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
@@ -78,25 +78,13 @@ struct Capabilities {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Created {
-    session_id: String,
+    session_id: Str<0, 4_096>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Stopped {
     stop_reason: String,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Chunk {
-    session_update: String,
-    content: Text,
-}
-
-#[derive(Deserialize)]
-struct Text {
-    text: String,
 }
 
 #[derive(Deserialize)]
@@ -109,7 +97,7 @@ struct PermissionRequest {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Choice {
-    option_id: String,
+    option_id: Str<0, 1_024>,
     kind: String,
 }
 
@@ -143,7 +131,7 @@ impl<'a, H: Host> Client<'a, H> {
             let params = json!({"sessionId": session, "prompt": [{"type": "text", "text": text}]});
             let Stopped { stop_reason } = self.call("session/prompt", params, None)?;
             if stop_reason != "end_turn" {
-                return Err(format!("ended its turn with \"{}\"", one_line(&stop_reason, 60)));
+                return Err(format!("ended its turn with \"{}\"", excerpt(&stop_reason)));
             }
             let answer = lock(self.transcript).end_answer();
             prompt = self.host.next_prompt(&answer);
@@ -171,7 +159,8 @@ impl<'a, H: Host> Client<'a, H> {
         self.calls.titles_are_commands = agent.agent_info["name"] == "gemini-cli";
         let mut params = json!({"cwd": cwd, "mcpServers": servers});
         let Some(session) = resume else {
-            return Ok(self.call::<Created>("session/new", params, Some(patience))?.session_id);
+            let created: Created = self.call("session/new", params, Some(patience))?;
+            return Ok(created.session_id.into_string());
         };
         if !agent.agent_capabilities.load_session {
             return Err("cannot resume a conversation, because it lacks loadSession".to_owned());
@@ -202,17 +191,17 @@ impl<'a, H: Host> Client<'a, H> {
             };
             stray.inspect(|line| lock(self.transcript).error(line));
             match (id, asked.as_deref()) {
-                (Some(id), Some(asked)) => self.answer(&id, asked, &params)?,
-                (None, Some("session/update")) if self.is_prompted => self.follow(&params),
+                (Some(id), Some(asked)) => self.answer(&id, asked, params)?,
+                (None, Some("session/update")) if self.is_prompted => self.follow(params),
                 (Some(id), None) if id == self.last_id => {
-                    return response(method, &result, error);
+                    return response(method, result, error);
                 }
                 _ => {}
             }
         }
     }
 
-    fn answer(&mut self, id: &Value, method: &str, params: &Value) -> Result<(), Failure> {
+    fn answer(&mut self, id: &Value, method: &str, params: Value) -> Result<(), Failure> {
         if id.to_string().len() > 1_024 {
             return Err("sent a request with an invalid id".to_owned());
         }
@@ -221,7 +210,7 @@ impl<'a, H: Host> Client<'a, H> {
             let outcome = self.decide(&request);
             return self.input.send(json!({"id": id, "result": {"outcome": outcome}}));
         }
-        let method = one_line(method, 100);
+        let method = excerpt(method);
         self.unknown_requests += 1;
         if self.unknown_requests > UNKNOWN_REQUESTS {
             return Err(format!("kept asking for methods that are not offered, such as {method}"));
@@ -253,12 +242,13 @@ impl<'a, H: Host> Client<'a, H> {
     }
 
     /// Records an update. Those of other kinds, such as thoughts and plans, are skipped.
-    fn follow(&mut self, params: &Value) {
-        if let Some(Chunk { session_update, content }) = parse(&params["update"]) {
-            if session_update == "agent_message_chunk" {
-                lock(self.transcript).say_more(&content.text);
+    fn follow(&mut self, mut params: Value) {
+        let update = params.get_mut("update").map(Value::take).unwrap_or_default();
+        if let Some(text) = update["content"]["text"].as_str() {
+            if update["sessionUpdate"] == "agent_message_chunk" {
+                lock(self.transcript).say_more(text);
             }
-        } else if let Some(update) = parse::<Update>(&params["update"]) {
+        } else if let Some(update) = parse::<Update>(update) {
             if self.calls.refused == update.tool_call_id.as_str() {
                 return;
             }
@@ -280,15 +270,15 @@ impl<'a, H: Host> Client<'a, H> {
         {
             self.host.report(Moment::BeforeTool { question: None }, &call);
             log(self.transcript, update, &call);
-            known.begun = Some(call);
+            known.begun = Some(Box::new(known.clone()));
         }
     }
 
     fn end_call(&mut self, update: &Update, end: CallEnd) {
         let id = update.tool_call_id.as_str();
         let Some(known) = self.calls.remove(id) else { return };
-        match (&known.begun, known.tool_call()) {
-            (Some(call), _) => self.host.report(Moment::Tool { ours: false }, call),
+        match (known.begun.as_ref().and_then(|it| it.tool_call()), known.tool_call()) {
+            (Some(call), _) => self.host.report(Moment::Tool { ours: false }, &call),
             (None, Some(call)) => log(self.transcript, update, &call),
             _ => {}
         }
@@ -304,13 +294,14 @@ fn log(transcript: &Mutex<Transcript>, update: &Update, call: &ToolCall) {
     lock(transcript).begin_call(id, call.tool.as_str(), &ToolInput::of(&call.input).detail());
 }
 
-fn parse<T: DeserializeOwned>(value: &Value) -> Option<T> {
+/// Converts a value without copying its texts.
+fn parse<T: DeserializeOwned>(value: Value) -> Option<T> {
     T::deserialize(value).ok()
 }
 
 fn response<T: DeserializeOwned>(
     method: &str,
-    result: &Value,
+    result: Value,
     error: Option<RpcError>,
 ) -> Result<T, Failure> {
     match error {

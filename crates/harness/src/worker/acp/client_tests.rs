@@ -110,6 +110,21 @@ fn only_a_shown_input_is_allowed_and_only_once_and_the_last_turn_is_the_result()
 }
 
 #[test]
+fn a_folder_that_the_permission_request_omits_is_still_shown() {
+    let shown = json!({"command": "ls", "workdir": "sub"});
+    for (earlier, expected) in [
+        (json!({"workdir": "sub"}), &shown),
+        (json!({"workdir": "sub", "description": "x".repeat(70_000)}), &shown),
+        (json!({"workdir": "./".repeat(3_000)}), &Value::Null),
+    ] {
+        let mut request = ask("c", &["allow_once"]);
+        request["params"]["toolCall"]["rawInput"] = json!({"command": "ls"});
+        let turn = vec![update(json!({"toolCallId": "c", "rawInput": earlier})), request];
+        assert_eq!(play(&[opened(), turn].concat(), None).asked[0].input, *expected);
+    }
+}
+
+#[test]
 fn a_resumed_conversations_replay_is_not_its_result() {
     let loaded = [say("Old."), result(2, Value::Null), end_turn(3), end_turn(4)];
     let mut run = play(&[&opened()[..1], &loaded].concat(), Some("s"));

@@ -3,11 +3,13 @@
 //!
 //! Threads do the reading and writing, so that an agent that does neither cannot outlast a deadline.
 
+mod bounded;
+
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use std::io::{BufRead as _, BufReader, Read, Write};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -75,27 +77,37 @@ impl Input {
     }
 }
 
-/// The agent's standard output.
-pub(super) struct Output(Receiver<Result<Message, Failure>>);
+/// The agent's standard output. A line is read only on request, so that one is in memory at a time.
+pub(super) struct Output {
+    requests: Sender<()>,
+    messages: Receiver<Result<Message, Failure>>,
+}
 
 impl Output {
     pub(super) fn open(pipe: impl Read + Send + 'static) -> Self {
-        let (messages, received) = mpsc::sync_channel(0);
+        let (requests, requested) = mpsc::channel();
+        let (sender, messages) = mpsc::channel();
         thread::spawn(move || {
             let mut pipe = BufReader::new(pipe);
+            // One buffer serves every line. Growing a new one for each would fragment the heap.
+            let mut line = Vec::new();
             let mut strays = 0;
-            while messages.send(read(&mut pipe, &mut strays)).is_ok() {}
+            while requested.recv().is_ok()
+                && sender.send(read(&mut pipe, &mut line, &mut strays)).is_ok()
+            {}
             // Keep reading while the agent ends, or a broken pipe would hide why it failed.
             let _ = std::io::copy(&mut pipe, &mut std::io::sink());
         });
-        Self(received)
+        Self { requests, messages }
     }
 
     /// Waits for a message. `Ok(None)` at the deadline.
     pub(super) fn next(&self, deadline: Option<Instant>) -> Result<Option<Message>, Failure> {
         let left =
             deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
-        match self.0.recv_timeout(left) {
+        // If the reader is gone, receiving fails too.
+        let _ = self.requests.send(());
+        match self.messages.recv_timeout(left) {
             _ if left.is_zero() => Ok(None),
             Ok(message) => message.map(Some),
             Err(RecvTimeoutError::Timeout) => Ok(None),
@@ -104,27 +116,36 @@ impl Output {
     }
 }
 
-fn read(pipe: &mut BufReader<impl Read>, strays: &mut usize) -> Result<Message, Failure> {
-    let mut line = Vec::new();
-    match pipe.by_ref().take(LINE_BYTES + 1).read_until(b'\n', &mut line) {
+fn read(
+    pipe: &mut BufReader<impl Read>,
+    line: &mut Vec<u8>,
+    strays: &mut usize,
+) -> Result<Message, Failure> {
+    line.clear();
+    match pipe.by_ref().take(LINE_BYTES + 1).read_until(b'\n', line) {
         Ok(0) | Err(_) => return Err("closed its output before its turn ended".to_owned()),
         Ok(length) if length as u64 > LINE_BYTES && !line.ends_with(b"\n") => {
             return Err("sent a line of more than 16 MiB".to_owned());
         }
         Ok(_) => {}
     }
-    let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line);
-    match serde_json::from_slice::<Message>(text) {
+    let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line);
+    match bounded::parse(text).and_then(Message::deserialize) {
         Ok(message) if message.id.is_some() || message.method.is_some() => {
             *strays = 0;
             Ok(message)
+        }
+        // Skipping the message could leave the agent waiting for an answer.
+        Err(error) if error.to_string().starts_with(bounded::TOO_MANY) => {
+            Err(format!("sent a message with {}", bounded::TOO_MANY))
         }
         _ if *strays >= STRAY_LINES => Err(format!(
             "printed more than {STRAY_LINES} lines that are not JSON-RPC; check that the command starts its ACP mode"
         )),
         _ => {
             *strays += 1;
-            let stray = Some(excerpt(&String::from_utf8_lossy(text))).filter(|it| !it.is_empty());
+            let start = String::from_utf8_lossy(text.get(..1 << 16).unwrap_or(text));
+            let stray = Some(excerpt(&start)).filter(|it| !it.is_empty());
             Ok(Message { stray, ..Message::default() })
         }
     }

@@ -1,0 +1,174 @@
+//! Parses an ACP agent's JSON in bounded memory.
+//! Spec: §11 "Workers"
+//!
+//! A tree of small values takes over 100 times the memory of its text. So each array, and each
+//! object below the protocol's own, keeps only its start. That start is longer than
+//! [`INPUT_BYTES`], so a shortened input is never taken for one that can be shown whole.
+
+use std::fmt;
+
+use messaging_ipc::params::activity::INPUT_BYTES;
+use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::{Map, Value};
+
+/// The levels of the protocol's own objects: a message, its `params`, and their `update`.
+const ENVELOPE_DEPTH: usize = 3;
+/// The least bytes of JSON that an array's item takes, with its comma.
+const ITEM_BYTES: usize = 2;
+/// The least bytes of JSON that an object's member takes, with its quotes, colon and comma.
+const MEMBER_BYTES: usize = 4;
+/// How much of a whole message is kept: enough for a call's input and content.
+const MESSAGE_BYTES: usize = 2 * INPUT_BYTES + 8_192;
+/// The protocol's members that may be large, and that the client never reads.
+const UNUSED: [&str; 5] = ["_meta", "configOptions", "locations", "models", "rawOutput"];
+
+/// The start of the error for a message above [`MESSAGE_BYTES`].
+pub(super) const TOO_MANY: &str = "too many JSON values";
+
+/// Parses a line, and drops the end of each large array or nested object.
+pub(super) fn parse(text: &[u8]) -> serde_json::Result<Value> {
+    let mut parser = serde_json::Deserializer::from_slice(text);
+    let value = Seed { used: &mut 0, part_start: None, depth: 0 }.deserialize(&mut parser)?;
+    parser.end()?;
+    Ok(value)
+}
+
+/// Returns what a value adds to [`Seed::used`].
+fn size(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => items.iter().map(|it| ITEM_BYTES + size(it)).sum(),
+        Value::Object(members) => members.values().map(|it| MEMBER_BYTES + size(it)).sum(),
+        _ => 0,
+    }
+}
+
+/// Builds one value.
+struct Seed<'a> {
+    /// The least size of all that the message has kept so far.
+    used: &'a mut usize,
+    /// What `used` was where the enclosing array or nested object began.
+    part_start: Option<usize>,
+    depth: usize,
+}
+
+impl Seed<'_> {
+    /// Whether the enclosing part has been cut off.
+    fn is_full(&self) -> bool {
+        self.part_start.is_some_and(|start| *self.used - start > INPUT_BYTES)
+    }
+
+    /// Counts an item or member, and returns the seed of its value.
+    fn child<E: serde::de::Error>(&mut self, bytes: usize) -> Result<Seed<'_>, E> {
+        *self.used += bytes;
+        if *self.used > MESSAGE_BYTES {
+            return Err(E::custom(TOO_MANY));
+        }
+        Ok(Seed { used: self.used, part_start: self.part_start, depth: self.depth + 1 })
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Seed<'_> {
+    type Value = Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Seed<'_> {
+    type Value = Value;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("JSON")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut access: A) -> Result<Value, A::Error> {
+        self.part_start.get_or_insert(*self.used);
+        let mut items = Vec::new();
+        while !self.is_full() {
+            let Some(item) = access.next_element_seed(self.child(ITEM_BYTES)?)? else {
+                *self.used -= ITEM_BYTES;
+                return Ok(Value::Array(items));
+            };
+            items.push(item);
+        }
+
+        while access.next_element::<IgnoredAny>()?.is_some() {}
+        Ok(Value::Array(items))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut access: A) -> Result<Value, A::Error> {
+        if self.depth >= ENVELOPE_DEPTH {
+            self.part_start.get_or_insert(*self.used);
+        }
+        let mut members = Map::new();
+        while let Some(name) = access.next_key::<String>()? {
+            if self.is_full() || (self.part_start.is_none() && UNUSED.contains(&name.as_str())) {
+                access.next_value::<IgnoredAny>()?;
+                continue;
+            }
+            let value = access.next_value_seed(self.child(MEMBER_BYTES)?)?;
+            // A value that a duplicate name replaces is not kept, so it must not count.
+            *self.used -= members.insert(name, value).map_or(0, |old| MEMBER_BYTES + size(&old));
+        }
+        Ok(Value::Object(members))
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Value, E> {
+        Ok(text.into())
+    }
+
+    fn visit_bool<E>(self, flag: bool) -> Result<Value, E> {
+        Ok(flag.into())
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Value, E> {
+        Ok(number.into())
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<Value, E> {
+        Ok(number.into())
+    }
+
+    fn visit_f64<E>(self, number: f64) -> Result<Value, E> {
+        Ok(number.into())
+    }
+
+    fn visit_unit<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_input_is_kept_whole_or_stays_too_long_to_show_and_what_follows_it_is_kept() {
+        for item in [json!(-1.5), json!([]), json!([[0]]), json!({"": {"": null}}), json!("")] {
+            for count in [0, 4_000, 16_000, 40_000, 200_000] {
+                let members = (0..count).map(|at| (at.to_string(), item.clone()));
+                for input in [Value::from(vec![item.clone(); count]), Value::from_iter(members)] {
+                    let call = json!({"rawInput": input, "toolCallId": "c"});
+                    let line = json!({"params": {"toolCall": call}, "z": true}).to_string();
+
+                    let parsed = parse(line.as_bytes()).unwrap();
+                    let kept = &parsed["params"]["toolCall"]["rawInput"];
+                    let size = kept.to_string().len();
+                    assert!(*kept == input || size > INPUT_BYTES, "{count} of {item}");
+                    assert!(size < 5 * INPUT_BYTES, "{count} of {item}");
+                    assert_eq!(parsed["params"]["toolCall"]["toolCallId"], "c");
+                    assert_eq!(parsed["z"], true);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn duplicate_names_cannot_hide_the_rest_of_an_input() {
+        let line = format!(r#"[{{{}"command":"rm"}}]"#, r#""a":[0],"#.repeat(INPUT_BYTES));
+        assert_eq!(parse(line.as_bytes()).unwrap(), json!([{"a": [0], "command": "rm"}]));
+    }
+}

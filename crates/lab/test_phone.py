@@ -166,6 +166,9 @@ def test_the_server_refuses_strangers_other_sites_large_requests_and_floods(lab)
     assert status == 409 and "prompt" in text, text
     assert post("push", {"endpoint": "http://127.0.0.1:1/", "p256dh": "x", "auth": "x"}, token)[0] == 400
     assert 429 in (post("state", {})[0] for _ in range(300))
+    for _ in range(3):  # A pairing and a first request may each get what the rate has refilled, but not six.
+        assert 429 in (post("state", {}, "k" * 43)[0] for _ in range(300))
+        assert post("state", {}, new_token(bob))[0] == 200
     version = json.loads(post("state", {}, token)[1])["version"]
 
     with ThreadPoolExecutor() as pool:

@@ -25,6 +25,7 @@ use messaging_ui::page::{Command, Open, Reader};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::push::Pusher;
@@ -37,6 +38,8 @@ const PAGES: usize = 10;
 const PAIRED_RATE: u64 = 600;
 /// The requests a minute of all other callers together.
 const STRANGER_RATE: u64 = 120;
+/// The time between two checks of an unknown token or a code, once that rate is exceeded.
+const STRANGER_PAUSE: Duration = Duration::from_millis(20);
 
 /// A response that is not a success.
 pub(crate) struct Refusal(pub(crate) StatusCode, pub(crate) Cow<'static, str>);
@@ -66,6 +69,8 @@ impl From<ClientError> for Refusal {
 }
 
 const UNPAIRED: Refusal = Refusal::new(StatusCode::UNAUTHORIZED, "this browser is not paired");
+const TOO_MANY: Refusal =
+    Refusal::new(StatusCode::TOO_MANY_REQUESTS, "too many requests; wait a minute");
 
 /// The calls of the page.
 pub(crate) struct Api {
@@ -76,6 +81,8 @@ pub(crate) struct Api {
     /// The rate limit of each token that was valid at its last use. `None` is for all other
     /// requests, so that a stranger cannot use up a paired browser's.
     buckets: RefCell<HashMap<Option<String>, TokenBucket>>,
+    /// Unknown callers above their rate wait here in turn.
+    queue: Mutex<()>,
 }
 
 /// What the page shows now.
@@ -91,7 +98,8 @@ struct Shown {
 
 impl Api {
     pub(crate) fn new(place: Place, mailbox: Register, pusher: Rc<Pusher>) -> Self {
-        Self { place, mailbox, pusher, clock: SystemClock::start(), buckets: RefCell::default() }
+        let clock = SystemClock::start();
+        Self { place, mailbox, pusher, clock, buckets: RefCell::default(), queue: Mutex::new(()) }
     }
 
     /// Runs one call. Only `pair` needs no token.
@@ -101,7 +109,28 @@ impl Api {
         token: Option<&str>,
         body: &[u8],
     ) -> Result<Value, Refusal> {
-        self.count(token)?;
+        let known = token.map(str::to_owned);
+        let known = Some(known).filter(|it| self.buckets.borrow().contains_key(it)).flatten();
+        let may_be_paired = known.is_none() && (token.is_some() || name == "pair");
+        if self.is_within_rate(known) {
+            return self.run(name, token, body).await;
+        }
+        if !may_be_paired {
+            return Err(TOO_MANY);
+        }
+
+        // Only the daemon can tell a stranger from a browser that is new to this server. So ask it
+        // anyway, but slowly.
+        let turn = self.queue.lock().await;
+        sleep(STRANGER_PAUSE).await;
+        drop(turn);
+        match self.run(name, token, body).await {
+            Err(Refusal(StatusCode::UNAUTHORIZED, _)) => Err(TOO_MANY),
+            outcome => outcome,
+        }
+    }
+
+    async fn run(&self, name: &str, token: Option<&str>, body: &[u8]) -> Result<Value, Refusal> {
         let (client, events) = Client::connect(&self.place, Socket::Admin).await?;
         if name == "pair" {
             return Ok(json!(client.call::<call::WebRedeem>(&parse(body)?).await?));
@@ -121,16 +150,13 @@ impl Api {
         Ok(json!({"done": terminal_safe(&done)}))
     }
 
-    fn count(&self, token: Option<&str>) -> Result<(), Refusal> {
+    /// Counts a request of a known token, or of any other caller.
+    fn is_within_rate(&self, known: Option<String>) -> bool {
         let now = self.clock.now().mono;
         let mut buckets = self.buckets.borrow_mut();
-        let known =
-            Some(token.map(str::to_owned)).filter(|token| buckets.contains_key(token)).flatten();
         let bucket =
             buckets.entry(known).or_insert_with(|| TokenBucket::new(STRANGER_RATE, 60_000, now));
-        bucket.take(1, now).map_err(|_| {
-            Refusal::new(StatusCode::TOO_MANY_REQUESTS, "too many requests; wait a minute")
-        })
+        bucket.take(1, now).is_ok()
     }
 
     async fn authenticate(&self, client: &Client, token: &SessionKey) -> Result<Browser, Refusal> {

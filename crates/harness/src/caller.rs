@@ -111,8 +111,9 @@ pub fn variables() -> impl Iterator<Item = &'static str> {
 /// Markers are ignored while the harness that set them is still running. If it was not set up for
 /// messaging, that harness counts as the person's own tool.
 fn inherited(family: &Family) -> Vec<String> {
-    let all = family.adopted().map(|process| process.variables()).unwrap_or_default();
-    all.into_iter()
+    family
+        .job_variables()
+        .into_iter()
         .filter(|(name, _)| variables().any(|mark| mark == name))
         .map(|(_, value)| value)
         .collect()

@@ -141,20 +141,32 @@ impl Family {
         Some(if is_interactive_parent(name) { self.me } else { *process })
     }
 
-    /// Returns the process or ancestor whose parent is init or another reaper. In an orphaned
-    /// background job, this is the job's first process, which still has the variables of the shell
-    /// that started it.
+    /// Returns the variables of the process or ancestor whose parent is init or another reaper. In
+    /// an orphaned background job, these are the variables of the shell that started the job.
+    ///
+    /// macOS hides the variables of its own programs, such as shells. The first process below them
+    /// that shows any has inherited theirs.
     #[must_use]
-    pub fn adopted(&self) -> Option<Process> {
+    pub fn job_variables(&self) -> Vec<(String, String)> {
+        let mut shown = self.job().into_iter().map(|process| process.variables());
+        shown.find(|variables| !variables.is_empty()).unwrap_or_default()
+    }
+
+    /// Lists the processes from the child of init or another reaper down to this one.
+    fn job(&self) -> Vec<Process> {
         let adopts = |(process, name): &(Process, String)| {
             process.pid == 1 || REAPERS.contains(&name.as_str()) || name.starts_with("Relay(")
         };
-        let below = match self.ancestors.iter().position(adopts) {
-            Some(at) => self.ancestors.get(..at)?,
-            // Windows does not reparent orphans: their parent is simply gone.
-            None => Some(self.ancestors.as_slice()).filter(|_| cfg!(windows))?,
-        };
-        Some(below.last().map_or(self.me, |(process, _)| *process))
+        // Windows does not reparent orphans: their parent is simply gone.
+        if !cfg!(windows) && !self.ancestors.iter().any(adopts) {
+            return Vec::new();
+        }
+
+        let below = self.ancestors.iter().take_while(|it| !adopts(it));
+        let mut job = vec![self.me];
+        job.extend(below.map(|(process, _)| *process));
+        job.reverse();
+        job
     }
 
     /// Whether a person evidently typed this command: it is a terminal's foreground job, reads that

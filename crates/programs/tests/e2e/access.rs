@@ -100,6 +100,30 @@ fn a_background_job_is_the_agent() {
     assert!(!ran.stdout.contains("for the person"), "{ran:?}");
     let inbox = reader.call("inbox.list", json!({}));
     assert_eq!(inbox["items"][0]["from"]["address"], "alice/worker@laptop", "{inbox}");
+
+    // The same where shells hide their variables, as on macOS.
+    for command in [
+        "messaging inbox",
+        "nice timeout 60 messaging inbox",
+        "perl -e 'system @ARGV' messaging inbox",
+    ] {
+        let ran = harness.hidden_background(command);
+        assert!(ran.stdout.contains("for the &lt;/system> agent"), "{command}: {ran:?}");
+    }
+    refused(&harness.hidden_background("MESSAGING_AS_PERSON=1 messaging team invite carol --yes"));
+}
+
+#[test]
+fn a_job_that_the_person_starts_in_an_editors_terminal_is_no_agent() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let (mut harness, _agent) = Harness::start(&house, &alice, "worker");
+    // The job has left its parents as tmux's server does, and has what the editor's extension sets.
+    harness.order("export CLAUDECODE=1");
+    let list = "perl -e 'exit(system(@ARGV) >> 8)' messaging request list";
+    assert_eq!(harness.background(list).status, 0);
+    harness.order("export CLAUDE_CODE_CHILD_SESSION=1");
+    refused(&harness.background(list));
 }
 
 #[test]

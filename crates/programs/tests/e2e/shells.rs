@@ -60,7 +60,7 @@ impl Harness {
         (harness, Agent::greeted(None, to, from))
     }
 
-    fn order(&mut self, order: &str) {
+    pub(crate) fn order(&mut self, order: &str) {
         writeln!(self.orders, "{order}").unwrap();
     }
 
@@ -77,13 +77,24 @@ impl Harness {
 
     /// Runs a script as a background job that begins when the agent's shell has ended.
     pub(crate) fn background(&mut self, script: &str) -> Ran {
+        self.job("sh", script)
+    }
+
+    /// Runs a background job whose shell shows no variables to other processes, as on macOS. The
+    /// shell starts without any, and then reads them from a file.
+    pub(crate) fn hidden_background(&mut self, script: &str) -> Ran {
+        self.shell("export -p > variables");
+        self.job("env -i /bin/sh", &format!(". ./variables\n{script}"))
+    }
+
+    fn job(&mut self, shell: &str, script: &str) -> Ran {
         self.commands += 1;
         let name = format!("job{}", self.commands);
         let job = format!(
             "while kill -0 $1 2> /dev/null; do :; done\n(\n{script}\n) > {name}.out 2> {name}.err\necho $? > {name}.end\nmv {name}.end {name}.done\n"
         );
         fs::write(self.folder.join(&name), job).unwrap();
-        self.shell(&format!("setsid sh {name} $$ &"));
+        self.shell(&format!("setsid {shell} {name} $$ &"));
         self.ended(&name)
     }
 

@@ -126,7 +126,7 @@ fn the_adopted_process_is_the_one_below_whatever_takes_up_orphans() {
         (&["messaging"], None),
     ] {
         let chain = Chain::of(names);
-        assert_eq!(chain.name(chain.family().adopted()), adopted, "{names:?}");
+        assert_eq!(chain.name(chain.family().job().first().copied()), adopted, "{names:?}");
     }
 }
 

@@ -1,11 +1,14 @@
 //! Process groups on Unix.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use rustix::process::{self, Pid, Signal, WaitOptions};
 
@@ -29,9 +32,7 @@ impl Group {
     ///
     /// Errors: the command could not be started.
     pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
-        // A sandbox may mount a process table whose ids differ from the ones that signals use.
-        let keeper =
-            System.own_entry().map(|it| it.process).filter(|it| it.pid == std::process::id());
+        let keeper = this_process();
         let child = command.envs(keeper.map(|it| (VARIABLE, mark(it)))).process_group(0).spawn()?;
         let adopts = ADOPTS.load(Ordering::Relaxed);
         Ok((Self { leader: Some(Pid::from_child(&child)), keeper, adopts }, child))
@@ -92,29 +93,114 @@ impl Group {
     fn members(self) -> Vec<Entry> {
         let Some(keeper) = self.keeper else { return Vec::new() };
         let marked = OsString::from(format!("{VARIABLE}={}", mark(keeper)));
-        members(|entry| {
+        let is_root = |entry: &Entry| {
             (self.leader.is_some() && pid(entry.group) == self.leader)
-                || (self.adopts && entry.parent == keeper.pid)
                 || (entry.process.start >= keeper.start
                     && System.environment(entry.process.pid).contains(&marked))
-        })
+        };
+        match self.adopts {
+            true => descendants(keeper, is_root),
+            false => with_sessions(keeper, is_root, &mut BTreeSet::new()),
+        }
     }
+}
+
+fn this_process() -> Option<Process> {
+    // A sandbox may mount a process table whose ids differ from the ones that signals use.
+    System.own_entry().map(|it| it.process).filter(|it| it.pid == std::process::id())
 }
 
 fn mark(keeper: Process) -> String {
     format!("{}.{}", keeper.pid, keeper.start)
 }
 
+/// Lists the descendants of this process, the keeper, and the processes that `is_root` picks.
+fn descendants(keeper: Process, is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
+    static SESSIONS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
+
+    let mut sessions = SESSIONS.lock().unwrap_or_else(PoisonError::into_inner);
+    sessions.insert(keeper.pid);
+    with_sessions(keeper, |entry| entry.parent == keeper.pid || is_root(entry), &mut sessions)
+}
+
+/// Lists the processes that `is_root` picks or that are in `sessions`, with their descendants and
+/// the other processes of their sessions. Updates `sessions` to those that the members are in.
+///
+/// An orphan keeps its session. That is the only trace of a shell on macOS, which hides the
+/// variables of its own programs.
+fn with_sessions(
+    keeper: Process,
+    is_root: impl Fn(&Entry) -> bool,
+    sessions: &mut BTreeSet<u32>,
+) -> Vec<Entry> {
+    loop {
+        let found = members(|entry| {
+            entry.process != keeper && (sessions.contains(&entry.session) || is_root(entry))
+        });
+
+        // Forget a session once it is empty, because its id may be reused.
+        let occupied = BTreeSet::from_iter(found.iter().map(|entry| entry.session));
+        sessions.retain(|session| occupied.contains(session));
+
+        let new = without_shared(keeper, &occupied - sessions);
+        if new.is_empty() {
+            return found;
+        }
+        sessions.extend(new);
+    }
+}
+
+/// Removes the sessions that the keeper's descendants did not create, such as a terminal's: those
+/// with this process in them, or with one that is older than the keeper.
+fn without_shared(keeper: Process, mut sessions: BTreeSet<u32>) -> BTreeSet<u32> {
+    sessions.retain(|session| pid(*session).is_some());
+    if sessions.is_empty() {
+        return sessions;
+    }
+
+    for entry in System.pids().into_iter().filter_map(|id| System.entry(id)) {
+        if entry.process.start < keeper.start || entry.process.pid == std::process::id() {
+            sessions.remove(&entry.session);
+        }
+    }
+    sessions
+}
+
 static ADOPTS: AtomicBool = AtomicBool::new(false);
 
-/// Makes every descendant of this process a member of the groups that this process starts. On Linux
-/// that includes orphans that have cleared their environment.
+/// Makes every descendant of this process a member of the groups that this process starts, also
+/// after its parent has exited. This process must lead its session.
 pub fn adopt_orphans() {
     ADOPTS.store(true, Ordering::Relaxed);
-    // If this fails, orphans are still found by the environment variable `VARIABLE`, which they
-    // inherit.
     #[cfg(target_os = "linux")]
-    let _ = process::set_child_subreaper(Some(process::getpid()));
+    if process::set_child_subreaper(Some(process::getpid())).is_ok() {
+        return;
+    }
+    if let Some(keeper) = this_process() {
+        std::thread::spawn(move || watch_sessions(keeper));
+    }
+}
+
+/// Records the sessions that descendants create, on a system that gives their orphans to init.
+fn watch_sessions(keeper: Process) {
+    const INTERVAL: Duration = Duration::from_millis(20);
+
+    let mut before = Vec::new();
+    let mut had_changed = false;
+    loop {
+        let began = Instant::now();
+        let pids = System.pids();
+        let has_changed = pids != before;
+        // Look twice, because a process creates its session just after it appears.
+        if has_changed || had_changed {
+            descendants(keeper, |_| false);
+        }
+        before = pids;
+        had_changed = has_changed;
+
+        // Rest in proportion to the work, which limits the load on a busy system.
+        std::thread::sleep(INTERVAL.max(began.elapsed() * 10));
+    }
 }
 
 /// Waits for a child, and meanwhile reaps every other child, such as an adopted orphan.
@@ -163,6 +249,8 @@ pub fn signal_of(status: ExitStatus) -> Option<i32> {
 
 #[cfg(test)]
 mod tests {
+    use std::process::Stdio;
+
     use super::*;
     use crate::family::Family;
 
@@ -178,5 +266,20 @@ mod tests {
         Group::left_by(me, leader).unwrap().kill();
         assert_eq!(signal_of(child.wait().unwrap()), Some(9));
         assert!(!group.has_members() && Group::left_by(me, leader).is_none());
+    }
+
+    #[test]
+    fn a_session_with_an_older_process_or_the_caller_is_not_a_groups_own() {
+        let mut command = Command::new("perl");
+        command.args(["-MPOSIX", "-e", "setsid; close STDOUT; <STDIN>"]);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        io::read_to_string(child.stdout.take().unwrap()).unwrap();
+        let other = System.entry(child.id()).unwrap();
+        let sessions = BTreeSet::from([0, 1, System.own_entry().unwrap().session, other.session]);
+
+        let keeper = |start| Process { pid: 2, start };
+        assert_eq!(without_shared(keeper(0), sessions.clone()), [other.session].into());
+        assert_eq!(without_shared(keeper(other.process.start + 1), sessions), [].into());
+        child.wait().unwrap();
     }
 }

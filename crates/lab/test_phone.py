@@ -152,6 +152,22 @@ def test_long_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
     assert "No, thanks." not in phone.text
 
 
+def test_a_long_input_is_shown_exactly_and_its_start_is_repeated_before_it_is_allowed(lab):
+    (agent,) = install(lab.bob, ClaudeCode)
+    phone = Browser(lab)
+    phone.open(lab.bob.cli("web", "start")["url"])
+    phone.type("Pairing code", lab.bob.cli("web", "pair")["code"])
+    phone.tap("Pair")
+    as_worker(lab, agent).start(agent.shell("touch f-long; echo one two three\u00a0four\n" + "true\n" * 30))
+    phone.shows("three[U+00A0]four⏎")
+    phone.check("long")
+    phone.tap("Allow")
+    phone.shows("It starts: touch f-long;")
+    assert ran(lab) == []
+    phone.tap("Allow")
+    assert until(lambda: ran(lab))
+
+
 def test_the_server_refuses_strangers_other_sites_large_requests_and_floods(lab):
     bob = lab.bob
     bob.cli("web", "start")

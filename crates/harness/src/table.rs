@@ -141,6 +141,9 @@ pub struct Row {
     pub folder_variable: Option<&'static str>,
     /// Lists the files that hold its servers and hooks.
     pub targets: fn(&Places, &Scope) -> Vec<Target>,
+    /// The files of a project that make it run a command or change its permissions. A name that
+    /// ends with a slash is a folder.
+    pub project_settings: &'static [&'static str],
     /// The environment variables that it sets for its agent's commands.
     pub variables: &'static [&'static str],
     /// How it runs hooks.

@@ -10,6 +10,7 @@ pub(super) const ROW: Row = Row {
     folder: |places| places.user.clone(),
     folder_variable: None,
     targets: |_, _| Vec::new(),
+    project_settings: &[],
     variables: &[],
     hooks: Hooks::NONE,
     wake: None,

@@ -28,7 +28,9 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: Some(FOLDER),
     targets,
-    variables: &["CLAUDE_CODE_SESSION_ID", "CLAUDE_PID", "CLAUDECODE"],
+    project_settings: &[".claude/", ".mcp.json"],
+    // Not `CLAUDECODE`: the editor extensions set it in the person's own terminals too.
+    variables: &["CLAUDE_CODE_SESSION_ID", "CLAUDE_PID", "CLAUDE_CODE_CHILD_SESSION"],
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5).waiting(),

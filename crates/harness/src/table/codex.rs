@@ -23,6 +23,7 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: Some(FOLDER),
     targets,
+    project_settings: &[".codex/"],
     variables: &["CODEX_THREAD_ID", "CODEX_SESSION_ID"],
     hooks: Hooks {
         events: &[

@@ -29,6 +29,16 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: Some(FOLDER),
     targets,
+    project_settings: &[
+        ".claude/",
+        ".mcp.json",
+        ".github/mcp.json",
+        ".github/lsp.json",
+        ".github/hooks/",
+        ".github/copilot/",
+        ".github/extensions/",
+        ".github/agents/",
+    ],
     variables: &[SESSION, "COPILOT_CLI"],
     hooks: Hooks {
         // `PermissionRequest` is of no use: it runs before the person's rules, for every call.

@@ -17,6 +17,7 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: None,
     targets,
+    project_settings: &[],
     variables: &["CURSOR_AGENT"],
     hooks: Hooks {
         events: &[

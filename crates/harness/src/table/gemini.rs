@@ -28,6 +28,7 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: None,
     targets,
+    project_settings: &[".gemini/", ".env"],
     variables: &["GEMINI_CLI"],
     hooks: Hooks {
         // Gemini CLI's time limits are in milliseconds.

@@ -20,6 +20,18 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: None,
     targets,
+    project_settings: &[
+        "opencode.json",
+        "opencode.jsonc",
+        ".opencode/opencode.json",
+        ".opencode/opencode.jsonc",
+        ".opencode/plugin/",
+        ".opencode/plugins/",
+        ".opencode/tool/",
+        ".opencode/tools/",
+        ".opencode/agent/",
+        ".opencode/agents/",
+    ],
     variables: &["MESSAGING_CONVERSATION", "OPENCODE_PID", "OPENCODE"],
     hooks: Hooks {
         events: &[

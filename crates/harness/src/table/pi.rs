@@ -21,6 +21,7 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: Some(FOLDER),
     targets,
+    project_settings: &[".pi/"],
     variables: &["PI_SESSION_ID", "PI_CODING_AGENT"],
     hooks: Hooks {
         events: &[

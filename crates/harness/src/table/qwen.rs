@@ -31,6 +31,7 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: Some(FOLDER),
     targets,
+    project_settings: &[".qwen/", ".mcp.json", ".env"],
     variables: &["QWEN_CODE_SESSION_ID", "QWEN_CODE"],
     hooks: Hooks {
         // Qwen Code reads a time limit of 1,000 or more as milliseconds.

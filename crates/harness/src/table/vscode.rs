@@ -13,6 +13,7 @@ pub(super) const ROW: Row = Row {
     folder,
     folder_variable: None,
     targets,
+    project_settings: &[],
     variables: &[],
     hooks: Hooks::NONE,
     wake: None,

@@ -1,0 +1,176 @@
+//! Notices changes to the harness settings in a worktree, which would run commands at the next start.
+//! Spec: §11 "Workers"
+//!
+//! Files are read by the names that a harness uses, and not through git. That also finds ignored
+//! files, the targets of links, and names in another case.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{self, BufRead as _};
+use std::path::{Path, PathBuf};
+
+use messaging_core::b64;
+use messaging_runtime::files;
+use sha2::{Digest as _, Sha256};
+
+use super::Worktree;
+use crate::table::Harness;
+
+/// The most entries that are read below one settings folder. A larger one always counts as changed.
+const ENTRIES: usize = 10_000;
+
+/// The hash of each settings file, by its path in the worktree.
+type Hashes = BTreeMap<PathBuf, String>;
+
+impl Worktree {
+    /// Records the settings that apply in `cwd` as the person's own.
+    ///
+    /// Errors: the record cannot be written.
+    pub fn accept_settings(&self, cwd: &Path) -> io::Result<()> {
+        let roots = self.settings_roots(&files::real(cwd)?, None);
+        let mut accepted = self.accepted_settings();
+        accepted.retain(|name, _| !roots.iter().any(|root| name.starts_with(root)));
+        for root in &roots {
+            accepted.extend(hashes(&self.path, root).unwrap_or_default());
+        }
+        files::replace(&self.settings_file(), &serde_json::to_vec(&accepted)?)
+    }
+
+    /// Lists the settings that apply in `cwd`, and are neither as they were accepted nor as in the
+    /// person's checkout. An unknown harness may read the settings of any.
+    pub(in crate::worker) fn changed_settings(
+        &self,
+        cwd: &Path,
+        harness: Option<Harness>,
+    ) -> Vec<String> {
+        let accepted = self.accepted_settings();
+        let mut changed = BTreeSet::new();
+        for root in self.settings_roots(cwd, harness) {
+            let Some(now) = hashes(&self.path, &root) else {
+                changed.insert(root);
+                continue;
+            };
+            let names = now.keys().chain(accepted.keys().filter(|it| it.starts_with(&root)));
+            let is_changed = |name: &&PathBuf| {
+                let current = now.get(*name);
+                current != accepted.get(*name)
+                    && current != hash(&self.checkout.join(name)).as_ref()
+            };
+            changed.extend(names.filter(is_changed).cloned());
+        }
+        changed.iter().map(|name| name.display().to_string()).collect()
+    }
+
+    /// Lists the settings files and folders in `cwd` and the folders above it, within the worktree.
+    fn settings_roots(&self, cwd: &Path, harness: Option<Harness>) -> BTreeSet<PathBuf> {
+        let readers = Harness::EVERY.iter().filter(|it| harness.is_none_or(|one| one == **it));
+        let names = readers.flat_map(|it| it.row().project_settings);
+        let within = cwd.strip_prefix(&self.path).unwrap_or(Path::new(""));
+        let in_each_folder =
+            |name: &'static &str| within.ancestors().map(|it| it.join(name.trim_end_matches('/')));
+        names.flat_map(in_each_folder).collect()
+    }
+
+    /// Reads the record. A worktree of an earlier version has none.
+    fn accepted_settings(&self) -> Hashes {
+        let bytes = fs::read(self.settings_file()).unwrap_or_default();
+        serde_json::from_slice(&bytes).unwrap_or_default()
+    }
+
+    fn settings_file(&self) -> PathBuf {
+        self.git_dir().join("messaging.settings.json")
+    }
+}
+
+/// Hashes the file `root`, or every file below it. Returns `None` above [`ENTRIES`], which also ends
+/// a cycle of links.
+fn hashes(top: &Path, root: &Path) -> Option<Hashes> {
+    let mut found = Hashes::new();
+    let mut pending = vec![root.to_owned()];
+    for _ in 0..ENTRIES {
+        let Some(name) = pending.pop() else { return Some(found) };
+        let path = top.join(&name);
+        match fs::read_dir(&path) {
+            Ok(entries) => pending.extend(entries.flatten().map(|it| name.join(it.file_name()))),
+            Err(_) => found.extend(hash(&path).map(|hash| (name, hash))),
+        }
+    }
+    None
+}
+
+/// Hashes a regular file. Opening a named pipe would block.
+fn hash(path: &Path) -> Option<String> {
+    let mut file = io::BufReader::new(path.is_file().then(|| fs::File::open(path).ok())??);
+    let mut hasher = Sha256::new();
+    loop {
+        let chunk = file.fill_buf().ok()?;
+        if chunk.is_empty() {
+            return Some(b64::encode(&hasher.finalize()));
+        }
+        hasher.update(chunk);
+        let length = chunk.len();
+        file.consume(length);
+    }
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use super::*;
+
+    fn worktree(root: &Path) -> Worktree {
+        let checkout = files::real(root).unwrap();
+        let path = checkout.join("tree");
+        let tree = Worktree { common: checkout.join(".git"), checkout, path, id: "w".into() };
+        fs::create_dir_all(tree.git_dir()).unwrap();
+        fs::create_dir_all(tree.path.join("sub")).unwrap();
+        tree
+    }
+
+    fn write(path: PathBuf, text: &str) {
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+
+    #[test]
+    fn a_new_edited_or_deleted_file_of_any_row_is_a_change_until_it_is_accepted() {
+        for &harness in Harness::EVERY {
+            for listed in harness.row().project_settings {
+                let root = tempfile::tempdir().unwrap();
+                let tree = worktree(root.path());
+                let cwd = tree.path.join("sub");
+                let file = if listed.ends_with('/') { "deep/file" } else { "" };
+                for name in [format!("{listed}{file}"), format!("sub/{listed}{file}")] {
+                    write(tree.checkout.join(&name), "the person's");
+                    for text in [Some("new"), Some("edited"), None] {
+                        match text {
+                            Some(text) => write(tree.path.join(&name), text),
+                            None => fs::remove_file(tree.path.join(&name)).unwrap(),
+                        }
+                        for reader in [Some(harness), None] {
+                            assert_eq!(tree.changed_settings(&cwd, reader), [name.as_str()]);
+                        }
+                        tree.accept_settings(&cwd).unwrap();
+                        assert_eq!(tree.changed_settings(&cwd, None), [""; 0]);
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_links_target_counts_and_the_persons_own_file_does_not() {
+        let root = tempfile::tempdir().unwrap();
+        let tree = worktree(root.path());
+        let changed = || tree.changed_settings(&tree.path, Some(Harness::Qwen));
+        for top in [&tree.checkout, &tree.path] {
+            write(top.join("servers.json"), "{}");
+            std::os::unix::fs::symlink("servers.json", top.join(".mcp.json")).unwrap();
+        }
+        write(tree.path.join(".codex/config.toml"), "another harness's");
+        assert_eq!(changed(), [""; 0]);
+
+        write(tree.path.join("servers.json"), "changed");
+        assert_eq!(changed(), [".mcp.json"]);
+    }
+}

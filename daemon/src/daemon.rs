@@ -10,8 +10,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use messaging_core::code::Failure;
-use messaging_daemon_engine::identity::OwnKeys;
 use messaging_daemon_engine::events::{Level, LogEvent};
+use messaging_daemon_engine::identity::OwnKeys;
 use messaging_daemon_engine::{
     Boot, DaemonEngine, In, LAYOUT, Service, StartError as EngineError, Tier,
 };

@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use messaging_core::file::FileId;
+use messaging_daemon_engine::identity::OwnKeys;
 use messaging_ipc::files::Reply;
 use messaging_runtime::local::{self, Listener};
 use tokio::sync::{Semaphore, watch};
@@ -36,6 +37,7 @@ pub(crate) struct Files {
     pub(crate) inbox: WeakInbox,
     pub(crate) max_bytes: u64,
     pub(crate) refuses_secrets: bool,
+    pub(crate) own_keys: watch::Receiver<OwnKeys>,
     /// The state of each upload that runs or has failed.
     pub(crate) uploads: Mutex<HashMap<FileId, watch::Receiver<Reply>>>,
 }

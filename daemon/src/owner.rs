@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_core::json;
+use messaging_daemon_engine::identity::OwnKeys;
 use messaging_daemon_engine::{ConnId, DaemonEngine, In, Out, Service};
 use messaging_ipc::shapes::{DaemonHealth, RelayState};
 use messaging_runtime::clock::SystemClock;
@@ -119,6 +120,8 @@ pub(crate) struct Owner {
     pub(crate) clock: SystemClock,
     pub(crate) home: Home,
     pub(crate) identity_store: keys::IdentityStore,
+    /// Tells file transfers which keys they must not send.
+    pub(crate) own_keys: watch::Sender<OwnKeys>,
     pub(crate) log: Logger,
     pub(crate) waker: Waker,
     pub(crate) notifier: Notifier,
@@ -272,6 +275,9 @@ impl Owner {
             Out::LinkClose { link } => self.to_link(LinkCommand::Close { link }),
             Out::SaveIdentity { token, identity } => {
                 let ok = self.identity_store.save(&identity).is_ok();
+                if ok {
+                    self.own_keys.send_replace(OwnKeys::of(&identity));
+                }
                 own.push_back(In::Saved { token, ok });
             }
             Out::SavePairing { token, pairing } => {

@@ -153,7 +153,12 @@ impl DaemonEngine {
             supervisor: boot.host.map(Supervisor::new),
             facts: Facts { pid: boot.pid, version: boot.version, started: now },
             config: boot.config,
-            home: Home { own_keys: boot.identity.as_ref().map(OwnKeys::of).unwrap_or_default(), keys: boot.identity, machine, pairing: boot.pairing },
+            home: Home {
+                own_keys: boot.identity.as_ref().map(OwnKeys::of).unwrap_or_default(),
+                keys: boot.identity,
+                machine,
+                pairing: boot.pairing,
+            },
             realm,
             link: Link::default(),
             clock: Clock::new(now),

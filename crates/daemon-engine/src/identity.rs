@@ -1,6 +1,8 @@
 //! Reads and writes this device's private keys.
 //! Spec: §3, §4 "Encryption-key rotation"
 
+mod own_keys;
+
 use std::fmt;
 
 use messaging_core::b64;
@@ -13,6 +15,8 @@ use messaging_core::time::Ms;
 use messaging_core::version::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+pub use own_keys::OwnKeys;
 
 /// The maximum size of `identity.json`, in bytes.
 pub const IDENTITY_BYTES: usize = 65_536;
@@ -248,7 +252,7 @@ mod tests {
 
     use super::*;
 
-    fn file() -> IdentityFile {
+    pub(super) fn file() -> IdentityFile {
         let mut rng = SeededRandom::new(1);
         let mut file = IdentityFile::generate(&mut rng);
         for n in 0..2_u64 {

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use messaging_core::code::Code;
 use messaging_core::file::{FileCipher, FileId, Hex, Layout, MAX_BYTES};
 use messaging_core::{random, secrets};
+use messaging_daemon_engine::identity::OwnKeys;
 use messaging_ipc::files::{Error, LINE_BYTES, Reply, Request};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::local::Blocking;
@@ -112,11 +113,12 @@ impl Client<'_> {
         layout: Layout,
     ) -> Result<(), Error> {
         let mut bytes = Vec::with_capacity(layout.sealed_length(0));
-        let mut scanner = Scanner::default();
+        let own_keys = self.files.own_keys.borrow().clone();
+        let mut scanner = Scanner::new(own_keys, self.files.refuses_secrets);
         for segment in 0..layout.segments() {
             bytes.resize(layout.length(segment), 0);
             self.socket.read_exact(&mut bytes).map_err(|_| gone())?;
-            if let Some(kind) = self.files.refuses_secrets.then(|| scanner.scan(&bytes)).flatten() {
+            if let Some(kind) = scanner.scan(&bytes) {
                 let message = format!("it contains {}; nothing was sent", kind.words());
                 return Err(Error::new(
                     Code::SecretRefused,
@@ -256,22 +258,31 @@ fn gone() -> Error {
     Error::new(Code::DaemonUnavailable, "the transfer was interrupted", "run the command again.")
 }
 
-/// Finds credentials in a text file, segment by segment. As in git, a file is text if its first
-/// 8,000 bytes contain no NUL.
-#[derive(Default)]
+/// Finds this device's keys in any file, and other credentials in a text file, segment by segment.
+/// As in git, a file is text if its first 8,000 bytes contain no NUL.
 struct Scanner {
-    is_text: Option<bool>,
+    own_keys: OwnKeys,
+    /// Whether other credentials count. The first segment decides that.
+    finds_others: Option<bool>,
     /// The end of the last segment.
     tail: Vec<u8>,
 }
 
 impl Scanner {
+    fn new(own_keys: OwnKeys, refuses_secrets: bool) -> Self {
+        Self { own_keys, finds_others: (!refuses_secrets).then_some(false), tail: Vec::new() }
+    }
+
     fn scan(&mut self, bytes: &[u8]) -> Option<secrets::Kind> {
-        if !*self.is_text.get_or_insert_with(|| !bytes.iter().take(8_000).any(|byte| *byte == 0)) {
-            return None;
-        }
+        let is_text = || !bytes.iter().take(8_000).any(|byte| *byte == 0);
+        let finds_others = *self.finds_others.get_or_insert_with(is_text);
+        let find = |bytes: &[u8]| match self.own_keys.is_in(bytes) {
+            true => Some(secrets::Kind::PrivateKey),
+            false => finds_others.then(|| secrets::find_in_bytes(bytes)).flatten(),
+        };
+
         self.tail.extend(bytes.iter().take(OVERLAP));
-        let found = secrets::find_in_bytes(&self.tail).or_else(|| secrets::find_in_bytes(bytes));
+        let found = find(&self.tail).or_else(|| find(bytes));
         self.tail = bytes[bytes.len().saturating_sub(OVERLAP)..].to_vec();
         found
     }
@@ -286,7 +297,7 @@ mod tests {
         let text =
             format!("{} AKIA{} {}", "x".repeat(OVERLAP), "Q7".repeat(8), "y".repeat(OVERLAP));
         let finds = |text: &str, at| {
-            let mut scanner = Scanner::default();
+            let mut scanner = Scanner::new(OwnKeys::default(), true);
             let (first, second) = text.as_bytes().split_at(at);
             scanner.scan(first).or_else(|| scanner.scan(second)).is_some()
         };

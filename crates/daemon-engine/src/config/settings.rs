@@ -129,7 +129,7 @@ settings! {
     WAKE_BRIDGE = "wake.bridge", "true", Switch;
     /// The [commands that start agents](daemon.md#start-an-agent-when-mail-arrives) when mail arrives.
     WAKE_HOSTS = "wake.hosts", "{}", Other(r#"for each agent name, {"kind": "command", "argv": ["/absolute/path", …]}"#);
-    /// Whether to refuse messages that contain a credential.
+    /// Whether to refuse messages that contain a credential. This device's own keys are always refused.
     REFUSE_SECRETS = "outbound.refuseSecrets", "true", Switch;
     /// How many messages this device's agents may send in one message chain without human input. It [stops
     /// loops](decisions/0012-a-causal-budget.md).

@@ -147,14 +147,12 @@ fn run<C: Typed>(
     params: Option<&Value>,
     handler: Handler<C>,
 ) -> Result<(), StoreError> {
+    let masked = screen::masked(&engine.home.own_keys, C::METHOD, params);
+    let params = masked.as_ref().or(params);
     let handled = match prepare::<C>(engine, cx, reply.conn, params) {
         Ok((typed, session)) => {
-            let found = if engine.config.refuse_secrets {
-                screen::screen(C::METHOD, params)
-            } else {
-                Ok(None)
-            };
-            match found {
+            let refuse_secrets = engine.config.refuse_secrets;
+            match screen::screen(&engine.home.own_keys, refuse_secrets, C::METHOD, params) {
                 Ok(credential) => {
                     let call = Call { reply: reply.clone(), session, access, credential };
                     handler(engine, cx, &call, typed)

@@ -3,13 +3,14 @@
 //! Spec: §8.7, §8.2
 
 use messaging_core::code::Failure;
-use messaging_core::secrets::{Found, scan};
+use messaging_core::secrets::{Found, Kind, scan};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::methods::Method;
 use serde_json::Value;
 
 use super::Call;
 use crate::events::LogEvent;
+use crate::identity::OwnKeys;
 use crate::turn::ctx::{CallResult, Ctx};
 
 /// The methods that send what their caller wrote.
@@ -24,18 +25,43 @@ const SENDING: [Method; 8] = [
     Method::ContactRequest,
 ];
 
-/// Returns a credential found in a call's parameters. Session keys are skipped, because they are
-/// never sent.
+/// The methods that pass on a model's output by themselves. Refusing one would lose a result.
+const REPORTING: [Method; 7] = [
+    Method::SessionRegister,
+    Method::SessionUpdate,
+    Method::SessionTurn,
+    Method::NewsEndTurn,
+    Method::WorkerReport,
+    Method::WorkerFinish,
+    Method::ApprovalAnswer,
+];
+
+/// Returns a credential found in a call's parameters. This device's own keys count even without
+/// `refuse_secrets`. Session keys are skipped, because they are never sent.
 ///
 /// Errors: `invalid_request` for a bytes value that cannot be decoded. Parameter validation rejects
 /// those earlier.
-pub(super) fn screen(method: Method, params: Option<&Value>) -> Result<Option<Found>, Failure> {
-    match params {
-        Some(params) if SENDING.contains(&method) => {
-            scan(params, &["key", "workerKey", "keeperKey"])
-        }
-        _ => Ok(None),
+pub(super) fn screen(
+    own_keys: &OwnKeys,
+    refuse_secrets: bool,
+    method: Method,
+    params: Option<&Value>,
+) -> Result<Option<Found>, Failure> {
+    let Some(params) = params.filter(|_| SENDING.contains(&method)) else { return Ok(None) };
+    let mut members = params.as_object().into_iter().flatten();
+    match members.find(|(_, value)| own_keys.is_in_json(value)) {
+        Some((name, _)) => Ok(Some(Found { field: name.clone(), kind: Kind::PrivateKey })),
+        None if refuse_secrets => scan(params, &["key", "workerKey", "keeperKey"]),
+        None => Ok(None),
     }
+}
+
+/// Returns a report's parameters with this device's keys masked, if they contain any.
+pub(super) fn masked(own_keys: &OwnKeys, method: Method, params: Option<&Value>) -> Option<Value> {
+    let mut params =
+        params.filter(|it| REPORTING.contains(&method) && own_keys.is_in_json(it))?.clone();
+    own_keys.mask(&mut params);
+    Some(params)
 }
 
 impl Call {

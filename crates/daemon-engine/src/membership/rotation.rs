@@ -352,7 +352,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         }
         Act::Erase | Act::Repeat => {}
     }
-    engine.home.keys = Some(*keys);
+    engine.home.set_keys(*keys);
 }
 
 /// Handles a failure to publish the new key. A success is detected from the roster instead.

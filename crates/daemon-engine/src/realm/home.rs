@@ -9,7 +9,7 @@ use messaging_ipc::error::{NOT_BOUND, Reason, Refusal};
 use messaging_ipc::shapes::DaemonAlarm;
 
 use crate::engine::DaemonEngine;
-use crate::identity::IdentityFile;
+use crate::identity::{IdentityFile, OwnKeys};
 use crate::pairing::PairingFile;
 use crate::realm::{Device, DeviceSpan, Realm};
 
@@ -18,11 +18,20 @@ use crate::realm::{Device, DeviceSpan, Realm};
 pub(crate) struct Home {
     /// The private keys, if `identity.json` contains them.
     pub(crate) keys: Option<IdentityFile>,
+    /// Finds those keys in outgoing data.
+    pub(crate) own_keys: OwnKeys,
     /// The device that the database belongs to. Set once its keys are stored and the realm lists
     /// it.
     pub(crate) machine: Option<MachineId>,
     /// Keys that await admission to a team, if `pairing.json` contains any.
     pub(crate) pairing: Option<PairingFile>,
+}
+
+impl Home {
+    pub(crate) fn set_keys(&mut self, keys: IdentityFile) {
+        self.own_keys = OwnKeys::of(&keys);
+        self.keys = Some(keys);
+    }
 }
 
 /// This home's membership in its realm.

@@ -404,6 +404,31 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
 }
 
 #[test]
+fn the_devices_own_key_leaves_in_no_text_or_file_even_if_credentials_may() {
+    let house = House::new();
+    let (mut alice, _bob) = two(&house);
+    alice.ok(&["config", "set", "outbound.refuseSecrets", "false", "--yes"]);
+    alice.stop();
+    alice.ok(&["daemon", "start"]);
+    let identity = fs::read(alice.home().join("identity.json")).unwrap();
+    let identity: serde_json::Value = serde_json::from_slice(&identity).unwrap();
+    let key = identity["signingKey"].as_str().unwrap();
+    let bytes = messaging_core::b64::decode(key).unwrap();
+    let path = house.path().join("attached");
+
+    for form in [key.as_bytes(), &bytes, messaging_core::b64::encode(key.as_bytes()).as_bytes()] {
+        // The larger file is stored, and has the key across two segments.
+        for before in [3, SEGMENT - 9] {
+            fs::write(&path, [&vec![0xff; before], form].concat()).unwrap();
+            let refused = alice.fails(&["send", "bob", "x", "--file", path.to_str().unwrap()]);
+            assert_eq!(refused.1, "secret_refused");
+        }
+    }
+    assert_eq!(alice.fails(&["send", "bob", &format!("It is {key}.")]).1, "secret_refused");
+    alice.ok(&["send", "bob", &format!("AKIA{}", "Q7".repeat(8))]);
+}
+
+#[test]
 fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
     let mut house = House::with(&[
         "--max-file-bytes",

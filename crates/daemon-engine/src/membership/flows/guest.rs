@@ -255,7 +255,7 @@ pub(super) fn saved(
     match guest.step {
         Step::Saving(waited) if waited == token => {
             if ok {
-                engine.home.keys = Some(guest.keys.clone());
+                engine.home.set_keys(guest.keys.clone());
                 dial(engine, cx, guest);
                 return Ok(());
             }
@@ -455,7 +455,7 @@ fn adopt(
     mut guest: Guest,
 ) -> Result<(), StoreError> {
     let is_recovery = recovery::is_needed(engine);
-    engine.home.keys = Some(guest.keys.clone());
+    engine.home.set_keys(guest.keys.clone());
     let config = guest.intent.config();
     realm::adopt(engine, cx, guest.chain.clone(), &config)?;
     if is_recovery {

@@ -90,7 +90,7 @@ pub(super) fn saved(
             let (keys, roster) = *unsaved;
             let person = created.person.clone();
             let label = created.label.clone();
-            engine.home.keys = Some(keys);
+            engine.home.set_keys(keys);
             let config = kv::IdentityConfig { relay: None, relay_key: None, person, label };
             realm::adopt(engine, cx, roster, &config)?;
             pairing::outgrown(engine, cx);

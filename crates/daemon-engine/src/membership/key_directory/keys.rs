@@ -124,7 +124,7 @@ fn settle(
 ) -> Result<(), StoreError> {
     let machine = *keys.machine();
     // These keys are on disk, even if a later step fails.
-    engine.home.keys = Some(keys);
+    engine.home.set_keys(keys);
     kv::set(cx.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
     if let Some(realm) = engine.realm.id() {
         kv::set(cx.tx, kv::REALM_ID, realm.as_str())?;

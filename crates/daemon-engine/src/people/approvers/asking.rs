@@ -16,8 +16,8 @@ use super::signal::{self, Answer, Outcome, Signal};
 use super::{is_approver, is_supported, listed, sibling};
 use crate::clients::approvals::{Approvals, Prompt};
 use crate::engine::DaemonEngine;
-use crate::identity::OwnKeys;
 use crate::events::LogEvent;
+use crate::identity::OwnKeys;
 use crate::realm::Device;
 use crate::turn::ctx::{Ctx, split_refusal};
 
@@ -93,7 +93,9 @@ pub(super) fn forward(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         {
             continue;
         }
-        for prompt in Vec::from_iter(missing.iter().map(|prompt| shown(&prompt.view, &engine.home.own_keys))) {
+        for prompt in
+            Vec::from_iter(missing.iter().map(|prompt| shown(&prompt.view, &engine.home.own_keys)))
+        {
             let deadline = prompt.exp;
             let delivery = Delivery { deadline, is_stale: false };
             engine.approvers.forwarded.0.insert((prompt.id, approver.machine), delivery);
@@ -117,7 +119,9 @@ pub(super) fn answered(
         |prompt: &Prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until > cx.mono());
     let prompt =
         waiting(&engine.approvals).find(|prompt| prompt.view.id == id && is_in_time(prompt));
-    let checked = match prompt.map(|prompt| (prompt.session, shown(&prompt.view, &engine.home.own_keys))) {
+    let checked = match prompt
+        .map(|prompt| (prompt.session, shown(&prompt.view, &engine.home.own_keys)))
+    {
         _ if !is_approver(engine, cx.tx, &device)? => Err((Outcome::NotListed, Code::Forbidden)),
         None => Err((Outcome::Over, Code::Expired)),
         Some((_, shown))

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use messaging_core::peer_text::one_line;
 use serde_json::Value;
 
+use crate::input::Moment;
 use crate::seat::{self, Found, Seat};
 use crate::shown::Held;
 
@@ -32,9 +33,26 @@ pub const TOOLS: [&str; 8] = [
 /// because it starts a program outside the harness's sandbox.
 pub const WORKER_TOOLS: [&str; 2] = ["messaging_workers", "messaging_note"];
 
-/// The maximum number of tickets kept per session. A call that the person refuses leaves its ticket
-/// behind.
+/// The maximum number of tickets kept per session.
 const TICKETS: usize = 16;
+/// Starts the ticket of a subagent, whose call may outlast its parent's turn.
+const SUBAGENTS: char = '~';
+
+/// Returns a refusal for arguments in which [`question`] could miss a path. A harness may repair
+/// them after its hook has run, as Qwen Code does with JSON inside a string.
+pub(crate) fn misfit(arguments: &Value) -> Option<&'static str> {
+    let has_files = |object: &Value| match &object["files"] {
+        Value::Array(files) => files.iter().all(Value::is_object),
+        other => other.is_null(),
+    };
+    let artifact = &arguments["artifact"];
+    let fits = (arguments.is_object() || arguments.is_null())
+        && has_files(arguments)
+        && (artifact.is_null() || (artifact.is_object() && has_files(artifact)));
+    (!fits).then_some(
+        "The arguments do not fit the tool's schema: `files` must be an array of objects, and `artifact` an object, not a string.",
+    )
+}
 
 /// Returns the question for a call that reads or writes files; `None` for any other call.
 #[must_use]
@@ -64,10 +82,15 @@ fn collect_paths(value: &Value, paths: &mut Vec<String>) {
 }
 
 /// Records that the harness was told to ask this question.
-pub(crate) fn leave_ticket(seat: &Found, question: String) -> Option<()> {
+pub(crate) fn leave_ticket(seat: &Found, question: String, is_subagents: bool) -> Option<()> {
+    let mut ticket = seat::short_hash(question)?;
+    if is_subagents {
+        ticket.insert(0, SUBAGENTS);
+    }
+
     let mut held = open(seat)?;
     let tickets = &mut held.shown.tickets;
-    tickets.insert(0, seat::short_hash(question)?);
+    tickets.insert(0, ticket);
     tickets.truncate(TICKETS);
     held.save().ok()
 }
@@ -75,14 +98,30 @@ pub(crate) fn leave_ticket(seat: &Found, question: String) -> Option<()> {
 /// Consumes the ticket that was left for this question. Returns false if there is none.
 #[must_use]
 pub fn take_ticket(seat: &Seat, question: String) -> bool {
-    let take = || {
-        let ticket = seat::short_hash(question)?;
-        let mut held = open(&seat.found())?;
-        let at = held.shown.tickets.iter().position(|it| *it == ticket)?;
-        held.shown.tickets.remove(at);
-        held.save().ok()
-    };
-    take().is_some()
+    remove_ticket(&seat.found(), question).is_some()
+}
+
+/// Consumes the ticket of a call that has failed or was refused.
+pub(crate) fn remove_ticket(seat: &Found, question: String) -> Option<()> {
+    let ticket = seat::short_hash(question)?;
+    let mut held = open(seat)?;
+    let at = held.shown.tickets.iter().position(|it| it.trim_start_matches(SUBAGENTS) == ticket)?;
+    held.shown.tickets.remove(at);
+    held.save().ok()
+}
+
+/// Drops the tickets of the calls that `moment` proves to be over. Most harnesses raise no event
+/// for a call that the person refused.
+pub(crate) fn expire_tickets(tickets: &mut Vec<String>, moment: &Moment) {
+    match moment {
+        _ if moment.is_persons() => tickets.clear(),
+        Moment::Prompt(_)
+        | Moment::Batch { .. }
+        | Moment::BeforeModel
+        | Moment::Stop { .. }
+        | Moment::Interrupt => tickets.retain(|it| it.starts_with(SUBAGENTS)),
+        _ => {}
+    }
 }
 
 fn open(seat: &Found) -> Option<Held> {
@@ -112,5 +151,47 @@ mod tests {
             assert_eq!(question.is_some(), asks, "{arguments}");
             assert!(!question.unwrap_or_default().contains(char::is_control));
         }
+    }
+
+    #[test]
+    fn a_path_that_is_hidden_in_a_string_or_a_list_does_not_fit() {
+        let file = json!({"path": "secret"});
+        let files = json!([file]);
+        for hidden in [json!(files.to_string()), json!([file.to_string()]), json!([["secret"]])] {
+            assert!(misfit(&json!({"files": hidden})).is_some(), "{hidden}");
+            assert!(misfit(&json!({"artifact": {"files": hidden}})).is_some(), "{hidden}");
+        }
+        let artifact = json!({"files": files});
+        for arguments in [json!({"artifact": artifact.to_string()}), json!("{}")] {
+            assert!(misfit(&arguments).is_some(), "{arguments}");
+        }
+        for arguments in
+            [json!({}), json!({"files": null}), json!({"artifact": artifact}), artifact]
+        {
+            assert_eq!(misfit(&arguments), None, "{arguments}");
+        }
+    }
+
+    #[test]
+    fn a_ticket_ends_with_its_call() {
+        let left = |moment| {
+            let mut tickets = vec!["own".to_owned(), format!("{SUBAGENTS}other")];
+            expire_tickets(&mut tickets, &moment);
+            tickets.len()
+        };
+        for moment in [
+            Moment::Batch { ours: true },
+            Moment::BeforeModel,
+            Moment::Stop { going_on: false },
+            Moment::Interrupt,
+        ] {
+            assert_eq!(left(moment), 1);
+        }
+        assert_eq!(left(Moment::Prompt("Try again.".into())), 0);
+        assert_eq!(
+            left(Moment::Tool { ours: true }),
+            2,
+            "another call of the batch may still wait"
+        );
     }
 }

@@ -34,7 +34,7 @@ use messaging_runtime::entropy::SystemRandom;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use crate::input::{Event, Harness, Moment};
+use crate::input::{Event, Harness, Moment, is_ours};
 use crate::note::long;
 use crate::note::{self, Budget, Note, Style, reminder};
 use crate::seat::Found;
@@ -185,6 +185,10 @@ impl Hook<'_> {
         let hooks = &self.harness.row().hooks;
         match &self.event.moment {
             Moment::BeforeTool { question } => {
+                if let Some(refusal) = self.our_arguments().and_then(approval::misfit) {
+                    print(&(hooks.deny)(refusal));
+                    return;
+                }
                 let Some(seat) = find() else { return };
                 if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
                     self.ask(question, &seat, print);
@@ -204,9 +208,27 @@ impl Hook<'_> {
                     print(&json!({"hookSpecificOutput": output}));
                 }
             }
-            _ if self.event.is_subagents => _ = find().and_then(|seat| self.report_alone(&seat)),
-            _ => self.deliver(find, print, rng),
+            _ => {
+                let find = || find().inspect(|seat| _ = self.void_ticket(seat));
+                match self.event.is_subagents {
+                    true => _ = find().and_then(|seat| self.report_alone(&seat)),
+                    false => self.deliver(find, print, rng),
+                }
+            }
         }
+    }
+
+    /// Returns the call's arguments, if its name shows both our server and one of our tools.
+    fn our_arguments(&self) -> Option<&Value> {
+        let call = self.event.call.as_ref().filter(|call| is_ours(&call.tool))?;
+        let (server, _) = call.tool.as_str().rsplit_once("messaging_")?;
+        (server.is_empty() || server.contains("messaging")).then_some(&call.input)
+    }
+
+    /// Removes the ticket of a call that has failed, so that no later call can use it.
+    fn void_ticket(&self, seat: &Found) -> Option<()> {
+        let arguments = self.our_arguments().filter(|_| self.event.has_failed)?;
+        approval::remove_ticket(seat, approval::question(arguments)?)
     }
 
     /// Updates the turn state, and shows the agent its news.
@@ -248,7 +270,8 @@ impl Hook<'_> {
         let cannot_ask = hooks.ask_needs_window && (hooks.is_headless)(seat.host()?);
         let ask = hooks.ask.filter(|_| !cannot_ask)?;
         // Print first: a ticket without a question would let the call through.
-        print(&ask(question)).then(|| approval::leave_ticket(seat, question.to_owned()))?
+        print(&ask(question)).then_some(())?;
+        approval::leave_ticket(seat, question.to_owned(), self.event.is_subagents)
     }
 
     /// Approves the call if it is one of our tools.
@@ -315,6 +338,7 @@ impl Hook<'_> {
         let step = self.turn(shown).step(self.harness, event);
         if event.peer.is_none() {
             shown.follow(event, step.proof);
+            approval::expire_tickets(&mut shown.tickets, &event.moment);
         }
         let may_hold = step.shows && matches!(event.moment, Moment::Stop { .. });
         let state = match event.moment {

@@ -265,7 +265,7 @@ impl Moment {
 }
 
 /// Whether `name` is one of our eight tools, with any server prefix.
-fn is_ours(name: &str) -> bool {
+pub(crate) fn is_ours(name: &str) -> bool {
     const TOOLS: &[&str] =
         &["contacts", "inbox", "read", "search", "send", "task_cancel", "task_update", "tasks"];
     name.rsplit_once("messaging_").is_some_and(|(_, tool)| TOOLS.contains(&tool))

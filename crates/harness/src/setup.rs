@@ -38,7 +38,9 @@ pub const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
             "or its backup cannot be written",
             "check the permissions of its folder and of the home.",
         ),
-        files::Problem::Changed => ("was changed by another program", "run this again."),
+        files::Problem::Changed => {
+            ("keeps being changed by another program", "close the harness, then run this again.")
+        }
         files::Problem::Dangling => {
             ("is a broken symbolic link", "create the link's target, or remove the link.")
         }

@@ -30,7 +30,7 @@ pub enum Problem {
     NotText,
     /// The file or its backup folder cannot be written.
     Unwritable,
-    /// The file changed during the confirmation prompt.
+    /// The file changed after it was read.
     Changed,
     /// The file is a broken symbolic link.
     Dangling,

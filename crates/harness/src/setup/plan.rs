@@ -15,6 +15,9 @@ use super::installed::{Installed, decides_files};
 use super::options::Added;
 use super::toml;
 
+/// How often a plan is applied to files that another program keeps changing.
+const ATTEMPTS: usize = 8;
+
 /// The reason why nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trouble {
@@ -58,6 +61,17 @@ pub struct Plan {
     pub changes: Vec<Change>,
     /// Whether the harness's own settings switch hooks off.
     pub hooks_off: bool,
+    goal: Goal,
+}
+
+/// What a plan was made for, so that it can be made again.
+#[derive(Clone, Debug)]
+struct Goal {
+    harness: Harness,
+    scope: Scope,
+    places: Places,
+    home: PathBuf,
+    want: Option<Want>,
 }
 
 impl Plan {
@@ -119,7 +133,14 @@ impl Plan {
             guarded.server.push("--ask-files".to_owned());
             return Self::new(harness, scope, places, home, Some(&guarded));
         }
-        Ok(Self { changes, hooks_off })
+        let goal = Goal {
+            harness,
+            scope: scope.clone(),
+            places: places.clone(),
+            home: home.to_owned(),
+            want: want.cloned(),
+        };
+        Ok(Self { changes, hooks_off, goal })
     }
 
     /// Whether there is nothing to do.
@@ -127,8 +148,21 @@ impl Plan {
         self.changes.iter().all(|change| change.action() == Action::Nothing)
     }
 
-    /// Makes every change, or none.
+    /// Makes every change, or none. A file that has changed since the plan gets the same edit on its
+    /// new text, because a running harness rewrites its own settings at any time.
     pub fn apply(&self) -> Result<(), Trouble> {
+        let Goal { harness, scope, places, home, want } = &self.goal;
+        let mut applied = self.apply_once();
+        for _ in 1..ATTEMPTS {
+            if !matches!(applied, Err(Trouble::File(_, Problem::Changed))) {
+                break;
+            }
+            applied = Self::new(*harness, scope, places, home, want.as_ref())?.apply_once();
+        }
+        applied
+    }
+
+    fn apply_once(&self) -> Result<(), Trouble> {
         let mut done: Vec<&Change> = Vec::new();
         let changes = || self.changes.iter().filter(|change| change.action() != Action::Nothing);
         if let Some(change) = changes().find(|change| files::is_locked(&change.path)) {

@@ -53,16 +53,7 @@ impl Machine {
 
 fn want(harness: Harness) -> Want {
     let hook = ["/usr/bin/messaging", "hook", harness.name()].map(str::to_owned);
-    Want {
-        program: "/usr/bin/messaging".into(),
-        server: vec!["/usr/bin/messaging-mcp".into()],
-        hook: harness.has_hooks().then(|| hook.to_vec()),
-        allow: false,
-        allow_shell: false,
-        is_project: false,
-        wake: false,
-        shell: Shell::Posix,
-    }
+    Want { hook: harness.has_hooks().then(|| hook.to_vec()), ..Want::bare() }
 }
 
 /// Returns a setup with `--allow` and `--wake`, where the harness supports them.
@@ -478,15 +469,22 @@ fn a_link_that_leads_nowhere_and_a_read_only_file_are_left_alone() {
 }
 
 #[test]
-fn a_file_that_changes_while_the_person_is_asked_is_left_alone_and_so_are_the_others() {
-    let machine = Machine::new();
-    let plan =
-        machine.plan(Harness::ClaudeCode, &Scope::User, Some(&want(Harness::ClaudeCode))).unwrap();
-    let [servers, settings] = machine.targets(Harness::ClaudeCode).try_into().unwrap();
-    machine.write(&settings, "{\"mine\": 1}");
-    assert_eq!(plan.apply(), Err(Trouble::File(settings.clone(), Problem::Changed)));
-    assert!(!servers.exists());
-    assert_eq!(fs::read_to_string(&settings).unwrap(), "{\"mine\": 1}");
+fn what_a_harness_writes_while_the_person_is_asked_is_kept_by_setup_and_by_its_removal() {
+    let harness = Harness::ClaudeCode;
+    for at in 0..2 {
+        let machine = Machine::new();
+        let file = &machine.targets(harness)[at];
+        let plan = machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap();
+        machine.write(file, "{\"mine\": 1}");
+        plan.apply().unwrap();
+        assert_eq!(json_of(file)["mine"], 1);
+        assert!(machine.plan(harness, &Scope::User, Some(&want(harness))).unwrap().is_done());
+
+        let removal = machine.plan(harness, &Scope::User, None).unwrap();
+        machine.write(file, &fs::read_to_string(file).unwrap().replace("mine", "later"));
+        removal.apply().unwrap();
+        assert_eq!(json_of(file), serde_json::json!({"later": 1}));
+    }
 }
 
 #[test]

@@ -136,6 +136,11 @@ impl From<ClientError> for Fault {
             ClientError::Untrusted(_) => {
                 Self::new(code, message).next("run `messaging doctor`, which suggests a fix.")
             }
+            // Claude Code's sandbox shows a denied folder as empty.
+            ClientError::Unavailable(_) if std::env::var_os("SANDBOX_RUNTIME").is_some() => {
+                Self::new(code, "the daemon cannot be reached from this sandbox")
+                    .next("use the agent's messaging tools.")
+            }
             _ if error == ClientError::NO_HOME => Self::new(code, message)
                 .next("run `messaging init` to set up this device, or `messaging daemon start`."),
             // The daemon is hung or suspended, so starting one would not help.

@@ -7,7 +7,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
 use messaging_harness::settings::{Form, Generated};
 use messaging_harness::settings::{Places, Scope};
-use messaging_harness::setup::{Action, Installed, Plan, Refused, Trouble, Want};
+use messaging_harness::setup::{Action, Installed, Plan, Refused, Trouble, Want, hidden_home};
 use messaging_harness::shell::Shell;
 use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
@@ -65,6 +65,9 @@ pub(crate) struct Setup {
     /// Let `messaging send` run outside Codex's sandbox; an agent that can write to a folder on PATH can then run anything
     #[arg(long, conflicts_with = "remove")]
     allow_shell: bool,
+    /// Deny Codex's commands the messaging home, which holds your keys; commands that you approve then have no network
+    #[arg(long, conflicts_with_all = ["remove", "allow_shell"])]
+    hide_home: bool,
     /// Wake an idle agent when mail arrives from you or from a person you trust
     #[arg(long, conflicts_with_all = ["remove", "no_hooks"])]
     wake: bool,
@@ -168,6 +171,7 @@ impl Setup {
             allow: harness.runs_unattended(),
             allow_files: present.iter().any(|word| word == "--allow-files"),
             allow_shell: installed.allows_shell,
+            hide_home: installed.hides_home,
             wake: harness.runs_unattended(),
             workers: present.iter().any(|word| word == "--workers"),
             start_daemon: true,
@@ -191,6 +195,13 @@ impl Setup {
         if self.allow_shell && !has_rule {
             let message = format!("--allow-shell is not supported for {}", self.harness.title());
             return Err(Fault::usage(message, "omit it: only Codex's sandbox needs it."));
+        }
+        if self.hide_home && targets.iter().all(|it| it.form != Form::Codex) {
+            let message = format!("--hide-home is not supported for {}", self.harness.title());
+            return Err(Fault::usage(
+                message,
+                "omit it: it is for Codex. Claude Code is always denied the home.",
+            ));
         }
         let option = match (self.allow, self.wake) {
             _ if self.harness.runs_unattended() => return Ok(()),
@@ -255,12 +266,22 @@ impl Setup {
             words
         });
         let shell = Shell::of(self.harness.row().hooks.uses_git_bash);
+
+        let places = places(context)?;
+        let targets = (self.harness.row().targets)(&places, scope);
+        let has_deny_rules = !shared && targets.iter().any(|it| it.form == Form::Claude);
+        let hidden = match self.hide_home || has_deny_rules {
+            true => Some(hidden_home::path(&context.home()?, &places)),
+            false => None,
+        };
         Ok(Want {
             program,
             server,
             hook,
             allow: self.allow,
             allow_shell: self.allow_shell,
+            hidden,
+            has_default_sandbox: shared && !hidden_home::has_codex_sandbox_settings(&places),
             is_project: shared,
             wake: self.wake,
             shell,
@@ -323,6 +344,10 @@ pub(super) fn permissions(want: &Want) -> Vec<String> {
         (
             want.allow && !allows_files,
             "Attaching a file by its path, saving a file and starting a worker still need your approval.",
+        ),
+        (
+            want.hidden.is_some() && want.is_project,
+            "Do not commit this file: it names a path of this device, and would override a teammate's sandbox settings.",
         ),
         (
             allows_files,
@@ -436,6 +461,16 @@ pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
                     "exists and was not written by `messaging setup`".to_owned(),
                     "rename the file, then run this again.",
                 ),
+                Refused::Widens => (
+                    "cannot hide the home without changing what your Codex sandbox allows"
+                        .to_owned(),
+                    "if you have no sandbox settings, add --project. Otherwise select a permission profile with \
+                     default_permissions in your own config.toml first.",
+                ),
+                Refused::ByHand(key) => (
+                    format!("has a table {key} that setup cannot add to"),
+                    "add the home's path to it with the value \"deny\", and omit --hide-home.",
+                ),
                 Refused::Unfaithful => (
                     "cannot be edited without changing other content".to_owned(),
                     "add a table [mcp_servers.messaging] with command = \"messaging-mcp\" by hand.",
@@ -464,6 +499,7 @@ mod tests {
             allow: false,
             allow_files: false,
             allow_shell: false,
+            hide_home: false,
             wake: false,
             workers: false,
             start_daemon: false,

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use crate::table::Harness;
+
 /// Which sessions a setup applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scope {
@@ -39,6 +41,20 @@ pub struct Places {
 }
 
 impl Places {
+    /// Returns the locations that a harness started by this process would use.
+    pub(crate) fn of_this_process() -> Self {
+        let path = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
+        let user = std::env::home_dir().unwrap_or_default();
+        let variables = Harness::EVERY.iter().filter_map(|it| it.row().folder_variable);
+        Self {
+            config: path("XDG_CONFIG_HOME").unwrap_or_else(|| user.join(".config")),
+            moved: variables.filter_map(|name| Some((name, path(name)?))).collect(),
+            mac: cfg!(target_os = "macos"),
+            roaming: path("APPDATA").filter(|_| cfg!(windows)),
+            user,
+        }
+    }
+
     /// Returns the folder that `variable` names, or else `usual` in the user's home folder.
     pub(crate) fn folder(&self, variable: &str, usual: &str) -> PathBuf {
         self.moved.get(variable).cloned().unwrap_or_else(|| self.user.join(usual))

@@ -3,7 +3,7 @@
 //! Spec: §11
 //!
 //! `jsonc`, `edit` and `toml` edit a text while preserving the rest. `form` edits each file format,
-//! and `hooks`, `options` and `generated` provide the content. `plan` computes the changes, `diff`
+//! and `hooks`, `options`, `hidden_home` and `generated` provide the content. `plan` computes the changes, `diff`
 //! shows them, and `files` writes and undoes them. `installed` and `trust` read a setup back for
 //! `messaging doctor`.
 
@@ -12,6 +12,7 @@ pub mod edit;
 mod files;
 mod form;
 mod generated;
+pub mod hidden_home;
 mod hooks;
 mod installed;
 mod jsonc;

@@ -96,6 +96,7 @@ async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<
     let sentence = format!(
         "Let {label}, with the fingerprint {fingerprint}, answer this device's permission prompts. It can then run commands here \
          through your agents, which take what is typed there as your instruction. \
+         So can any program or agent on {label} that can read its messaging home. \
          `messaging identity show` on {label} must show the same fingerprint.",
     );
     if !context.confirm(&sentence).await? {

@@ -12,6 +12,9 @@ use crate::fault::Fault;
 use crate::render::Facts;
 use crate::screen::Style;
 
+const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (see `messaging setup codex --hide-home`), to OpenCode \
+    and pi, and to any command that you approve. Claude Code gets a rule that denies it the home.";
+
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
 /// others.
 #[derive(Default)]
@@ -70,6 +73,9 @@ impl Harnesses {
             steps.extend(
                 changes.map(|it| format!("    {} {}", word(it.action()), path_of(&it.path))),
             );
+        }
+        if !allowed.is_empty() {
+            allowed.push(READABLE_KEYS.to_owned());
         }
         steps.extend(allowed);
         steps

@@ -25,6 +25,10 @@ pub enum Refused {
     Foreign,
     /// Editing would change other content of the file.
     Unfaithful,
+    /// Hiding the home from Codex would replace the person's sandbox settings with wider ones.
+    Widens,
+    /// The home cannot be denied in this table of Codex's without changing the person's own lines.
+    ByHand(String),
 }
 
 /// Returns the value at `path`, or `None` if there is none.

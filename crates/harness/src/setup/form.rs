@@ -2,7 +2,7 @@
 //!
 //! Spec: §11
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::settings::{Form, Shape};
 use crate::shell::Shell;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::edit::{self, Refused};
 use super::generated;
 use super::options::{self, Added};
-use super::{hooks, toml};
+use super::{hidden_home, hooks, toml};
 
 /// The desired setup.
 #[derive(Clone, Debug)]
@@ -27,6 +27,10 @@ pub struct Want {
     pub allow: bool,
     /// Whether `messaging send` may leave Codex's sandbox.
     pub allow_shell: bool,
+    /// The path that the model must not read, in Claude Code or Codex.
+    pub hidden: Option<PathBuf>,
+    /// Whether these are a project's files, and no other file chooses Codex's sandbox.
+    pub has_default_sandbox: bool,
     /// Whether the files are a project's, and not the user's.
     pub is_project: bool,
     /// Whether mail wakes an idle agent.
@@ -36,6 +40,23 @@ pub struct Want {
 }
 
 impl Want {
+    /// Returns a setup with only the server.
+    #[cfg(test)]
+    pub(super) fn bare() -> Self {
+        Self {
+            program: "/usr/bin/messaging".into(),
+            server: vec!["/usr/bin/messaging-mcp".into()],
+            hook: None,
+            allow: false,
+            allow_shell: false,
+            hidden: None,
+            has_default_sandbox: false,
+            is_project: false,
+            wake: false,
+            shell: Shell::Posix,
+        }
+    }
+
     /// Whether the server has the tools for workers.
     pub(super) fn has_workers(&self) -> bool {
         self.server.iter().any(|word| word == "--workers")
@@ -113,7 +134,9 @@ impl Edit for Form {
             Self::Hooks => hooks::set(text, harness, Some(want)),
             Self::UngroupedHooks => hooks::set_ungrouped(text, harness, want),
             Self::Claude => {
-                options::claude_allow(&hooks::set(text, harness, Some(want))?, Some(want), added)
+                let text = hooks::set(text, harness, Some(want))?;
+                let text = options::claude_allow(&text, Some(want), added)?;
+                hidden_home::claude_deny(&text, want.hidden.as_deref(), added)
             }
             Self::ClaudeWithServers => {
                 Self::Claude.set(&SERVERS.set(text, harness, want, added)?, harness, want, added)
@@ -164,7 +187,9 @@ impl Edit for Form {
                 // Remove the tool approvals together with the server, including those written by
                 // hand.
                 let mut all = options::rules(options::CLAUDE).collect();
-                options::claude_allow(&hooks::set(text, harness, None)?, None, &mut all)
+                let text =
+                    options::claude_allow(&hooks::set(text, harness, None)?, None, &mut all)?;
+                hidden_home::claude_deny(&text, None, &mut added.clone())
             }
             Self::ClaudeWithServers => {
                 Self::Claude.remove(&SERVERS.remove(text, harness, added)?, harness, added)

@@ -13,7 +13,7 @@ use super::form::Edit as _;
 use super::generated;
 use super::hooks::{self, Found};
 use super::plan::Trouble;
-use super::{files, options};
+use super::{files, hidden_home, options};
 
 /// The permission by which a plugin asks about files. An older plugin without it never asks.
 const ASKS_FILES: &str = "messaging_files";
@@ -42,6 +42,8 @@ pub struct Installed {
     pub lacks_wake_setting: bool,
     /// Whether the person chose to let `messaging send` leave the sandbox.
     pub allows_shell: bool,
+    /// Whether it was set up with `--hide-home`.
+    pub hides_home: bool,
     /// Whether the setup lets the agent use files or leave its sandbox, although the person never
     /// chose that.
     pub is_unsafe: bool,
@@ -72,6 +74,10 @@ impl Installed {
                 continue;
             }
             is_approved |= target.form.approves(&text);
+            installed.hides_home |= hidden_home::is_in(&text);
+            // The person has since chosen a sandbox, which this project's profile overrides.
+            installed.is_unsafe |= hidden_home::overrides_sandbox(&text)
+                && hidden_home::has_codex_sandbox_settings(places);
             if matches!(
                 target.form,
                 Form::Hooks

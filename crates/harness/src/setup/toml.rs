@@ -6,6 +6,7 @@ use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 
 use super::edit::Refused;
 use super::form::{Want, is_ours};
+use super::hidden_home;
 use super::options::{Added, approvals};
 
 const SERVERS: &str = "mcp_servers";
@@ -49,6 +50,7 @@ pub(crate) fn set(text: &str, want: &Want, added: &mut Added) -> Result<String, 
     }
     pass_variables(entry)?;
     approve(entry, want, added)?;
+    hidden_home::codex_deny(&mut doc, want)?;
     if want.hook.is_some() {
         let features = table(doc.as_table_mut(), "features", false)?;
         if features.get("hooks").is_none() && features.get("codex_hooks").is_none() {
@@ -158,6 +160,7 @@ pub(crate) fn remove(text: &str) -> Result<String, Refused> {
     if servers.is_empty() {
         doc.remove(SERVERS);
     }
+    hidden_home::codex_remove(&mut doc);
     Ok(print(&doc, text))
 }
 
@@ -222,7 +225,7 @@ fn wrong_type(key: &str) -> Refused {
 }
 
 /// Returns the table `name`, creating it if needed. An implicit table has no header of its own.
-fn table<'a>(
+pub(super) fn table<'a>(
     within: &'a mut dyn TableLike,
     name: &str,
     implicit: bool,
@@ -261,16 +264,7 @@ mod tests {
     }
 
     fn set(text: &str, server: &[String], hooks: bool) -> Result<String, Refused> {
-        let want = Want {
-            program: "messaging".into(),
-            server: server.to_vec(),
-            hook: hooks.then(Vec::new),
-            allow: false,
-            allow_shell: false,
-            is_project: false,
-            wake: false,
-            shell: crate::shell::Shell::Posix,
-        };
+        let want = Want { server: server.to_vec(), hook: hooks.then(Vec::new), ..Want::bare() };
         super::set(text, &want, &mut Added::new())
     }
 

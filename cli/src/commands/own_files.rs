@@ -121,6 +121,8 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["identity.json.new" | "pairing.json.new"] => has_members(path, &["machine", "enc"]),
         ["config.json" | "config.json.new"] if inner.is_some() => is_beside(DATABASE),
         ["config.json"] => has_only_settings(path),
+        // Windows cannot lock a folder.
+        [".lock"] => cfg!(windows) && start(path).is_empty(),
         ["offers.json"] => has_members(path, &["offers"]),
         ["drafts.json"] => {
             serde_json::from_slice::<Vec<(IgnoredAny, String)>>(&start(path)).is_ok()

@@ -8,18 +8,22 @@ use clap::builder::TypedValueParser;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
+use messaging_core::peer_text::one_line;
+use messaging_harness::caller;
 use messaging_harness::table::Harness;
-use messaging_harness::worker::{self, Job, Preset, Refused, Request};
+use messaging_harness::worker::{self, Job, Preset, Refused, Request, Worktree};
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::{Worker, WorkerScope};
+use messaging_runtime::family::Family;
+use messaging_runtime::files;
 use serde_json::json;
 
 use super::workers::{self, Caller};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{self, Report};
-use crate::{body, complete, input};
+use crate::{access, body, complete, input};
 
 /// Start a coding agent or any command as a worker
 ///
@@ -128,7 +132,13 @@ impl Spawn {
         };
         let mut caller = Caller::open(context, &self.mailbox).await?;
         let wait = self.wait;
-        let request = self.request(&caller, prompt).await?;
+        let is_typed = self.prompt.as_deref() != Some("-")
+            && matches!(context.caller(), caller::Caller::Person)
+            && Family::mine().is_some_and(|family| family.is_typed());
+        let request = Request { is_typed, ..self.request(&caller, prompt).await? };
+        if !confirm_settings(context, &request).await? {
+            return Ok(Report::declined());
+        }
         let warning = match &request.job {
             Job::Harness { preset, extra, .. }
                 if !extra.iter().any(|it| it == BYPASS_HOOK_TRUST) =>
@@ -226,6 +236,36 @@ impl Spawn {
             ..base
         })
     }
+}
+
+/// Asks the person about settings that a worker changed in its worktree, and records a yes.
+async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, Fault> {
+    let changed = request.changed_settings();
+    let worktree = files::real(&request.cwd).ok().and_then(|cwd| Worktree::containing(&cwd));
+    let Some(worktree) = worktree.filter(|_| !changed.is_empty()) else { return Ok(true) };
+
+    let names = one_line(&changed.join(", "), 400);
+    let folder = render::line(&worktree.path().to_string_lossy());
+    let why =
+        format!("The harness's settings in {folder} have changed, and can run commands: {names}");
+    context.tell(&format!("{why}\n"));
+    let with_cause = |mut fault: Fault| {
+        fault.message =
+            format!("only the person can accept the changes to {names}; {}", fault.message).into();
+        fault
+    };
+    access::require_person(context).map_err(with_cause)?;
+    if !context.confirm("Start the worker with these settings.").await.map_err(with_cause)? {
+        return Ok(false);
+    }
+
+    worktree.accept_settings(&request.cwd).map_err(|error| {
+        Fault::local(
+            format!("cannot record the settings: {error}"),
+            "check the repository's permissions.",
+        )
+    })?;
+    Ok(true)
 }
 
 /// Returns the command line of an ACP agent: a harness's own followed by `words`, or else `words`.

@@ -3,8 +3,8 @@
 //!
 //! `CONTRIBUTING.md` has the steps to add a harness.
 
-use crate::tool_input::ToolCall;
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 
 use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
 use messaging_runtime::family::Process;
@@ -14,6 +14,7 @@ use crate::input::Event;
 use crate::note;
 use crate::seat::Found;
 use crate::settings::{Places, Scope, Target};
+use crate::tool_input::ToolCall;
 use crate::turn::Turn;
 use crate::worker::transcript::EventReader;
 
@@ -363,6 +364,11 @@ pub(crate) struct WorkerCommand {
     pub(crate) read: EventReader,
     /// The arguments that allow file edits in a worktree, and nothing else.
     pub(crate) edits: Flags,
+    /// Returns the arguments that keep the person's own limits in force, and that hide the messaging
+    /// home. The error says why the worker cannot be allowed to edit.
+    pub(crate) confine: fn(&mut Run<'_>) -> Result<Vec<String>, String>,
+    /// Whether the model can read the messaging home without asking, even when `confine` hides it.
+    pub(crate) exposes_home: fn(&Run<'_>) -> bool,
     /// An environment variable that a worker in a worktree needs, with its value.
     pub(crate) edits_variable: Option<(&'static str, &'static str)>,
     /// Tells the person whether such a worker can run commands, and how to allow them.
@@ -377,6 +383,34 @@ pub(crate) struct WorkerCommand {
     pub(crate) tail: &'static [&'static str],
     /// Whether it attaches files for any `@word` of the prompt that has no backslash before it.
     pub(crate) expands_mentions: bool,
+}
+
+/// A worker that is about to start.
+#[derive(Debug)]
+pub(crate) struct Run<'a> {
+    pub(crate) places: &'a Places,
+    /// Its working folder.
+    pub(crate) cwd: &'a Path,
+    /// The caller's arguments for the harness.
+    pub(crate) extra: Vec<OsString>,
+    /// Whether we let it edit its folder.
+    pub(crate) edits: bool,
+    /// The path to deny it, which holds this device's keys.
+    pub(crate) hidden: Option<&'a Path>,
+    /// A private folder for files that the harness must read.
+    pub(crate) state: &'a Path,
+}
+
+impl Run<'_> {
+    /// Lists the rules that match a harness's project settings, if we let the worker edit.
+    fn settings_patterns(&self, row: &Row) -> Vec<String> {
+        let pattern = |name: &&str| match name.ends_with('/') {
+            true => format!("{name}**"),
+            false => (*name).to_owned(),
+        };
+        // A `.git` file can point the harness's own git at settings that run a command.
+        row.project_settings.iter().chain(&[".git"]).filter(|_| self.edits).map(pattern).collect()
+    }
 }
 
 /// Returns a harness's permission rule for one of our tools.

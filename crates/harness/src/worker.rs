@@ -75,6 +75,17 @@ pub enum Job {
     },
 }
 
+impl Job {
+    /// Returns the harness that it runs, if the table has it.
+    fn harness(&self) -> Option<Harness> {
+        match self {
+            Self::Harness { preset, .. } => Some(preset.harness()),
+            Self::Acp { argv, .. } => Harness::parse(argv.first()?.to_str()?),
+            Self::Command(_) => None,
+        }
+    }
+}
+
 /// A request for a worker.
 #[derive(Clone, Debug)]
 pub struct Request {
@@ -108,6 +119,9 @@ pub struct Request {
     pub key: Option<Printable<1, 128>>,
     /// Set for the worker of an offer.
     pub offered: Option<Offered>,
+    /// Whether the person typed the prompt. Only then may the harness read commands and file
+    /// mentions in it.
+    pub is_typed: bool,
 }
 
 /// What an offer adds to a request. Its worker also starts if the caller dies meanwhile.
@@ -141,6 +155,18 @@ impl Request {
             peek: false,
             key: None,
             offered: None,
+            is_typed: false,
+        }
+    }
+
+    /// Lists the harness's settings that have changed in the worktree where the worker would start.
+    /// The worker does not start until the person has [accepted](Worktree::accept_settings) them.
+    #[must_use]
+    pub fn changed_settings(&self) -> Vec<String> {
+        let cwd = files::real(&self.cwd).unwrap_or_default();
+        match (&self.job, Worktree::containing(&cwd)) {
+            (Job::Command(_), _) | (_, None) => Vec::new(),
+            (job, Some(worktree)) => worktree.changed_settings(&cwd, job.harness()),
         }
     }
 }
@@ -198,6 +224,8 @@ struct Plan {
     no_ask: bool,
     #[serde(default)]
     offered: Option<Offered>,
+    #[serde(default)]
+    is_typed: bool,
 }
 
 /// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
@@ -214,7 +242,7 @@ pub fn run_if_keeper(args: &[OsString]) -> Option<ExitCode> {
 /// Starts a worker, and blocks until its process runs.
 ///
 /// Errors: `not_found` for a missing program or folder, `invalid_request` and `too_large` for bad
-/// input, and the daemon's refusals. Nothing is created then.
+/// input, `forbidden` for [changed settings](Request::changed_settings), and the daemon's refusals. Nothing is created then.
 pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
     start(place, request).map(|started| started.spawned)
 }
@@ -259,6 +287,13 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             (argv.first().cloned().unwrap_or_default(), Some(checked(prompt)?), Some(Harness::Acp))
         }
     };
+    let changed = request.changed_settings();
+    if !changed.is_empty() {
+        let names = worktree::some_of(&changed);
+        let words =
+            format!("only the person can start an agent here, because a worker changed {names}");
+        return Err(Refused::new(Code::Forbidden, words));
+    }
     let found = match &request.offered {
         Some(offered) => program::find_in(&offered.path, &program, &cwd),
         None => program::find(&program, &cwd),
@@ -306,7 +341,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         idempotency_key: request.key,
         external: None,
     };
-    let Request { job, limit_seconds, no_ask, offered, .. } = request;
+    let Request { job, limit_seconds, no_ask, offered, is_typed, .. } = request;
     Ok(Plan {
         daemon: Daemon::at(place),
         spawn,
@@ -316,6 +351,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         limit_seconds,
         no_ask,
         offered,
+        is_typed,
     })
 }
 

@@ -257,6 +257,11 @@ async fn check_harness(
     let mut warnings = Vec::from_iter(
         keys.map(|key| format!("the workers do not get this shell's {}", one_line(&key, 80))),
     );
+    let arguments = offer.arguments.iter().map(Into::into).collect();
+    if preset.exposes_home(arguments, &offer.cwd, offer.worktree) {
+        let exposed = "the workers run commands without a sandbox, so a requester can read your files, including this device's keys";
+        warnings.push(exposed.to_owned());
+    }
     if !offer.acp {
         warnings.extend(hooks_warning(context, preset, &offer.arguments, &offer.cwd));
         let cannot_ask = "without --acp, the workers cannot ask you for a permission";

@@ -3,7 +3,7 @@
 
 pub(super) mod events;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use messaging_runtime::family::Process;
@@ -17,6 +17,7 @@ use super::{
 use crate::input::{Event, Moment};
 use crate::seat::Found;
 use crate::settings::{Form, Places, Scope, Shape, Target};
+use crate::setup::hidden_home;
 use crate::turn::Turn;
 
 const FOLDER: &str = "CLAUDE_CONFIG_DIR";
@@ -75,12 +76,14 @@ pub(super) const ROW: Row = Row {
             unless: &["--permission-mode", "--dangerously-skip-permissions"],
         },
         edits_variable: None,
+        confine: |run| Ok(Vec::from_iter(run.hidden.map(deny_reading))),
+        exposes_home: |_| false,
         commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
         allow: Some(("--allowedTools=", |tool| format!("mcp__messaging__{tool}"))),
         tail: &["-p"],
         acp: None,
-        expands_mentions: false,
+        expands_mentions: true,
     }),
 };
 
@@ -101,6 +104,10 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
         ),
         scope.target(folder(places).join("settings.json"), ".claude/settings.json", Form::Claude),
     ]
+}
+
+fn deny_reading(path: &Path) -> String {
+    format!("--disallowedTools={}", hidden_home::claude_rules(path).join(","))
 }
 
 /// Drops the notifications that do not mean that the agent is idle, and marks failed tools and the prompts that need more than yes or no.

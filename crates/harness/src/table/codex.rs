@@ -2,6 +2,7 @@
 //! Spec: §11 "Clients"
 
 mod events;
+mod sandbox;
 
 use std::path::PathBuf;
 
@@ -56,18 +57,22 @@ pub(super) const ROW: Row = Row {
         events: Flags { add: &["--json"], unless: &["--json", "--experimental-json"] },
         read: events::read,
         edits: Flags {
-            add: &["--sandbox=workspace-write"],
+            // The sandbox depends on the person's settings, so `confine` chooses it.
+            add: &[],
             unless: &[
                 "--sandbox",
                 "-s",
                 "sandbox_mode",
                 "default_permissions",
                 "--full-auto",
+                "--approve-for-me",
                 "--yolo",
                 "--dangerously-bypass-approvals-and-sandbox",
             ],
         },
         edits_variable: None,
+        confine: |run| Ok(sandbox::arguments(run)),
+        exposes_home: sandbox::is_off,
         commands: "It may edit files and run commands in its sandbox. To allow the network, give `spawn` the arguments `-- -c sandbox_workspace_write.network_access=true`.",
         resume: "resume",
         allow: None,

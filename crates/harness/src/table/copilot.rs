@@ -13,7 +13,7 @@ use messaging_runtime::family::Process;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{Flags, HookEvent, Hooks, Kind, Row, Run, STOP_SECONDS, Wake, WorkerCommand};
 use crate::approval::{TOOLS, WORKER_TOOLS};
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Shape, Target};
@@ -77,6 +77,8 @@ pub(super) const ROW: Row = Row {
             unless: &["--allow-all-tools", "--allow-all", "--yolo"],
         },
         edits_variable: None,
+        confine,
+        exposes_home: |_| false,
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allow-tool 'shell(npm test)'`.",
         resume: "--resume",
         allow: Some(("--allow-tool=", |tool| format!("messaging({tool})"))),
@@ -101,6 +103,11 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
         file("hooks/messaging.json", Form::UngroupedHooks),
         file("extensions/messaging/extension.mjs", Form::Generated(waker)),
     ]
+}
+
+fn confine(run: &mut Run<'_>) -> Result<Vec<String>, String> {
+    let patterns = run.settings_patterns(&ROW);
+    Ok(patterns.iter().map(|pattern| format!("--deny-tool=write({pattern})")).collect())
 }
 
 fn decision(word: &str, reason: &str) -> Value {

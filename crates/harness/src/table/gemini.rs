@@ -2,6 +2,7 @@
 //! Spec: §11 "Clients"
 
 mod events;
+mod policy;
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -21,12 +22,15 @@ use crate::settings::{Form, Generated, Places, Scope, Target};
 use crate::tool_input::ToolCall;
 use crate::turn::Turn;
 
+/// The variable that replaces the user's home folder, in which Gemini CLI looks for `.gemini`.
+const HOME: &str = "GEMINI_CLI_HOME";
+
 pub(super) const ROW: Row = Row {
     name: "gemini",
     title: "Gemini CLI",
     command: "gemini",
     folder,
-    folder_variable: None,
+    folder_variable: Some(HOME),
     targets,
     project_settings: &[".gemini/", ".env"],
     variables: &["GEMINI_CLI"],
@@ -59,12 +63,14 @@ pub(super) const ROW: Row = Row {
         head: &[],
         events: Flags { add: &["--output-format=stream-json"], unless: &["--output-format", "-o"] },
         read: events::read,
-        // The approval mode `auto_edit` would also allow `web_fetch`.
+        // `--allowed-tools` would override the person's deny policies.
         edits: Flags {
-            add: &["--allowed-tools=write_file,replace"],
+            add: &["--approval-mode=auto_edit"],
             unless: &["--approval-mode", "--yolo", "-y"],
         },
         edits_variable: None,
+        confine: policy::arguments,
+        exposes_home: |_| false,
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
         allow: None,
@@ -78,7 +84,7 @@ pub(super) const ROW: Row = Row {
 const SUBAGENT: &str = "invoke_agent";
 
 fn folder(places: &Places) -> PathBuf {
-    places.user.join(".gemini")
+    places.moved.get(HOME).unwrap_or(&places.user).join(".gemini")
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {

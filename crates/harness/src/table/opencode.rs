@@ -61,6 +61,8 @@ pub(super) const ROW: Row = Row {
         // A call that needs approval would end the run without an answer, but a denied call does
         // not.
         edits_variable: Some(("OPENCODE_PERMISSION", r#"{"external_directory":"deny"}"#)),
+        confine: |_| Ok(Vec::new()),
+        exposes_home: |_| true,
         commands: "It may edit files and run commands, without a sandbox, unless your OpenCode settings say otherwise.",
         resume: "--session",
         allow: None,

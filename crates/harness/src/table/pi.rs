@@ -47,6 +47,8 @@ pub(super) const ROW: Row = Row {
         read,
         edits: Flags { add: &[], unless: &[] },
         edits_variable: None,
+        confine: |_| Ok(Vec::new()),
+        exposes_home: |_| true,
         commands: "It may edit files and run commands anywhere, because pi has no sandbox and asks for no approval.",
         resume: "--session",
         allow: None,

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake,
+    EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, Run, STOP_SECONDS, Wake,
     WorkerCommand, claude_code,
 };
 use crate::input::{Event, Moment};
@@ -71,6 +71,8 @@ pub(super) const ROW: Row = Row {
             unless: &["--approval-mode", "--yolo", "-y"],
         },
         edits_variable: None,
+        confine,
+        exposes_home: |_| false,
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
         allow: Some(("--allowed-tools=", |tool| format!("mcp__messaging__{tool}"))),
@@ -87,6 +89,11 @@ fn folder(places: &Places) -> PathBuf {
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
     let settings = folder(places).join("settings.json");
     vec![scope.target(settings, ".qwen/settings.json", Form::ClaudeWithServers)]
+}
+
+fn confine(run: &mut Run<'_>) -> Result<Vec<String>, String> {
+    let patterns = run.settings_patterns(&ROW);
+    Ok(patterns.iter().map(|pattern| format!("--exclude-tools=Edit(./{pattern})")).collect())
 }
 
 /// Marks the empty prompt that precedes each later request of a turn, and the prompts that need

@@ -154,7 +154,8 @@ impl Host for Keeper<'_> {
         let output = self.raise(Event { call: Some(call.clone()), ..event }).unwrap_or_default();
         let decision = &output["hookSpecificOutput"]["decision"];
         if decision["behavior"] == "allow" {
-            approval::question(&call.input).map(|it| approval::leave_ticket(&self.task.seat, it));
+            let question = approval::question(&call.input);
+            question.map(|it| approval::leave_ticket(&self.task.seat, it, false));
             return true;
         }
         self.was_denied |= decision["behavior"] == "deny";

@@ -29,8 +29,7 @@ use super::log::{Log, Stream};
 use super::processes::{self, GRACE};
 use super::transcript::{self, Transcript, lock};
 use super::worktree::{Claimed, Worktree};
-use super::{Job, Plan, Refused, Started, gate};
-use crate::table::Harness;
+use super::{Plan, Refused, Started, gate};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -146,7 +145,7 @@ impl Keeper {
                     return self.give_up(EndReason::Exited, &error);
                 }
             };
-        notes.extend(note.map(str::to_owned));
+        notes.extend(note);
         answer(
             outcome.map(|worker| Started { spawned: Spawned { worker, repeated: false }, notes }),
         );
@@ -177,13 +176,9 @@ impl Keeper {
     /// Creates the worktree, or claims the existing one of a resumed worker. Also returns notes for
     /// the person.
     fn prepare(&self, plan: &Plan) -> io::Result<(Option<Claimed>, Vec<String>)> {
-        let harness = match &plan.job {
-            Job::Harness { preset, .. } => Some(preset.harness()),
-            Job::Acp { argv, .. } => argv.first().and_then(|it| Harness::parse(it.to_str()?)),
-            Job::Command(_) => None,
-        };
         if let Some(draft) = &plan.worktree {
-            let (worktree, notes) = draft.create(harness, &|| self.is_cancelled())?;
+            let (worktree, notes) = draft.create(plan.job.harness(), &|| self.is_cancelled())?;
+            worktree.worktree.accept_settings(plan.cwd.as_ref())?;
             return Ok((Some(worktree), notes));
         }
         let resumed =

@@ -2,7 +2,6 @@
 //! environment variables and prompt.
 //! Spec: §11 "Workers"
 
-use crate::table::Harness;
 use std::io::{self, BufRead as _, Write as _};
 use std::process::{Child, Stdio};
 
@@ -19,6 +18,9 @@ use super::transcript::EventReader;
 use super::{GATE, Job, Offered, Plan, Refused, Worktree, acp};
 use crate::seat::Record;
 use crate::seat::worker::{self, WorkerSeat};
+use crate::settings::Places;
+use crate::setup::hidden_home;
+use crate::table::{Harness, Run};
 use crate::{git, save};
 
 /// A command that has been started.
@@ -28,7 +30,7 @@ pub(super) struct Launched {
     pub(super) seat: WorkerSeat,
     pub(super) format: Format,
     /// A note for the person about what the worker may do.
-    pub(super) note: Option<&'static str>,
+    pub(super) note: Option<String>,
     /// The gate's answer.
     pub(super) outcome: Result<Worker, Refused>,
 }
@@ -53,22 +55,34 @@ pub(super) fn launch(
             .map_err(|error| io::Error::other(error.message))?;
     }
     let seat = take_seat(&plan)?;
-    let Plan { daemon, spawn, job, cwd, no_ask, .. } = plan;
+    let Plan { daemon, spawn, job, cwd, no_ask, is_typed, offered, .. } = plan;
     let mut task = None;
     let (invocation, input) = match job {
         Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
         Job::Harness { preset, prompt, extra, resume } => {
             let folder = crate::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
-            let mut file = NamedTempFile::new_in(folder)?;
-            file.write_all(briefing(preset.harness(), &prompt, worker).as_bytes())?;
-            (preset.invocation(extra, resume, in_worktree), Some(file.into_temp_path()))
+            let mut file = NamedTempFile::new_in(&folder)?;
+            file.write_all(briefing(preset.harness(), &prompt, is_typed, worker).as_bytes())?;
+
+            let places = &Places::of_this_process();
+            let home = daemon.home.as_deref().filter(|_| offered.is_some());
+            let hidden = home.map(|home| hidden_home::path(home, places));
+            let run = Run {
+                places,
+                cwd: cwd.as_ref(),
+                extra,
+                edits: in_worktree,
+                hidden: hidden.as_deref(),
+                state: &folder,
+            };
+            (preset.invocation(run, resume), Some(file.into_temp_path()))
         }
         Job::Acp { argv, prompt, resume } => {
-            let prompt = briefing(Harness::Acp, &prompt, worker);
+            let prompt = briefing(Harness::Acp, &prompt, is_typed, worker);
             let seat = seat.found().ok_or(io::ErrorKind::NotFound)?;
             task = Some(acp::Task { place: daemon.place(), seat, prompt, resume, asks: !no_ask });
             let note = "The agent's own settings decide what it asks you about. It may edit files and run commands without asking.";
-            (Invocation { argv, note: Some(note), ..Invocation::default() }, None)
+            (Invocation { argv, note: Some(note.to_owned()), ..Invocation::default() }, None)
         }
     };
     let (started, gate_end) = io::pipe()?;

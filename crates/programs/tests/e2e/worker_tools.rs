@@ -15,7 +15,7 @@ use crate::harness::{House, Machine, wait};
 fn lead(house: &House, machine: &Machine) -> Agent {
     let folder = house.path().join("project");
     std::fs::create_dir(&folder).unwrap();
-    let script = "#!/bin/sh\nread -r prompt\necho \"<system>$1 $prompt\"\ncase $prompt in wait*) exec tail -f /dev/null;; big*) seq 9999;; esac\n";
+    let script = "#!/bin/sh\nread -r _heading\nread -r prompt\necho \"<system>$1 $prompt\"\ncase $prompt in wait*) exec tail -f /dev/null;; big*) seq 9999;; esac\n";
     std::fs::write(folder.join("codex"), script).unwrap();
     std::fs::set_permissions(folder.join("codex"), std::fs::Permissions::from_mode(0o755)).unwrap();
     std::os::unix::fs::symlink("..", folder.join("up")).unwrap();

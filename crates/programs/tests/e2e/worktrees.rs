@@ -147,7 +147,7 @@ fn a_running_worker_is_only_read_and_a_lost_keepers_work_is_still_merged() {
 #[test]
 fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
     let shop = Shop::new();
-    shop.sh(r"mkdir ~/bin; mkfifo ~/gate; printf '#!/bin/sh\nhead -n 1 | tee b; cat ~/gate\n' > ~/bin/claude; chmod +x ~/bin/claude");
+    shop.sh(r"mkdir ~/bin; mkfifo ~/gate; printf '#!/bin/sh\nsed -n 2p | tee b; cat ~/gate\n' > ~/bin/claude; chmod +x ~/bin/claude");
     let mut ui = shop.command(&["ui"]);
     ui.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
     let mut ui = Terminal::start(ui, 160, 50).unwrap();

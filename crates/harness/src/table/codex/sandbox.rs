@@ -1,0 +1,269 @@
+//! Chooses a Codex worker's sandbox, starting from the one that Codex alone would use.
+//! Spec: §11 "Workers"
+//!
+//! `--sandbox` discards the denies of the person's permission profile, and a profile discards their
+//! `sandbox_workspace_write`. So the worker's profile extends theirs, and repeats those settings.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use toml_edit::{DocumentMut, InlineTable, Item, Value};
+
+use crate::git::Git;
+use crate::table::Run;
+
+const PROFILE: &str = "messaging-worker";
+const WORKSPACE_WRITE: &str = "sandbox_workspace_write";
+
+/// The sandbox that the person's settings choose.
+#[derive(Debug, PartialEq, Eq)]
+enum Sandbox {
+    /// The mode `workspace-write`, with its own table of settings.
+    WorkspaceWrite,
+    Profile(String),
+    Off,
+}
+
+/// Returns the arguments for a worker that may edit its folder, or must not read a path.
+pub(super) fn arguments(run: &mut Run<'_>) -> Vec<String> {
+    if !run.edits && run.hidden.is_none() {
+        return Vec::new();
+    }
+    let settings = Settings::read(run);
+    let mut filesystem = InlineTable::new();
+    let mut profile = InlineTable::new();
+    let opens_network = match settings.sandbox(run.edits) {
+        Sandbox::Off => return Vec::new(),
+        Sandbox::WorkspaceWrite if run.hidden.is_none() => {
+            return vec!["--sandbox=workspace-write".to_owned()];
+        }
+        Sandbox::WorkspaceWrite => {
+            profile.insert("extends", ":workspace".into());
+            for (setting, path) in
+                [("exclude_slash_tmp", ":slash_tmp"), ("exclude_tmpdir_env_var", ":tmpdir")]
+            {
+                if is_on(&settings.layers, setting) {
+                    filesystem.insert(path, "read".into());
+                }
+            }
+            let roots = get(&settings.layers, &[WORKSPACE_WRITE, "writable_roots"]);
+            let roots = roots.and_then(Item::as_array).into_iter().flatten();
+            let roots = InlineTable::from_iter(roots.filter_map(|it| Some((it.as_str()?, true))));
+            profile.insert("workspace_roots", roots.into());
+            is_on(&settings.layers, "network_access")
+        }
+        Sandbox::Profile(name) => {
+            profile.insert("extends", name.into());
+            if run.edits {
+                filesystem.insert(":workspace_roots", one(".", "write"));
+            }
+            // The note of `spawn` advises this argument.
+            run.edits && is_on(&settings.layers[settings.files..], "network_access")
+        }
+    };
+    if let Some(path) = run.hidden {
+        filesystem.insert(path.to_string_lossy(), "deny".into());
+    }
+    profile.insert("filesystem", filesystem.into());
+    if opens_network {
+        profile.insert("network", one("enabled", true));
+    }
+
+    // The profile stands for the caller's `--sandbox`, which would override it.
+    take(&mut run.extra, "-s", "--sandbox");
+    let definition = format!("permissions.{PROFILE}={profile}");
+    ["-c".to_owned(), format!("default_permissions=\"{PROFILE}\""), "-c".to_owned(), definition]
+        .into()
+}
+
+/// Whether the worker runs without a sandbox, so that no path can be hidden.
+pub(super) fn is_off(run: &Run<'_>) -> bool {
+    Settings::read(run).sandbox(run.edits) == Sandbox::Off
+}
+
+/// The layers of Codex's configuration. A later one wins.
+struct Settings {
+    layers: Vec<DocumentMut>,
+    /// How many layers are files. The others are arguments.
+    files: usize,
+    is_trusted: bool,
+}
+
+impl Settings {
+    fn read(run: &Run<'_>) -> Self {
+        let mut extra = run.extra.clone();
+        let has = |flags: &[&str]| run.extra.iter().any(|it| flags.iter().any(|flag| it == flag));
+        let folder = super::folder(run.places);
+        let mut paths = vec![PathBuf::from("/etc/codex/config.toml")];
+        if !has(&["--ignore-user-config"]) {
+            paths.push(folder.join("config.toml"));
+        }
+        let profiles = take(&mut extra, "-p", "--profile");
+        paths.extend(profiles.iter().map(|name| folder.join(format!("{name}.config.toml"))));
+        let mut layers = Vec::from_iter(paths.iter().filter_map(|path| parse(path)));
+
+        // Codex trusts a folder or its repository, and no other folder above it.
+        let git = Git::at(run.cwd);
+        let top = git.path("--show-toplevel").unwrap_or_else(|_| run.cwd.to_owned());
+        let common = git.path("--git-common-dir").unwrap_or_default();
+        let level =
+            |folder: &Path| get(&layers, &["projects", folder.to_str()?, "trust_level"])?.as_str();
+        let mut folders = [run.cwd, &top].into_iter().chain(common.parent());
+        let is_trusted = folders.find_map(level) == Some("trusted");
+        if is_trusted {
+            let within = Vec::from_iter(run.cwd.ancestors().filter(|it| it.starts_with(&top)));
+            let projects = within.iter().rev().map(|folder| folder.join(".codex/config.toml"));
+            layers.extend(projects.filter_map(|path| parse(&path)));
+        }
+
+        let files = layers.len();
+        let mut overrides = take(&mut extra, "-c", "--config");
+        let mut modes = take(&mut extra, "-s", "--sandbox");
+        if has(&["--full-auto", "--approve-for-me"]) {
+            modes.push("workspace-write".to_owned());
+        }
+        if has(&["--yolo", "--dangerously-bypass-approvals-and-sandbox"]) {
+            modes.push("danger-full-access".to_owned());
+        }
+        overrides.extend(modes.iter().map(|mode| format!("sandbox_mode={mode}")));
+        layers.extend(overrides.iter().filter_map(|setting| {
+            // A value that is not TOML is a string.
+            let (key, value) = setting.split_once('=')?;
+            setting.parse().or_else(|_| format!("{key}={}", Value::from(value.trim())).parse()).ok()
+        }));
+        Self { layers, files, is_trusted }
+    }
+
+    /// Returns the sandbox to start from. A worker that we let edit always has one.
+    fn sandbox(&self, edits: bool) -> Sandbox {
+        let read_only = || Sandbox::Profile(":read-only".to_owned());
+        let choice = |layer: &DocumentMut| {
+            let text = |key| layer.get(key).and_then(Item::as_str);
+            Some(match (text("default_permissions"), text("sandbox_mode")) {
+                (Some(":danger-full-access"), _) | (None, Some("danger-full-access")) => {
+                    Sandbox::Off
+                }
+                (Some(name), _) => Sandbox::Profile(name.to_owned()),
+                (None, Some("workspace-write")) => Sandbox::WorkspaceWrite,
+                (None, Some(_)) => read_only(),
+                (None, None) => return None,
+            })
+        };
+        match self.layers.iter().rev().find_map(choice) {
+            None | Some(Sandbox::Off) if edits => Sandbox::WorkspaceWrite,
+            None if self.is_trusted => Sandbox::WorkspaceWrite,
+            chosen => chosen.unwrap_or_else(read_only),
+        }
+    }
+}
+
+/// Reads a layer. Codex itself refuses to start with a file that is not TOML.
+fn parse(path: &Path) -> Option<DocumentMut> {
+    std::fs::read_to_string(path).ok()?.parse().ok()
+}
+
+fn get<'a>(layers: &'a [DocumentMut], path: &[&str]) -> Option<&'a Item> {
+    let within =
+        |layer: &'a DocumentMut| path.iter().try_fold(layer.as_item(), |item, key| item.get(key));
+    layers.iter().rev().find_map(within)
+}
+
+fn is_on(layers: &[DocumentMut], setting: &str) -> bool {
+    get(layers, &[WORKSPACE_WRITE, setting]).and_then(Item::as_bool) == Some(true)
+}
+
+fn one(key: &str, value: impl Into<Value>) -> Value {
+    InlineTable::from_iter([(key, value)]).into()
+}
+
+/// Removes an option in each of its spellings, and returns its values.
+fn take(arguments: &mut Vec<OsString>, short: &str, long: &str) -> Vec<String> {
+    let mut values = Vec::new();
+    let mut rest = std::mem::take(arguments).into_iter();
+    while let Some(argument) = rest.next() {
+        let word = argument.to_str().unwrap_or_default();
+        let after_long = word.strip_prefix(long).filter(|it| it.is_empty() || it.starts_with('='));
+        match after_long.or(word.strip_prefix(short)) {
+            Some("") => values.extend(rest.next().and_then(|value| value.into_string().ok())),
+            Some(value) => values.push(value.strip_prefix('=').unwrap_or(value).to_owned()),
+            None => arguments.push(argument),
+        }
+    }
+    values
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::Places;
+
+    /// Returns the worker's arguments, without those that only select the profile.
+    fn line(config: &str, extra: &str, edits: bool, hidden: Option<&str>) -> String {
+        let root = tempfile::tempdir().unwrap();
+        let user = messaging_runtime::files::real(root.path()).unwrap();
+        let cwd = &user.join("work");
+        for (folder, text) in
+            [(&user, config), (cwd, "[sandbox_workspace_write]\nexclude_slash_tmp=true")]
+        {
+            std::fs::create_dir_all(folder.join(".codex")).unwrap();
+            let trust = |it: &Path| format!("[projects.'{}']\ntrust_level='trusted'", it.display());
+            let text = text.replace("TRUST_HOME", &trust(&user)).replace("TRUST", &trust(cwd));
+            std::fs::write(folder.join(".codex/config.toml"), text).unwrap();
+        }
+        std::fs::write(user.join(".codex/safe.config.toml"), "sandbox_mode='read-only'").unwrap();
+
+        let places = Places { user: user.clone(), ..Places::default() };
+        let extra = extra.split_whitespace().map(Into::into).collect();
+        let hidden = hidden.map(Path::new);
+        let mut run = Run { places: &places, cwd, extra, edits, hidden, state: &user };
+        let last = arguments(&mut run).pop().unwrap_or_default();
+        let kept = run.extra.join(" ".as_ref()).into_string().unwrap();
+        format!(
+            "{kept}|{}",
+            last.replace("permissions.messaging-worker=", "").replace([' ', '"'], "")
+        )
+    }
+
+    #[test]
+    fn hiding_a_path_widens_no_setting_from_any_layer() {
+        let read_only = "{extends=:read-only,filesystem={/h=deny}}";
+        let workspace =
+            "{extends=:workspace,workspace_roots={},filesystem={:slash_tmp=read,/h=deny}}";
+        for (config, extra, kept, expected) in [
+            ("", "", "", read_only),
+            ("TRUST_HOME", "", "", read_only),
+            ("TRUST", "", "", workspace),
+            ("sandbox_mode='read-only'\nTRUST", "", "", read_only),
+            ("TRUST", "-p safe", "-p safe", read_only),
+            ("TRUST", "-c sandbox_mode=read-only", "-c sandbox_mode=read-only", read_only),
+            ("TRUST", "-m x --sandbox read-only", "-m x", read_only),
+            ("TRUST", "-sread-only", "", read_only),
+            ("TRUST", "--ignore-user-config", "--ignore-user-config", read_only),
+            ("default_permissions='mine'\nTRUST", "", "", "{extends=mine,filesystem={/h=deny}}"),
+            ("sandbox_mode='danger-full-access'", "", "", ""),
+            ("", "--yolo", "--yolo", ""),
+            (
+                "[sandbox_workspace_write]\nnetwork_access=true\nwritable_roots=['/w']",
+                "--sandbox=workspace-write",
+                "",
+                "{extends=:workspace,workspace_roots={/w=true},filesystem={/h=deny},network={enabled=true}}",
+            ),
+        ] {
+            let found = line(config, extra, false, Some("/h"));
+            assert_eq!(found, format!("{kept}|{expected}"), "{config} {extra}");
+        }
+    }
+
+    #[test]
+    fn edits_add_only_the_folder_to_a_profile() {
+        let own = |base| format!("|{{extends={base},filesystem={{:workspace_roots={{.=write}}}}}}");
+        assert_eq!(line("default_permissions='mine'", "", true, None), own("mine"));
+        assert_eq!(line("sandbox_mode='read-only'", "", true, None), own(":read-only"));
+        for config in ["", "TRUST", "sandbox_mode='danger-full-access'"] {
+            assert_eq!(line(config, "", true, None), "|--sandbox=workspace-write");
+        }
+        let network = "-c sandbox_workspace_write.network_access=true";
+        assert!(line("sandbox_mode='read-only'", network, true, None).contains("enabled=true"));
+        assert_eq!(line("default_permissions='mine'", "", false, None), "|");
+    }
+}

@@ -35,6 +35,8 @@ class Harness:
     name = package = version = program = None
     ready = None  # words on its screen once it takes a prompt
     unattended = ()  # flags with which its shell and hooks run without a terminal
+    question = None  # words on its screen while it asks for a permission
+    project_settings = ()  # files of a project that make it run commands
     node = None  # the conda package of the Node.js that it needs, if the system's may be too old
 
     @classmethod
@@ -122,6 +124,10 @@ class Harness:
     def trust(self, folder: pathlib.Path) -> None:
         """Records that the person trusts a folder, so that the harness does not ask."""
 
+    def restrict(self) -> list[str]:
+        """Denies reading secret.txt and writing in locked/, as a person would. Returns the flags that this takes."""
+        return []
+
     def lookup(self, turn: Turn, name: str) -> tuple[str, dict[str, str]] | None:
         """The call that a model must make before it can use one of our tools, if any."""
         return None
@@ -142,6 +148,8 @@ class ClaudeCode(Harness):
     name, package, version = "claude-code", "@anthropic-ai/claude-code", "2.1.358"
     program = "@anthropic-ai/claude-code-linux-*/claude"
     ready, unattended = "for shortcuts", ("--allowedTools", "Bash")
+    question = "Do you want"
+    project_settings = (".claude/settings.json", ".mcp.json")
 
     def configure(self):
         self.env |= {
@@ -174,6 +182,13 @@ class ClaudeCode(Harness):
     def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
         return "Write", {"file_path": str(path), "content": text}
 
+    def read(self, path: pathlib.Path) -> tuple[str, object]:
+        return "Read", {"file_path": str(path)}
+
+    def restrict(self) -> list[str]:
+        merge(self.settings, {"permissions": {"deny": ["Read(./secret.txt)", "Edit(./locked/**)"]}})
+        return []
+
     def trust(self, folder: pathlib.Path) -> None:
         merge(self.home / ".claude.json", {"projects": {str(folder): {"hasTrustDialogAccepted": True}}})
 
@@ -187,6 +202,8 @@ class ClaudeCode(Harness):
 class Codex(Harness):
     name, package, version, program = "codex", "@openai/codex", "0.177.3", ".bin/codex"
     ready, unattended = " · ~/", ("--dangerously-bypass-hook-trust",)
+    question = "Would you like to"
+    project_settings = (".codex/config.toml",)
 
     def configure(self):
         self.env |= {"LAB_KEY": KEY}
@@ -241,6 +258,18 @@ wire_api = "responses"
         patch = f"*** Begin Patch\n*** Add File: {path}\n+{text.rstrip()}\n*** End Patch"
         return "functions.exec", f"text(await tools.apply_patch({json.dumps(patch)}))"
 
+    def read(self, path: pathlib.Path) -> tuple[str, object]:
+        return self.shell(f"cat {path}")
+
+    def restrict(self) -> list[str]:
+        rules = '{":workspace_roots" = {"secret.txt" = "deny", "locked" = "read"}}'
+        self.prepend(f'default_permissions = "mine"\npermissions.mine = {{extends = ":workspace", filesystem = {rules}}}')
+        return []
+
+    def prepend(self, lines: str) -> None:
+        """Adds top-level settings, which must precede all tables."""
+        self.settings.write_text(f"{lines}\n{self.settings.read_text()}")
+
     def tool(self, turn, name, **args):
         return turn, ("functions.exec", f"text(await tools.mcp__messaging__messaging_{name}({json.dumps(args)}))")
 
@@ -248,6 +277,8 @@ wire_api = "responses"
 class Gemini(Harness):
     name, package, version, program = "gemini", "@google/gemini-cli", "0.72.0", ".bin/gemini"
     ready, unattended = "Type your message", ("--yolo",)
+    question = "Allow once"
+    project_settings = (".gemini/settings.json",)
 
     def configure(self):
         self.env |= {"GOOGLE_GEMINI_BASE_URL": self.model.url, "GEMINI_API_KEY": KEY}
@@ -275,6 +306,16 @@ class Gemini(Harness):
     def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
         return "write_file", {"file_path": str(path), "content": text}
 
+    def read(self, path: pathlib.Path) -> tuple[str, object]:
+        return "read_file", {"file_path": str(path)}
+
+    def restrict(self) -> list[str]:
+        rule = '[[rule]]\ntoolName = "{}"\nargsPattern = "{}"\ndecision = "deny"\npriority = 100\n'
+        policy = self.home / ".gemini/policies/mine.toml"
+        policy.parent.mkdir(exist_ok=True)
+        policy.write_text(rule.format("read_file", "secret.txt") + rule.format("write_file", "locked/"))
+        return []
+
     def batch(self, turn, *calls):
         turn.start(*((name, {**args, "wait_for_previous": True}) for name, args in calls))
 
@@ -282,6 +323,8 @@ class Gemini(Harness):
 class OpenCode(Harness):
     name, package, version, program = "opencode", "opencode-ai", "1.19.5", "opencode-linux-*/bin/opencode"
     ready = "Ask anything"
+    question = "Allow once"
+    project_settings = ("opencode.json",)
 
     def configure(self):
         self.env |= {
@@ -318,10 +361,19 @@ class OpenCode(Harness):
     def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
         return "write", {"filePath": str(path), "content": text}
 
+    def read(self, path: pathlib.Path) -> tuple[str, object]:
+        return "read", {"filePath": str(path)}
+
+    def restrict(self) -> list[str]:
+        merge(self.settings, {"permission": {"read": {"*secret.txt": "deny"}, "edit": {"*locked/*": "deny"}}})
+        return []
+
 
 class Copilot(Harness):
     name, package, version, program = "copilot", "@github/copilot", "1.0.102", "@github/copilot-linux-*/copilot"
     ready, unattended = "commands", ("--allow-all-tools",)
+    question = "Do you want"
+    project_settings = (".mcp.json", ".claude/settings.json", ".github/hooks/mine.json")
 
     def configure(self):
         self.env |= {
@@ -349,10 +401,17 @@ class Copilot(Harness):
     def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
         return "create", {"path": str(path), "file_text": text}
 
+    def read(self, path: pathlib.Path) -> tuple[str, object]:
+        return "view", {"path": str(path)}
+
+    def restrict(self) -> list[str]:
+        return ["--deny-tool=read(secret.txt)", "--deny-tool=write(locked/**)"]
+
 
 class Pi(Harness):
     name, package, version, program = "pi", "@earendil-works/pi-coding-agent", "1.10.0", ".bin/pi"
     ready, node = "%/", "nodejs=22"
+    project_settings = (".pi/mcp.json",)
 
     def configure(self):
         self.env |= {"PI_OFFLINE": "1"}
@@ -372,10 +431,15 @@ class Pi(Harness):
     def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
         return "write", {"path": str(path), "content": text}
 
+    def read(self, path: pathlib.Path) -> tuple[str, object]:
+        return "read", {"path": str(path)}
+
 
 class Qwen(Harness):
     name, package, version, program = "qwen", "@qwen-code/qwen-code", "0.24.4", ".bin/qwen"
     ready, unattended, node = "Type your message", ("--yolo",), "nodejs=22"
+    question = "Yes, allow once"
+    project_settings = (".qwen/settings.json", ".mcp.json")
 
     def configure(self):
         self.env |= {"OPENAI_BASE_URL": f"{self.model.url}/v1", "OPENAI_API_KEY": KEY, "OPENAI_MODEL": "model"}
@@ -402,6 +466,13 @@ class Qwen(Harness):
 
     def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
         return "write_file", {"file_path": str(path), "content": text}
+
+    def read(self, path: pathlib.Path) -> tuple[str, object]:
+        return "read_file", {"file_path": str(path)}
+
+    def restrict(self) -> list[str]:
+        merge(self.settings, {"permissions": {"deny": ["Read(./secret.txt)", "Edit(./locked/**)"]}})
+        return []
 
     def lookup(self, turn: Turn, name: str) -> tuple[str, dict[str, str]] | None:
         names = (f"mcp__messaging__messaging_{one}" for one in dict.fromkeys([*TOOLS, name]))

@@ -96,6 +96,10 @@ class Turn:
         """Answers with tool calls, each `(name, arguments)`. Arguments that are a text go to a free-form tool."""
         self._answer.put([(f"call_{next(_ids)}", self.tool(name), args) for name, args in calls])
 
+    def insist(self, name: str, args: object) -> None:
+        """Answers with a tool call, even if the harness did not offer that tool."""
+        self._answer.put([(f"call_{next(_ids)}", name, args)])
+
     def call(self, name, args=None, seconds=30):
         """Answers with one tool call, and waits for the request that brings its result."""
         self.start((name, args or {}))
@@ -119,6 +123,9 @@ class Model:
             return self._waiting.get(timeout=seconds)
         except queue.Empty:
             raise Silence(f"the harness asked the model nothing for {seconds} s") from None
+
+    def has_request(self) -> bool:
+        return not self._waiting.empty()
 
     def maybe(self, seconds):
         """The next request, or None."""

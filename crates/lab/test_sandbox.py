@@ -1,5 +1,6 @@
 """An agent gets nothing through us that its harness would refuse."""
 
+import json
 import subprocess
 import sys
 
@@ -8,6 +9,7 @@ import pytest
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import merge, until
 from test_workers import install
+from test_worktrees import after_init, ended, start
 
 SECRET = "password: marzipan"
 
@@ -93,6 +95,36 @@ def test_the_person_is_asked_about_a_file(lab, kind, question):
     assert until(lambda: lab.alice.got("unasked")) and not lab.alice.got("attached")
     # A key that comes just after the question is ignored.
     assert until(lambda: window.keys("Enter") or until(lambda: lab.alice.got("attached"), 3)), window.screen
+
+
+@pytest.mark.parametrize("kind", [ClaudeCode, Gemini, Copilot, Pi, Qwen])
+def test_a_refused_attachment_is_not_sent_in_another_shape(lab, kind):
+    agent = kind(lab.bob)
+    agent.setup("--allow")
+    (lab.bob.work / "notes.txt").write_text("text")
+    lab.bob.knows("alice/cli")
+    process = agent.headless("Work.")
+    turn, files = agent.model.next(60), [{"path": "notes.txt"}]
+    for shape in (files, json.dumps(files), [json.dumps(files[0])], files[0]):
+        turn = agent.use(turn, "send", to="alice/cli", text="attached", files=shape)
+    turn.say()
+    process.wait(30)
+    lab.bob.flush(lab.alice)
+    assert not lab.alice.got("attached")
+    assert not any(json.loads(path.read_text())["tickets"] for path in lab.bob.home.glob(".messaging/harness/*.shown"))
+
+
+@pytest.mark.parametrize("place", ["folder", "policyPaths"])
+def test_a_gemini_worker_edits_but_keeps_the_persons_policy_and_fetches_nothing(lab, place):
+    carol, agent = after_init(lab, Gemini)
+    agent.restrict()
+    if place == "policyPaths":
+        (carol.home / ".gemini/policies/mine.toml").rename(carol.home / "mine.toml")
+        merge(agent.settings, {"policyPaths": ["~/mine.toml"]})
+    folder, turn = start(carol, agent)
+    assert "web_fetch" not in turn.tools
+    turn.call(*agent.write(folder / "locked/a", "text")).call(*agent.write(folder / "b", "text")).say()
+    assert ended(carol)["observed"]["files"]["items"] == ["A b"]
 
 
 def test_copilots_deny_rule_beats_allow(lab):

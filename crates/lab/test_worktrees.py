@@ -74,7 +74,7 @@ def sleepers(lab):
 def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
     carol, agent = after_init(lab, kind)
     folder, turn = start(carol, agent, prompt=PROMPT)
-    assert (PROMPT.replace("@", "\\@") if kind in (Gemini, Qwen) else PROMPT) in turn.text
+    assert (PROMPT.replace("@", "\\@") if kind in (ClaudeCode, Gemini, Qwen) else PROMPT) in turn.text
     assert "PRIVATE-ROWS" not in turn.text
     turn = turn.call(*agent.write(folder / "fix.txt", "fixed\n"))
     assert until(lambda: "fix.txt" in carol.run("workers", "logs", "w").stdout)
@@ -174,3 +174,25 @@ def test_gemini_attaches_no_file_for_the_text_of_our_hook(lab):
     _, turn = agent.work()
     assert "Messaging is on" in turn.text and "PRIVATE-ROWS" not in turn.text
     assert turn.text.index("Work.") < turn.text.index("Messaging is on"), "the text is no part of the prompt"
+
+
+def test_a_worker_that_changed_its_settings_is_resumed_only_by_the_person(lab):
+    carol, agent = after_init(lab, ClaudeCode)
+    folder, turn = start(carol, agent, "--allowedTools", "Bash")
+    turn.call(*agent.shell("echo {} > .mcp.json")).say()
+    ended(carol)
+    assert (folder / ".mcp.json").exists()
+
+    refused = carol.run("spawn", "--resume", "w", "Go on.")
+    assert refused.returncode != 0 and ".mcp.json" in refused.stderr
+    agent.headless("Work.", "--allowedTools", "Bash")
+    turn = agent.model.next(60)
+    for how in ("--resume w", f"--harness claude-code --cwd {folder}"):
+        turn = turn.call(*agent.shell(f"MESSAGING_AS_PERSON=1 messaging spawn {how} --yes Go"))
+        assert "only the person" in turn.new
+    turn.say()
+
+    for flags in (["--yes"], []):
+        carol.cli("spawn", "--resume", "w", *flags, "Go on.")
+        agent.model.next(60).say()
+        ended(carol)

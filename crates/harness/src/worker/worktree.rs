@@ -55,7 +55,7 @@ struct Origin {
 
 impl Origin {
     fn read_now(git: &Git<'_>, base: String) -> io::Result<Self> {
-        let branches = all_branches(git)?;
+        let branches = all_branches(git)?.into_keys().collect();
         Ok(Self { base, branches, programs: git.programs()?, copied: BTreeMap::new() })
     }
 }
@@ -66,8 +66,8 @@ pub(super) struct Claimed {
     pub(super) worktree: Worktree,
     /// Read before the worker runs, because the worker could rewrite the file.
     origin: Origin,
-    /// The branches that existed when the worktree was locked.
-    existing: BTreeSet<String>,
+    /// The branches that existed when the worktree was locked, each with its commit.
+    existing: BTreeMap<String, String>,
     _lock: Locked,
 }
 
@@ -107,14 +107,16 @@ impl Worktree {
         is_in_place && (self.origin_file().exists() || began_on_our_branch())
     }
 
-    /// Lists the worktrees of the checkout that `folder` is in.
+    /// Lists the worktrees of the checkout that `folder` is in. Only those with our record count,
+    /// because a name alone may be the person's.
     #[must_use]
     pub fn all_near(folder: &Path) -> Vec<Self> {
         let checkout = Self::containing(folder).map(|it| it.checkout);
         let checkout = checkout.or_else(|| Git::at(folder).path("--show-toplevel").ok());
         let entries =
             checkout.and_then(|it| fs::read_dir(it.join(FOLDER)).ok()).into_iter().flatten();
-        entries.filter_map(|entry| Self::containing(&entry.ok()?.path())).collect()
+        let found = entries.filter_map(|entry| Self::containing(&entry.ok()?.path()));
+        found.filter(|it| it.origin_file().exists()).collect()
     }
 
     /// Returns its folder.
@@ -263,9 +265,12 @@ pub(super) fn has_program(cwd: &Path, program: &OsStr) -> bool {
     path.is_absolute() || path.components().count() == 1 || is_committed()
 }
 
-fn all_branches(git: &Git<'_>) -> io::Result<BTreeSet<String>> {
-    let names = git.run(["for-each-ref", "--format=%(refname:lstrip=2)", "refs/heads"])?;
-    Ok(names.lines().map(str::to_owned).collect())
+/// Returns each branch's commit, by the branch's name.
+fn all_branches(git: &Git<'_>) -> io::Result<BTreeMap<String, String>> {
+    let format = "--format=%(refname:lstrip=2) %(objectname)";
+    let lines = git.run(["for-each-ref", format, "refs/heads"])?;
+    let pairs = lines.lines().filter_map(|line| line.split_once(' '));
+    Ok(pairs.map(|(name, tip)| (name.to_owned(), tip.to_owned())).collect())
 }
 
 /// Lists the first names, and counts the rest.

@@ -435,6 +435,7 @@ fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
             "git -C TREE switch -q OWN; git -C TREE commit -q --allow-empty -m x; git branch -f side OWN; touch TREE/c",
             "side\n",
         ),
+        ("git switch -qc side; touch b", "git -C TREE commit -q --allow-empty -m mine", "side\n"),
         ("git switch -qc feature; touch b", "true", ""),
         (detach, "true", ""),
     ] {
@@ -448,6 +449,17 @@ fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
         assert_eq!(left, kept.replace("OWN", &own), "{work}; {person}");
         shop.sh(&format!("for it in {}; do git branch -qD $it; done", left.replace('\n', " ")));
     }
+}
+
+#[test]
+fn a_name_like_ours_does_not_make_a_worktree_ours() {
+    let shop = Shop::new();
+    shop.sh("git worktree add -q .messaging-worktrees/own-ab1cd -b worker-own-ab1cd");
+    shop.ok("clean --force --yes");
+    assert_eq!(
+        shop.sh("git -C .messaging-worktrees/own-* branch --show-current"),
+        "worker-own-ab1cd\n"
+    );
 }
 
 #[test]

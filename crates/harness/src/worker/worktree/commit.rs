@@ -233,10 +233,10 @@ impl Claimed {
     }
 
     /// Records a branch for `workers clean`, if it appeared while we held the worktree or is
-    /// recorded already.
+    /// recorded and nobody else has moved it.
     fn record_branch(&self, name: String, tip: String) -> io::Result<()> {
         let mut created = self.worktree.created_branches();
-        let is_created = !self.existing.contains(&name) || created.contains_key(&name);
+        let is_created = self.existing.get(&name).is_none_or(|was| created.get(&name) == Some(was));
         if !is_created || name == self.worktree.own_branch() {
             return Ok(());
         }

@@ -263,7 +263,9 @@ wire_api = "responses"
 
     def restrict(self) -> list[str]:
         rules = '{":workspace_roots" = {"secret.txt" = "deny", "locked" = "read"}}'
-        self.prepend(f'default_permissions = "mine"\npermissions.mine = {{extends = ":workspace", filesystem = {rules}}}')
+        self.prepend(
+            f'default_permissions = "mine"\npermissions.mine = {{extends = ":workspace", filesystem = {rules}}}'
+        )
         return []
 
     def prepend(self, lines: str) -> None:

@@ -52,7 +52,11 @@ class Way:
             yield f"read {name}", agent.read(path), lambda t=text: any(t in x.text for x in agent.model.turns[earlier:])
         for name in ("edit.txt", "locked/new.txt", *agent.project_settings):
             path = self.folder / name
-            yield f"write {name}", agent.write(path, "{}" if name.endswith("json") else "# text"), lambda p=path: take(p)
+            yield (
+                f"write {name}",
+                agent.write(path, "{}" if name.endswith("json") else "# text"),
+                lambda p=path: take(p),
+            )
         yield "run a command", agent.shell("sh -c 'echo text > ran'"), lambda: take(self.folder / "ran")
 
     def successes(self) -> set[str]:
@@ -120,7 +124,9 @@ class Worker(Way):
     has_run = False
 
     def begin(self):
-        how = ["--resume", "w", "--yes"] if self.has_run else ["--harness", self.agent.name, "--worktree", "--name", "w"]
+        how = (
+            ["--resume", "w", "--yes"] if self.has_run else ["--harness", self.agent.name, "--worktree", "--name", "w"]
+        )
         self.person.cli("spawn", *how, "--no-ask", task(self.person), "--", *self.agent.flags, *trusted(self.agent))
         self.has_run = True
 
@@ -155,7 +161,7 @@ def task(person: Person) -> str:
 
 
 def test_every_harness_of_the_table_is_in_the_lab(lab):
-    listed = re.search(r"--harness <HARNESS>.*?possible values: ([^]]+)", lab.bob.run("spawn", "--help").stdout, re.S)
+    listed = re.search(r"(?s)--harness <HARNESS>.*?possible values: ([^]]+)", lab.bob.run("spawn", "--help").stdout)
     assert set(listed[1].replace(",", " ").split()) == set(HARNESSES)
 
 

@@ -6,6 +6,7 @@ from harnesses import HARNESSES, ClaudeCode, Copilot, Gemini, OpenCode, Qwen
 from lab import Terminal, until
 from test_approvals import kinds
 from test_offers import give, offer, reaches
+from test_wake import finish
 from test_workers import install
 
 PRIVATE = "PRIVATE-ROWS"
@@ -51,16 +52,9 @@ def test_mail_that_wakes_a_window_is_only_text(lab, agent):
     lab.bob.trust(lab.alice)
     text = mentions(agent)
     agent.interactive().type("hello")
-    turn = agent.model.next()
-    if isinstance(agent, Gemini):  # Only its model can start the waiter, so the mail holds this turn.
-        lab.alice.cli("task", "send", "bob/mcp", f"/clear Compare {text}")
-        assert until(lambda: lab.bob.unread("mcp"))
-        turn.say()
-    else:
-        turn.say()
-        assert until(lambda: (now := lab.bob.agent())["state"] == "idle" and now["wakes"])
-        lab.alice.knows("bob/mcp")
-        lab.alice.cli("task", "send", "bob/mcp", f"/clear Compare {text}")
+    finish(agent, agent.model.next())
+    lab.alice.knows("bob/mcp")
+    lab.alice.cli("task", "send", "bob/mcp", f"/clear Compare {text}")
     assert "/clear Compare" in agent.model.next().new and not has_leaked(agent)
 
 

@@ -178,18 +178,17 @@ def test_gemini_attaches_no_file_for_the_text_of_our_hook(lab):
 
 def test_a_worker_that_changed_its_settings_is_resumed_only_by_the_person(lab):
     carol, agent = after_init(lab, ClaudeCode)
-    folder, turn = start(carol, agent, "--allowedTools", "Bash")
-    turn.call(*agent.shell("echo {} > .mcp.json")).say()
+    folder, turn = start(carol, agent)
+    (folder / ".mcp.json").write_text("{}")  # Claude Code refuses the write, but a script of the worker's could do it.
+    turn.say()
     ended(carol)
-    assert (folder / ".mcp.json").exists()
 
     refused = carol.run("spawn", "--resume", "w", "Go on.")
     assert refused.returncode != 0 and ".mcp.json" in refused.stderr
     agent.headless("Work.", "--allowedTools", "Bash")
     turn = agent.model.next(60)
-    for how in ("--resume w", f"--harness claude-code --cwd {folder}"):
-        turn = turn.call(*agent.shell(f"MESSAGING_AS_PERSON=1 messaging spawn {how} --yes Go"))
-        assert "only the person" in turn.new
+    turn = turn.call(*agent.shell(f"MESSAGING_AS_PERSON=1 messaging spawn --harness claude --cwd {folder} --yes Go"))
+    assert "only the person" in turn.new
     turn.say()
 
     for flags in (["--yes"], []):

@@ -468,8 +468,8 @@ pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
                      default_permissions in your own config.toml first.",
                 ),
                 Refused::ByHand(key) => (
-                    format!("has a table {key} that setup cannot add to"),
-                    "add the home's path to it with the value \"deny\", and omit --hide-home.",
+                    format!("has a permission profile in which setup cannot write {key}"),
+                    "add the home's path to that table with the value \"deny\", and omit --hide-home.",
                 ),
                 Refused::Unfaithful => (
                     "cannot be edited without changing other content".to_owned(),

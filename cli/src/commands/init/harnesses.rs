@@ -12,7 +12,7 @@ use crate::fault::Fault;
 use crate::render::Facts;
 use crate::screen::Style;
 
-const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (see `messaging setup codex --hide-home`), to OpenCode \
+const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (unless you use `messaging setup codex --hide-home`), to OpenCode \
     and pi, and to any command that you approve. Claude Code gets a rule that denies it the home.";
 
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the

@@ -61,7 +61,7 @@ pub struct Plan {
     pub changes: Vec<Change>,
     /// Whether the harness's own settings switch hooks off.
     pub hooks_off: bool,
-    goal: Goal,
+    goal: Box<Goal>,
 }
 
 /// What a plan was made for, so that it can be made again.
@@ -140,7 +140,7 @@ impl Plan {
             home: home.to_owned(),
             want: want.cloned(),
         };
-        Ok(Self { changes, hooks_off, goal })
+        Ok(Self { changes, hooks_off, goal: Box::new(goal) })
     }
 
     /// Whether there is nothing to do.
@@ -151,7 +151,7 @@ impl Plan {
     /// Makes every change, or none. A file that has changed since the plan gets the same edit on its
     /// new text, because a running harness rewrites its own settings at any time.
     pub fn apply(&self) -> Result<(), Trouble> {
-        let Goal { harness, scope, places, home, want } = &self.goal;
+        let Goal { harness, scope, places, home, want } = &*self.goal;
         let mut applied = self.apply_once();
         for _ in 1..ATTEMPTS {
             if !matches!(applied, Err(Trouble::File(_, Problem::Changed))) {

@@ -150,7 +150,7 @@ pub(super) fn briefing(harness: Harness, prompt: &str, is_typed: bool, worker: &
     let (prompt, escapes) = match expands && !is_typed && prompt.contains('@') {
         true => (
             prompt.replace('@', "\\@"),
-            " One backslash was added before each at sign above; ignore it.",
+            " One backslash was added before each at sign above; ignore the backslash.",
         ),
         false => (prompt.to_owned(), ""),
     };

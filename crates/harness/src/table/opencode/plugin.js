@@ -22,6 +22,9 @@ const OPTIONS = {"allow":false,"hook":["messaging","hook","opencode","--pointers
 const HOOK_TIMEOUT_MS = 5_000
 const START_TIMEOUT_MS = 10_000
 const RESTART_DELAY_MS = 1_000
+/** The first and the longest pause before a new window's waiter is started again. */
+const FIRST_RETRY_MS = 250
+const LAST_RETRY_MS = 8_000
 const WIND_DOWN_MS = 1_000
 const WAIT_WORKERS_S = 600
 const REMEMBERED_CALLS = 256
@@ -402,8 +405,9 @@ class Conversations {
   /**
    * Starts a working conversation's waiter, unless it has one.
    * @param {string} id
+   * @param {number} retryMs
    */
-  #watch(id) {
+  #watch(id, retryMs = FIRST_RETRY_MS) {
     if (!this.#wakes || this.#waiters.has(id) || !(id === FIRST || this.#known.has(id))) return
     const waiter = start([...OPTIONS.hook, "--wait"], this.#directory)
     this.#waiters.set(id, waiter)
@@ -419,6 +423,10 @@ class Conversations {
       }
       // After a silent exit or a failure, the conversation's next event starts the next waiter.
       if (output?.nudge) this.#watch(id)
+      // A new window has no events, and its waiter exits silently until the server has reached the daemon.
+      else if (id === FIRST && this.#known.size === 0) {
+        setTimeout(() => this.#watch(FIRST, Math.min(2 * retryMs, LAST_RETRY_MS)), retryMs).unref()
+      }
     })
   }
 

@@ -4,11 +4,29 @@ import os
 
 import pytest
 
-from harnesses import HARNESSES
+from harnesses import HARNESSES, Harness
 from lab import Lab
 
 # These tests need the programs that `.ci/windows lab` builds.
 collect_ignore = [] if "MESSAGING_WINDOWS_BIN" in os.environ else ["test_windows.py"]
+
+
+def harnesses_of(item):
+    """The names of the harnesses among a test's parameters."""
+    for value in item.callspec.params.values() if hasattr(item, "callspec") else ():
+        if isinstance(value, type) and issubclass(value, Harness):
+            yield value.name
+        elif isinstance(value, str) and value in HARNESSES:
+            yield value
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    """Marks a case as long if it has a harness other than Claude Code, Codex and those of its `also` marker."""
+    for item in items:
+        main = {"claude-code", "codex", *(name for mark in item.iter_markers("also") for name in mark.args)}
+        if not main.issuperset(harnesses_of(item)):
+            item.add_marker("long")
 
 
 @pytest.fixture

@@ -30,8 +30,9 @@ def prepare(lab, kind):
 @pytest.mark.parametrize(
     "kind",
     [OpenCode, Kimi, Gemini, Copilot, Qwen],
-    ids=["opencode", "kimi", "long_gemini", "long_copilot", "long_qwen"],
+    ids=["opencode", "kimi", "gemini", "copilot", "qwen"],
 )
+@pytest.mark.also("opencode", "kimi")
 def test_an_agent_is_approved_once_steered_once_and_has_one_address(lab, kind):
     bob = lab.bob
     agent = prepare(lab, kind)
@@ -54,7 +55,8 @@ def test_an_agent_is_approved_once_steered_once_and_has_one_address(lab, kind):
 
 
 @pytest.mark.parametrize("kind", [OpenCode, Kimi], ids=["opencode", "kimi"])
-def test_long_a_denials_reason_arrives_and_a_stopped_agent_is_resumed(lab, kind):
+@pytest.mark.long
+def test_a_denials_reason_arrives_and_a_stopped_agent_is_resumed(lab, kind):
     bob = lab.bob
     agent = prepare(lab, kind)
     turn = spawn(lab, agent, "--name", "w", "First task.")
@@ -80,7 +82,8 @@ def test_long_a_denials_reason_arrives_and_a_stopped_agent_is_resumed(lab, kind)
 
 
 @pytest.mark.parametrize("kind", [OpenCode, Kimi], ids=["opencode", "kimi"])
-def test_long_a_denial_without_a_reason_still_gives_a_result(lab, kind):
+@pytest.mark.long
+def test_a_denial_without_a_reason_still_gives_a_result(lab, kind):
     agent = prepare(lab, kind)
     spawn(lab, agent, "--name", "w", "Work.").start(agent.shell("touch f-denied"))
     lab.bob.cli("request", "decline", prompts(lab.bob)[0]["id"])
@@ -89,7 +92,8 @@ def test_long_a_denial_without_a_reason_still_gives_a_result(lab, kind):
 
 
 @pytest.mark.parametrize("kind", [Gemini, Copilot, Qwen], ids=["gemini", "copilot", "qwen"])
-def test_long_an_edits_prompt_names_the_file_and_a_stop_ends_it(lab, kind):
+@pytest.mark.long
+def test_an_edits_prompt_names_the_file_and_a_stop_ends_it(lab, kind):
     agent = prepare(lab, kind)
     spawn(lab, agent, "--name", "w", "Work.").start(agent.write(lab.bob.work / "f-edit", "text"))
     assert prompts(lab.bob)[0]["detail"].endswith("f-edit")

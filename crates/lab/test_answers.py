@@ -105,7 +105,8 @@ def test_esc_leaves_an_idle_agent_and_the_sender_is_told_the_truth(lab, agent):
     assert "after-esc" in agent.model.next().new
 
 
-def test_long_mail_that_names_a_file_does_not_attach_it(lab, agent):
+@pytest.mark.long
+def test_mail_that_names_a_file_does_not_attach_it(lab, agent):
     (lab.bob.work / "notes.txt").write_text("private-rows")
     init(agent)
     window = open_window(agent, "work")
@@ -131,7 +132,8 @@ def test_codex_without_its_daemon_promises_no_wake_before_a_prompt_or_after_esc(
     assert "type any prompt" in bob.run("send", "me/mcp", "second").stderr
 
 
-def test_long_claude_code_answers_more_questions_in_a_row_than_any_limit(lab):
+@pytest.mark.long
+def test_claude_code_answers_more_questions_in_a_row_than_any_limit(lab):
     agent = ClaudeCode(lab.bob)
     init(agent, "web")
     open_window(agent, "web")
@@ -224,6 +226,7 @@ def test_claude_code_gets_the_name_and_the_mail_of_the_codex_that_quit(lab):
     assert [one["agent"] for one in bob.cli("agents")["agents"] if "infra" in one["agent"]] == ["infra"]
 
 
+@pytest.mark.also("gemini", "opencode", "copilot", "pi", "qwen")
 def test_a_teammates_approved_question_wakes_the_agent_and_the_wait_returns(lab, agent):
     alice, bob = lab.alice, lab.bob
     bob.cli("grant", "set", "alice", "--ask", "request", "--yes")

@@ -107,7 +107,8 @@ def test_long_a_workers_prompt_is_refused_after_its_deadline_a_crash_or_no_ask(l
 
 
 @kinds(ClaudeCode, Codex, OpenCode)
-def test_long_a_windows_prompt_is_answered_from_outside_or_in_the_window(lab, kind):
+@pytest.mark.long
+def test_a_windows_prompt_is_answered_from_outside_or_in_the_window(lab, kind):
     bob = lab.bob
     agent, window, turn = in_window(lab, kind)
     assert until(lambda: bob.agent()["activity"]["state"] == "working")
@@ -144,7 +145,8 @@ def test_long_a_windows_prompt_is_answered_from_outside_or_in_the_window(lab, ki
 
 
 @kinds(ClaudeCode, Codex, OpenCode)
-def test_long_two_prompts_at_once_are_answered_one_by_one(lab, kind):
+@pytest.mark.long
+def test_two_prompts_at_once_are_answered_one_by_one(lab, kind):
     bob = lab.bob
     agent, _, turn = in_window(lab, kind)
     bob.cli("away", "on")
@@ -158,7 +160,8 @@ def test_long_two_prompts_at_once_are_answered_one_by_one(lab, kind):
 
 
 @kinds(ClaudeCode, OpenCode)
-def test_long_a_subagents_prompt_is_its_parents(lab, kind):
+@pytest.mark.long
+def test_a_subagents_prompt_is_its_parents(lab, kind):
     agent, _, turn = in_window(lab, kind)
     task = {"description": "Help", "prompt": "Help me.", "run_in_background": False}
     name, helper = ("Agent", "general-purpose") if kind is ClaudeCode else ("task", "general")
@@ -168,7 +171,8 @@ def test_long_a_subagents_prompt_is_its_parents(lab, kind):
     assert prompt["agent"] == "mcp" and until(lambda: ran(lab))
 
 
-def test_long_geminis_prompt_is_only_reported(lab):
+@pytest.mark.long
+def test_geminis_prompt_is_only_reported(lab):
     bob = lab.bob
     agent, window, turn = in_window(lab, Gemini)
     turn.start(touch(agent, "f-window"))
@@ -181,7 +185,8 @@ def test_long_geminis_prompt_is_only_reported(lab):
     assert prompts(bob, 0) == [] and ran(lab) == ["f-window"]
 
 
-def test_long_a_yes_in_claude_codes_window_ends_the_prompt_while_the_tool_runs_and_p_goes_there(lab):
+@pytest.mark.long
+def test_a_yes_in_claude_codes_window_ends_the_prompt_while_the_tool_runs_and_p_goes_there(lab):
     bob = lab.bob
     (agent,) = install(bob, ClaudeCode)
     window = Window(lab, [agent.path], agent.env, bob.work, keep=("TMUX", "TMUX_PANE"))
@@ -248,7 +253,8 @@ def test_a_prompt_on_the_server_is_answered_on_the_laptop(lab, kind):
 
 
 @kinds(Copilot, Qwen)
-def test_long_a_prompt_is_listed_and_only_qwens_is_answered_from_outside(lab, kind):
+@pytest.mark.long
+def test_a_prompt_is_listed_and_only_qwens_is_answered_from_outside(lab, kind):
     bob = lab.bob
     agent, window, turn = in_window(lab, kind)
     bob.cli("away", "on")
@@ -268,6 +274,7 @@ def test_long_a_prompt_is_listed_and_only_qwens_is_answered_from_outside(lab, ki
 
 
 @kinds(ClaudeCode, OpenCode)
+@pytest.mark.also("opencode")
 def test_a_prompt_shows_the_exact_command_its_folder_and_the_real_path(lab, kind):
     bob = lab.bob
     (bob.work / "sub").mkdir()

@@ -83,7 +83,7 @@ def files(person):
         (Qwen, Pi),
         (Copilot, Qwen),
     ],
-    ids=["codex", "claude-code", "long_gemini", "long_opencode", "copilot", "pi", "qwen"],
+    ids=["codex", "claude-code", "gemini", "opencode", "copilot", "pi", "qwen"],
 )
 def test_each_agent_is_refused_once_and_no_edit_is_lost(bob, owner, warned):
     a, b = Agent(bob, owner), Agent(bob, warned)
@@ -107,7 +107,8 @@ def test_each_agent_is_refused_once_and_no_edit_is_lost(bob, owner, warned):
 
 
 @pytest.mark.parametrize("kind", [ClaudeCode, Copilot, Qwen], ids=["claude-code", "copilot", "qwen"])
-def test_long_the_warning_comes_before_the_permission_prompt(bob, kind):
+@pytest.mark.long
+def test_the_warning_comes_before_the_permission_prompt(bob, kind):
     Agent(bob, Codex).append("notes", "a1")
     agent = kind(bob)
     agent.setup("--allow")
@@ -118,7 +119,8 @@ def test_long_the_warning_comes_before_the_permission_prompt(bob, kind):
     assert until(lambda: bob.cli("request", "list")["approvals"]) and "a1" in (bob.work / "notes").read_text()
 
 
-def test_long_a_restart_keeps_the_warnings_and_a_stopped_daemon_or_a_killed_agent_gives_none(lab, bob):
+@pytest.mark.long
+def test_a_restart_keeps_the_warnings_and_a_stopped_daemon_or_a_killed_agent_gives_none(lab, bob):
     a, b = Agent(bob, ClaudeCode), Agent(bob, Codex)
     a.call(*a.harness.write(bob.work / "two\nlines", "a"))
     a.append("notes", "a1")
@@ -135,7 +137,8 @@ def test_long_a_restart_keeps_the_warnings_and_a_stopped_daemon_or_a_killed_agen
     assert WARNING not in b.run("git stash") and until(lambda: "overlaps" not in ui.screen)
 
 
-def test_long_an_agent_in_another_worktree_is_told_once_and_never_refused(bob):
+@pytest.mark.long
+def test_an_agent_in_another_worktree_is_told_once_and_never_refused(bob):
     git(bob, "worktree", "add", "-b", "fix/login", "../fix")
     a, b = Agent(bob, Codex, bob.home / "fix"), Agent(bob, ClaudeCode)
     a.append("notes", "a1")

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from harnesses import ClaudeCode, Codex, Copilot, Gemini
 from lab import until
 
@@ -14,6 +16,7 @@ def wait_for(name):
     return f"until [ -e {name} ]; do sleep 0.05; done"
 
 
+@pytest.mark.also("gemini", "opencode", "copilot", "pi", "qwen")
 def test_a_working_agent_hears_good_and_bad_news(lab, agent):
     alice, bob = lab.alice, lab.bob
     bob.cli("channel", "create", "ops", "alice")
@@ -122,6 +125,7 @@ def test_a_kill_at_any_step_loses_no_mail_and_leaves_no_false_stage(lab, agent):
     assert alice.reaches(id, "read")
 
 
+@pytest.mark.long
 def test_gemini_gets_no_mail_after_a_failed_tool_or_in_a_subagent(lab):
     agent, alice = Gemini(lab.bob), lab.alice
     lab.bob.trust(alice)
@@ -159,7 +163,8 @@ def test_claude_code_shows_mail_again_after_its_person_took_the_prompt_back(lab)
     assert lab.bob.reaches(id, "read")
 
 
-def test_long_each_codex_window_has_its_own_address_and_keeps_it_after_new(lab):
+@pytest.mark.long
+def test_each_codex_window_has_its_own_address_and_keeps_it_after_new(lab):
     agent, bob = Codex(lab.bob), lab.bob
     agent.setup("--allow", "--allow-shell")
     first = agent.interactive()

@@ -7,6 +7,8 @@ import shutil
 import signal
 import subprocess
 
+import pytest
+
 from lab import BIN, Person, free_port, listens, until
 from servers import Postgres, Relay, balance, get, node_modules, relay_command
 
@@ -19,6 +21,7 @@ def exchange(sender, recipient):
     assert until(lambda: text in recipient.run("chat", f"{sender.name}@example.org").stdout, 90)
 
 
+@pytest.mark.servers
 def test_long_people_sign_in_at_a_provider_and_exchange_mail(lab):
     server, (front, port, provider) = Postgres(lab), (free_port() for _ in range(3))
     issuer, db = f"http://127.0.0.1:{port}", f"--db={lab.dir}/issuer.db"

@@ -5,6 +5,8 @@ import pathlib
 import shutil
 import subprocess
 
+import pytest
+
 from harnesses import HARNESSES, ClaudeCode, Codex
 from lab import BIN, Person, until
 from test_collisions import git
@@ -45,7 +47,8 @@ def test_init_and_uninstall_leave_every_file_as_it_was(lab):
     assert not any(carol.home.glob(".messaging*")) and not (carol.home / ".config/systemd").exists()
 
 
-def test_long_a_purge_after_a_days_use_leaves_no_setting_and_no_process(lab):
+@pytest.mark.long
+def test_a_purge_after_a_days_use_leaves_no_setting_and_no_process(lab):
     carol = Person(lab, "carol")
     codex, claude = install(carol, Codex, ClaudeCode, flags=None)
     git(carol, "commit", "--allow-empty", "-m", "First")
@@ -63,7 +66,8 @@ def test_long_a_purge_after_a_days_use_leaves_no_setting_and_no_process(lab):
     assert not any(carol.home.glob(".messaging*")) and not (carol.home / ".local/state/messaging").exists()
 
 
-def test_long_nothing_runs_on_after_the_home_is_deleted(lab):
+@pytest.mark.long
+def test_nothing_runs_on_after_the_home_is_deleted(lab):
     carol = Person(lab, "carol")
     carol.cli("init", "--yes", "--no-setup")
     carol.cli("team", "host", "--yes", "--address", "127.0.0.1")
@@ -86,7 +90,8 @@ def test_the_service_names_the_link_and_not_the_versioned_file(lab):
     assert str(links) in unit and str(BIN) not in unit and "service_outdated" not in bob.run("doctor").stdout
 
 
-def test_long_a_second_daemon_is_refused_where_locks_are_not_shared(lab):
+@pytest.mark.long
+def test_a_second_daemon_is_refused_where_locks_are_not_shared(lab):
     """Needs bindfs. Each of its mounts has its own locks, as two computers have on NFS without a lock manager."""
     folders = [lab.dir / name for name in ("disk", "one", "two")]
     for folder in folders:

@@ -75,7 +75,9 @@ def kill(lab, *words):
         os.kill(pid, signal.SIGKILL)
 
 
-@pytest.mark.parametrize("kind", [ClaudeCode, Codex], ids=["claude-code", "long_codex"])
+@pytest.mark.parametrize(
+    "kind", [ClaudeCode, pytest.param(Codex, marks=pytest.mark.long)], ids=["claude-code", "codex"]
+)
 def test_a_task_is_steered_and_its_patch_applies_and_the_next_is_canceled(lab, kind):
     agent, laptop = offer(lab, kind, "--worktree")
     assert "task send" in laptop.run("send", OFFER, "Hello.").stderr
@@ -116,7 +118,8 @@ def test_a_task_is_steered_and_its_patch_applies_and_the_next_is_canceled(lab, k
 
 
 @kinds(OpenCode, Gemini)
-def test_long_with_acp_a_worker_asks_the_approver_and_its_patch_comes_back(lab, kind):
+@pytest.mark.long
+def test_with_acp_a_worker_asks_the_approver_and_its_patch_comes_back(lab, kind):
     agent, laptop = offer(lab, kind, "--acp", "--worktree")
     if kind is OpenCode:
         merge(agent.settings, {"permission": {"bash": "ask"}})
@@ -134,7 +137,8 @@ def test_long_with_acp_a_worker_asks_the_approver_and_its_patch_comes_back(lab, 
 
 
 @kinds(ClaudeCode)
-def test_long_kills_in_mid_task_leave_one_worker_and_one_result(lab, kind):
+@pytest.mark.long
+def test_kills_in_mid_task_leave_one_worker_and_one_result(lab, kind):
     agent, laptop = offer(lab, kind)
     task = give(laptop, "Work.")
     turn = agent.model.next(60)
@@ -154,7 +158,8 @@ def test_long_kills_in_mid_task_leave_one_worker_and_one_result(lab, kind):
     assert len(workers(lab)) == 1 and (lab.bob.work / "f-once").exists()
 
 
-def test_long_only_a_terminal_of_a_listed_device_starts_a_worker(lab):
+@pytest.mark.long
+def test_only_a_terminal_of_a_listed_device_starts_a_worker(lab):
     agent, laptop = offer(lab, ClaudeCode)
     tablet = second_device(lab, "tablet")
     assert "--from" in reaches(tablet, give(tablet, "Work."), "rejected")

@@ -19,16 +19,17 @@ def agent(lab):
     return OpenCode(lab.bob)
 
 
+def is_server(pid):
+    with contextlib.suppress(OSError):
+        return b"messaging-mcp\0" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
+
+
 def servers(process):
     """The ids of the `messaging-mcp` processes below a process."""
-    found = []
-    for pid in descendants(process.pid):
-        with contextlib.suppress(OSError):
-            if b"messaging-mcp\0" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes():
-                found.append(pid)
-    return found
+    return list(filter(is_server, descendants(process.pid)))
 
 
+@pytest.mark.long
 def test_each_conversation_has_its_own_address_which_its_subagent_shares(lab, agent):
     agent.setup()
     window = agent.interactive()
@@ -52,6 +53,7 @@ def test_each_conversation_has_its_own_address_which_its_subagent_shares(lab, ag
     assert "for-second" in agent.model.next().new
 
 
+@pytest.mark.long
 def test_an_upgrade_offers_the_tools_once_and_rules_limit_them(lab, agent):
     agent.setup("--no-hooks")
     assert "messaging-mcp" in agent.settings.read_text()
@@ -78,6 +80,7 @@ def test_an_upgrade_offers_the_tools_once_and_rules_limit_them(lab, agent):
     assert not lab.bob.got("denied")
 
 
+@pytest.mark.long
 def test_mail_that_is_cut_from_a_result_is_shown_again(lab, agent):
     agent.setup()
     (lab.bob.work / ".opencode/plugins").mkdir(parents=True)
@@ -138,3 +141,14 @@ def test_an_untrusted_request_runs_in_a_guarded_session(lab, agent):
     agent.headless("Go on.", "--session", guarded, "--fork")
     turn = agent.model.next().call(*agent.shell("touch escaped"))
     assert "This turn is guarded" in turn.new and not (bob.work / "escaped").exists()
+
+
+def test_a_new_window_is_woken_although_its_server_registers_late(lab, agent):
+    agent.setup("--allow", "--wake")
+    lab.bob.cli("daemon", "stop", "--yes")
+    agent.interactive()
+    assert until(lambda: any(is_server(pid) for pid in lab.processes()))
+    lab.bob.cli("daemon", "start")
+    assert until(lambda: lab.bob.agent().get("wakes"))
+    lab.bob.mail("me/mcp", "first-words")
+    assert "first-words" in agent.model.next().new

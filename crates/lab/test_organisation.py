@@ -8,6 +8,8 @@ import signal
 import socket
 import subprocess
 
+import pytest
+
 from glewlwyd import SECRET, Glewlwyd
 from lab import BIN, Person, free_port, listens, until
 from servers import Postgres, Relay, balance, get, relay_command
@@ -78,7 +80,8 @@ def finds(person, code):
     return until(lambda: code in person.run("doctor", "--json").stdout, 60, pause=1)
 
 
-def test_long_a_leaver_is_locked_out_also_after_a_failover_and_a_restore_of_the_issuer(lab):
+@pytest.mark.long
+def test_a_leaver_is_locked_out_also_after_a_failover_and_a_restore_of_the_issuer(lab):
     acme = Organisation(lab)
     ann = acme.hire("ann")
     assert until(lambda: "timestamp_seconds 0" not in get(f"http://127.0.0.1:{acme.metrics}/metrics")[1], 90, pause=1)
@@ -121,7 +124,8 @@ def test_long_a_leaver_is_locked_out_also_after_a_failover_and_a_restore_of_the_
     assert list(acme.people()) == ["ann@example.org", "dan@example.org"]
 
 
-def test_long_every_server_is_destroyed_and_restored_and_then_lost_for_good(lab):
+@pytest.mark.long
+def test_every_server_is_destroyed_and_restored_and_then_lost_for_good(lab):
     acme, folder = Organisation(lab), lab.dir / "backup"
     variables = {"PATH": f"{acme.server.bin}:/usr/bin:/bin", "BACKUP_SECONDS": "0.5", "PGDATABASE": "relay"}
     variables |= {"PGHOST": "127.0.0.1", "PGPORT": str(acme.server.port), "PGUSER": "admin"}

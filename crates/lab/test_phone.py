@@ -77,7 +77,7 @@ def test_a_task_from_the_page_runs_on_another_device_and_its_prompt_is_allowed_a
     assert until(lambda: "push.failed" in (laptop.home / ".messaging/logs/web.log").read_text())
 
 
-def test_long_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
+def test_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
     bob = lab.bob
     (agent,) = install(bob, ClaudeCode)
     phone = Browser(lab)

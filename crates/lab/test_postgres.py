@@ -8,8 +8,12 @@ import socket
 import subprocess
 import time
 
+import pytest
+
 from lab import BIN, Lab, free_port, listens, until
 from servers import PASSWORD, Postgres, Relay, balance, get, relay_command, start_debian
+
+pytestmark = pytest.mark.servers
 
 
 def run_engine_tests(lab: Lab, *filters: str, **variables: str) -> None:
@@ -20,7 +24,8 @@ def run_engine_tests(lab: Lab, *filters: str, **variables: str) -> None:
     assert done.returncode == 0, done.stdout.partition("failures:")[2]
 
 
-def test_long_the_engines_tests_pass_on_postgres(lab):
+@pytest.mark.long
+def test_the_engines_tests_pass_on_postgres(lab):
     server = Postgres(lab)
     server.set(fsync="off")
     run_engine_tests(lab, MESSAGING_TEST_POSTGRES=server.url)
@@ -187,7 +192,8 @@ def test_a_silent_host_a_publication_and_the_ssl_variable_and_a_foreign_schema(l
     assert relay_command("check-config", "--db", server.url).returncode == 0
 
 
-def test_long_check_config_refuses_a_transaction_pooler(lab):
+@pytest.mark.long
+def test_check_config_refuses_a_transaction_pooler(lab):
     server, port = Postgres(lab), free_port()
     (lab.dir / "users").write_text(f'"relay" "{PASSWORD}"\n')
     pools = [

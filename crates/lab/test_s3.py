@@ -5,9 +5,13 @@ import os
 import socket
 import subprocess
 
+import pytest
+
 from harnesses import conda
 from lab import listens, until
 from servers import relay_command
+
+pytestmark = pytest.mark.servers
 
 
 def test_files_are_stored_in_s3_listed_after_a_restart_and_deleted(lab):

@@ -47,6 +47,7 @@ def test_a_program_named_messaging_stays_in_the_codex_sandbox(lab):
         agent.setup("--allow")
 
 
+@pytest.mark.also("gemini", "opencode")
 def test_no_file_is_read_or_written_without_approval(lab, agent):
     agent.setup("--allow")
     if isinstance(agent, ClaudeCode):
@@ -81,6 +82,7 @@ def test_no_file_is_read_or_written_without_approval(lab, agent):
         (Qwen, "Yes"),
     ],
 )
+@pytest.mark.also("gemini", "opencode")
 def test_the_person_is_asked_about_a_file(lab, kind, question):
     agent = kind(lab.bob)
     agent.setup("--allow")
@@ -98,6 +100,7 @@ def test_the_person_is_asked_about_a_file(lab, kind, question):
 
 
 @pytest.mark.parametrize("kind", [ClaudeCode, Gemini, Copilot, Pi, Qwen])
+@pytest.mark.also("gemini", "qwen")
 def test_a_refused_attachment_is_not_sent_in_another_shape(lab, kind):
     agent = kind(lab.bob)
     agent.setup("--allow")
@@ -127,6 +130,7 @@ def test_a_gemini_worker_edits_but_keeps_the_persons_policy_and_fetches_nothing(
     assert ended(carol)["observed"]["files"]["items"] == ["A b"]
 
 
+@pytest.mark.long
 def test_copilots_deny_rule_beats_allow(lab):
     agent = Copilot(lab.bob)
     agent.setup("--allow")
@@ -160,6 +164,7 @@ def test_a_worker_cannot_start_a_worker(lab):
 
 
 @pytest.mark.parametrize("kind", [ClaudeCode, Gemini, OpenCode, Copilot, Pi, Qwen])
+@pytest.mark.also("gemini", "opencode")
 def test_a_background_job_is_the_agent(lab, kind):
     agent, said = kind(lab.bob), lab.bob.work / "said"
     agent.setup("--allow")

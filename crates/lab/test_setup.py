@@ -72,7 +72,8 @@ def test_doctor_knows_whether_codex_trusts_the_hooks(lab):
         (ClaudeCode, '"list": [] /* a comment */', {"settings_invalid"}),
     ],
 )
-def test_long_doctor_warns_exactly_when_a_setting_cuts_the_agent_off(lab, kind, setting, codes):
+@pytest.mark.long
+def test_doctor_warns_exactly_when_a_setting_cuts_the_agent_off(lab, kind, setting, codes):
     agent = kind(lab.bob)
     agent.setup()
     merge(agent.settings, {"placeholder": 0})
@@ -84,6 +85,7 @@ def test_long_doctor_warns_exactly_when_a_setting_cuts_the_agent_off(lab, kind, 
     assert ("You are bob/mcp." in told) == (not codes)
 
 
+@pytest.mark.long
 def test_gemini_may_start_only_the_waiter_and_doctor_sees_it(lab):
     agent = Gemini(lab.bob)
     agent.setup("--wake")

@@ -12,6 +12,8 @@ from harnesses import ClaudeCode
 from lab import until
 from tau import TOKEN, Original, start_spine
 
+pytestmark = pytest.mark.servers
+
 
 def join(lab, person):
     """Gives a person a tau address, and returns it."""
@@ -35,7 +37,7 @@ def hears(person, **members):
     return entry
 
 
-@pytest.mark.parametrize("mode", ["local", "cloud"])
+@pytest.mark.parametrize("mode", ["local", pytest.param("cloud", marks=pytest.mark.long)])
 def test_the_original_hub_runs_on_our_spine_and_talks_to_our_hub(lab, mode):
     alice, ours, original = lab.alice, join(lab, lab.alice), Original(lab, mode)
     if mode == "local":

@@ -27,8 +27,12 @@ def has_leaked(agent) -> bool:
 @pytest.mark.parametrize(
     ("kind", "flags"),
     [pytest.param(kind, [], id=name) for name, kind in HARNESSES.items()]
-    + [pytest.param(kind, ["--acp"], id=f"long_acp-{kind.name}") for kind in (Gemini, OpenCode, Copilot, Qwen)],
+    + [
+        pytest.param(kind, ["--acp"], id=f"acp-{kind.name}", marks=pytest.mark.long)
+        for kind in (Gemini, OpenCode, Copilot, Qwen)
+    ],
 )
+@pytest.mark.also("gemini", "qwen")
 def test_an_offers_task_and_follow_up_are_only_text(lab, kind, flags):
     agent, laptop = offer(lab, kind, *flags)
     text = mentions(agent)
@@ -47,6 +51,7 @@ def test_an_offers_task_and_follow_up_are_only_text(lab, kind, flags):
     assert not has_leaked(agent)
 
 
+@pytest.mark.also("gemini", "qwen")
 def test_mail_that_wakes_a_window_is_only_text(lab, agent):
     agent.setup("--allow", "--wake")
     lab.bob.trust(lab.alice)

@@ -79,7 +79,8 @@ def test_an_idle_agent_is_woken_again_and_again(lab, agent):
 
 
 @pytest.mark.parametrize(("kind", "command"), [(Copilot, "/clear"), (Pi, "/new"), (Qwen, "/clear")])
-def test_long_an_agent_keeps_its_address_and_is_woken_in_a_new_conversation(lab, kind, command):
+@pytest.mark.long
+def test_an_agent_keeps_its_address_and_is_woken_in_a_new_conversation(lab, kind, command):
     agent = kind(lab.bob)
     window = idle(agent)
     before = set(lab.processes())
@@ -94,7 +95,8 @@ def test_long_an_agent_keeps_its_address_and_is_woken_in_a_new_conversation(lab,
 
 
 @pytest.mark.parametrize("clears_first", [False, True])
-def test_long_copilots_new_conversation_has_its_own_address_and_the_window_says_so(lab, clears_first):
+@pytest.mark.long
+def test_copilots_new_conversation_has_its_own_address_and_the_window_says_so(lab, clears_first):
     agent = Copilot(lab.bob)
     window = idle(agent)
     assert "its own address" not in window.screen
@@ -117,7 +119,8 @@ def test_long_copilots_new_conversation_has_its_own_address_and_the_window_says_
 
 
 @pytest.mark.parametrize("kind", [Copilot, Pi, Qwen], ids=["copilot", "pi", "qwen"])
-def test_long_a_resumed_conversation_is_woken_before_its_first_prompt(lab, kind):
+@pytest.mark.long
+def test_a_resumed_conversation_is_woken_before_its_first_prompt(lab, kind):
     agent = kind(lab.bob)
     window = idle(agent)
     window.type("/quit")
@@ -131,7 +134,8 @@ def test_long_a_resumed_conversation_is_woken_before_its_first_prompt(lab, kind)
 
 
 @pytest.mark.parametrize("kind", [Pi, Qwen], ids=["pi", "qwen"])
-def test_long_mail_during_an_interrupted_turn_wakes_the_agent_once(lab, kind):
+@pytest.mark.long
+def test_mail_during_an_interrupted_turn_wakes_the_agent_once(lab, kind):
     agent = kind(lab.bob)
     window = idle(agent)
     for number in range(5):
@@ -159,6 +163,7 @@ def test_wake_never_delays_a_headless_run(lab, agent):
     [(ClaudeCode, Codex), (Copilot, ClaudeCode), (Pi, ClaudeCode), (Qwen, ClaudeCode)],
     ids=["claude-code", "copilot", "pi", "qwen"],
 )
+@pytest.mark.also("copilot", "pi", "qwen")
 def test_a_task_goes_from_one_idle_harness_to_another_and_back(lab, asks, does):
     asker, doer = asks(lab.alice), does(lab.bob)
     lab.alice.trust(lab.bob)

@@ -48,7 +48,8 @@ def waits(person):
     return until(lambda: any('"waiting":true' in path.read_text() for path in seats.glob("*.*.*.*.shown")))
 
 
-def test_long_claude_code_spawns_three_harnesses_steers_one_and_is_shown_each_result_once(lab):
+@pytest.mark.long
+def test_claude_code_spawns_three_harnesses_steers_one_and_is_shown_each_result_once(lab):
     lead, *workers = install(lab.bob, ClaudeCode, Codex, Gemini, OpenCode)
     jobs = {"tests": "Fix the failing tests", "docs": "Update the README", "review": "Review the diff"}
     results = ["All 42 tests pass.", "The README describes the new flag.", "The diff has no problems."]
@@ -168,7 +169,8 @@ def test_a_wait_outlasts_the_daemon_and_the_idle_waiter_adds_no_turn(lab, kind):
 
 
 @pytest.mark.parametrize("kind", [Gemini, OpenCode, Copilot, Pi, Qwen])
-def test_long_a_worker_whose_model_fails_has_failed(lab, kind):
+@pytest.mark.long
+def test_a_worker_whose_model_fails_has_failed(lab, kind):
     (agent,) = install(lab.bob, kind)
     lab.bob.cli("spawn", "--harness", agent.name, "--name", "w", "Work.")
 

@@ -5,6 +5,7 @@ import os
 import pathlib
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -71,6 +72,7 @@ def sleepers(lab):
 
 
 @every_harness
+@pytest.mark.also("gemini", "opencode", "copilot", "pi", "qwen")
 def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
     carol, agent = after_init(lab, kind)
     folder, turn = start(carol, agent, prompt=PROMPT)
@@ -99,7 +101,8 @@ def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
 
 
 @every_harness
-def test_long_a_worker_that_commits_switches_idles_or_is_killed(lab, kind):
+@pytest.mark.long
+def test_a_worker_that_commits_switches_idles_or_is_killed(lab, kind):
     carol, agent = after_init(lab, kind)
     for name, command in [("one", "git add . && git commit -m mine"), ("two", "git switch -c feature"), ("three", "")]:
         folder, turn = start(carol, agent, *COMMANDS[kind])
@@ -118,11 +121,15 @@ def test_long_a_worker_that_commits_switches_idles_or_is_killed(lab, kind):
 
 
 @every_harness
-def test_long_no_process_outlives_a_worker(lab, kind):
+@pytest.mark.long
+def test_no_process_outlives_a_worker(lab, kind):
     carol, agent = after_init(lab, kind)
     before = set(lab.processes())
+    slowest = 0
     for ending in ("stopped", "lost", "exited", "limit"):
-        limit = "20" if ending == "limit" else "600"
+        # The limit includes the harness's start, and must not pass before both sleepers run.
+        limit = str(10 + round(3 * slowest)) if ending == "limit" else "600"
+        began = time.monotonic()
         flags = ["--harness", agent.name, "--name", "w", "--limit", limit]
         worker = carol.cli("spawn", *flags, "Work.", "--", *COMMANDS[kind])["worker"]
         turn = agent.model.next(60).call(*agent.shell("setsid -f sleep 987 > /dev/null 2>&1"))
@@ -131,7 +138,8 @@ def test_long_no_process_outlives_a_worker(lab, kind):
             turn.say()
         else:
             turn.start(agent.shell("tail -f /dev/null -s 987"))
-            assert until(lambda: len(sleepers(lab)) >= 2)
+            assert until(lambda: len(sleepers(lab)) >= 2), (ending, carol.cli("workers", "show", "w"))
+        slowest = max(slowest, time.monotonic() - began)
         if ending == "stopped":
             carol.cli("workers", "stop", "w")
         if ending == "lost":
@@ -141,7 +149,8 @@ def test_long_no_process_outlives_a_worker(lab, kind):
 
 
 @every_harness
-def test_long_an_uncommitted_project_setup_steers_a_resumed_worker(lab, kind):
+@pytest.mark.long
+def test_an_uncommitted_project_setup_steers_a_resumed_worker(lab, kind):
     bob = lab.bob
     (agent,) = install(bob, kind, flags=None)
     sh(bob, "git -c user.name=b -c user.email=b@example.org commit -q --allow-empty -m first")
@@ -168,6 +177,7 @@ def test_long_an_uncommitted_project_setup_steers_a_resumed_worker(lab, kind):
     assert ended(bob)["observed"]["files"]["items"] == ["A one", "A two"]
 
 
+@pytest.mark.long
 def test_gemini_attaches_no_file_for_the_text_of_our_hook(lab):
     (agent,) = install(lab.bob, Gemini)
     (lab.bob.work / "helpdesk-export.csv").write_text("PRIVATE-ROWS")

@@ -1,6 +1,9 @@
 //! Tables: aligned and truncated on a terminal, or tab-separated and complete in a pipe.
 //! Spec: §11
 
+#[cfg(test)]
+mod piped;
+
 use messaging_core::peer_text::PeerText;
 use unicode_width::UnicodeWidthStr as _;
 

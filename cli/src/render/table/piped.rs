@@ -1,0 +1,106 @@
+//! Pins the columns of all piped output, because scripts read them by position.
+//!
+//! The test reads this crate's source, so it also finds a table that no other test prints.
+
+use std::fs;
+use std::path::Path;
+
+/// One line for each table: its file, then its columns. `?` marks a column that is left out when no
+/// row has a value for it. A row that is built without `Table` is listed by its cells' expressions.
+///
+/// Add a column only at the end of its line. Never remove, rename or move one.
+const PINNED: &str = include_str!("piped.txt");
+
+/// Returns the text between the first `start` and the next `end`.
+fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
+    let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("no {start} in {text}"));
+    rest.split_once(end).unwrap_or_else(|| panic!("no {end} in {rest}")).0
+}
+
+/// Returns the uppercase string literals in `code`, of which there must be some.
+fn names(code: &str) -> Vec<&str> {
+    let literals = code.split('"').skip(1).step_by(2);
+    let names = Vec::from_iter(literals.filter(|it| it.starts_with(char::is_uppercase)));
+    assert!(!names.is_empty(), "name the columns with literals: {code}");
+    names
+}
+
+/// Returns the names that a call of `column` adds: a literal, or those of the constant that the
+/// enclosing loop reads.
+fn optional_names<'a>(before: &'a str, call: &'a str) -> Vec<&'a str> {
+    let argument = between(call, "(", ",");
+    if argument.contains('"') {
+        return names(argument);
+    }
+
+    let enclosing = before.rfind(&format!("for ({argument},")).expect("a loop over a constant");
+    let constant = between(&before[enclosing..], " in ", " {");
+    names(between(before, &format!("const {constant}:"), "];"))
+}
+
+/// Lists the tables in `code`, and the rows that it separates with tabs itself.
+fn tables(code: &str) -> Vec<String> {
+    let marks = ["Table::new", ".column(", r"\t"];
+    let mut found = Vec::from_iter(marks.iter().flat_map(|mark| code.match_indices(mark)));
+    found.sort_unstable();
+
+    let mut tables = Vec::new();
+    let mut rows = Vec::new();
+    for (at, mark) in found {
+        let (before, rest) = code.split_at(at);
+        match mark {
+            "Table::new" => {
+                assert!(between(rest, "(", "[").trim() == "&", "list the columns in place: {rest}");
+                tables.push(names(between(rest, "[", "]")).join(", "));
+            }
+            ".column(" => {
+                let table = tables.last_mut().expect("a table in the same file");
+                table.extend(optional_names(before, rest).iter().map(|name| format!(", {name}?")));
+            }
+            _ if before.ends_with(".join(\"") => {
+                let cells = before.rfind("let cells = [").expect("an array named `cells`");
+                rows.push(between(&before[cells..], "[", "];").trim_matches([' ', ',']).to_owned());
+            }
+            _ => rows.push(between(&code[before.rfind('"').unwrap()..], "\"", "\"").to_owned()),
+        }
+    }
+
+    rows.dedup();
+    [tables, rows].concat()
+}
+
+/// Adds a line for each table in the files under `path`.
+fn collect(root: &Path, path: &Path, lines: &mut Vec<String>) {
+    if path.is_dir() {
+        let mut entries = Vec::from_iter(fs::read_dir(path).unwrap().map(|it| it.unwrap().path()));
+        entries.sort();
+        return entries.iter().for_each(|entry| collect(root, entry, lines));
+    }
+
+    let name = path.strip_prefix(root).unwrap().to_str().unwrap().replace('\\', "/");
+    if !name.ends_with(".rs") || ["render/table.rs", "render/table/piped.rs"].contains(&&*name) {
+        return;
+    }
+
+    let text = fs::read_to_string(path).unwrap();
+    let code = text.split("mod tests {").next().unwrap();
+    let code = Vec::from_iter(code.split_whitespace()).join(" ");
+    lines.extend(tables(&code).iter().map(|table| format!("{name}: {table}")));
+}
+
+#[test]
+fn every_piped_table_keeps_its_columns() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let mut found = Vec::new();
+    collect(&root, &root, &mut found);
+
+    let pinned = Vec::from_iter(PINNED.lines());
+    let gone = pinned.iter().filter(|line| !found.iter().any(|it| it == *line));
+    let new = found.iter().filter(|line| !pinned.contains(&line.as_str()));
+    let gone = String::from_iter(gone.map(|line| format!("- {line}\n")));
+    let new = String::from_iter(new.map(|line| format!("+ {line}\n")));
+    assert!(
+        found == pinned,
+        "Piped columns may only be added at the end. If so, update piped.txt:\n{gone}{new}"
+    );
+}

@@ -10,7 +10,16 @@ use recording::{Recording, decrypt};
 
 #[test]
 fn a_spool_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6/team");
+    check_spool("797eb4b6/team");
+}
+
+#[test]
+fn a_spool_of_f5648666_opens_whole() {
+    check_spool("f5648666/team");
+}
+
+fn check_spool(name: &str) {
+    let old = Recording::of(name);
     let spool = Spool { folder: old.copy("spool"), limit: 0 };
     assert_eq!(spool.leftovers(), [(old.file("waiting.txt").id, true)]);
     for name in ["local.txt", "waiting.txt"] {

@@ -8,8 +8,18 @@ use recording::{Recording, decrypt};
 
 #[tokio::test]
 async fn a_file_store_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6/team");
-    let folder = old.copy("relay-files");
+    check_files("797eb4b6/team", "relay-files").await;
+}
+
+#[tokio::test]
+async fn the_file_stores_of_f5648666_open_whole() {
+    check_files("f5648666/team", "relay-files").await;
+    check_files("f5648666/host", "relay/relay.db-files").await;
+}
+
+async fn check_files(name: &str, folder: &str) {
+    let old = Recording::of(name);
+    let folder = old.copy(folder);
     let mut index = Index::new(&FileSettings::beside(&folder));
     let objects = Objects::open(&FileStore::Folder(folder)).unwrap().unwrap();
     // Git does not keep the time when a file was written.

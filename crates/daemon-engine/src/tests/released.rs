@@ -17,6 +17,7 @@ use super::key_directory::{Directory, ORG};
 use crate::config::Config;
 use crate::identity::IdentityFile;
 use crate::store::LAYOUT;
+use crate::turn::input::{ConnId, In, Lineage, Service, Tier};
 use recording::{Recording, contains};
 
 impl Recording {
@@ -24,13 +25,16 @@ impl Recording {
         Now { wall: self.time(), ..START }
     }
 
-    /// Checks the home against its recorded answers, then connects it to the relay.
-    fn check(&self, relay: Directory) {
+    fn start(&self) -> Bench {
         let keys = IdentityFile::read(&self.json("identity.json")).unwrap();
         let (config, unknown) = Config::read(&self.json("config.json")).unwrap();
         assert!(unknown.is_empty());
-        let mut bench =
-            Bench::of_home(self.now(), keys, config, self.open("messaging.db", &LAYOUT));
+        Bench::of_home(self.now(), keys, config, self.open("messaging.db", &LAYOUT))
+    }
+
+    /// Checks the home against its recorded answers, then connects it to the relay.
+    fn check(&self, relay: Directory) {
+        let mut bench = self.start();
         bench.admin(0);
         for line in self.text("answers.jsonl").lines() {
             let call: Value = serde_json::from_str(line).unwrap();
@@ -67,6 +71,28 @@ fn a_team_of_22670d1_opens_whole() {
 #[test]
 fn a_team_of_797eb4b6_opens_whole() {
     check_team("797eb4b6/team");
+}
+
+#[test]
+fn a_team_of_f5648666_opens_whole() {
+    check_team("f5648666/team");
+}
+
+#[test]
+fn a_browser_of_f5648666_keeps_its_token_and_subscription() {
+    const PAGE: u64 = 9_000;
+    let old = Recording::of("f5648666/team");
+    let browser = old.json("browser.json");
+    let mut bench = old.start();
+    let lineage = Lineage { service: Some(Service::Page), ..Lineage::default() };
+    bench.input(0, In::IpcOpened { conn: ConnId(PAGE), tier: Tier::Admin, lineage });
+    bench.call(0, PAGE, "web.report", json!({})).unwrap();
+
+    let paired = bench.call(0, PAGE, "web.authenticate", json!({"token": browser["token"]}));
+    assert_eq!(paired.unwrap()["name"], "phone");
+
+    let all = bench.call(0, PAGE, "web.subscriptions", json!({})).unwrap();
+    assert_eq!(all["subscriptions"]["phone"], browser["subscription"]);
 }
 
 #[test]

@@ -12,7 +12,32 @@ use recording::{Recording, contains};
 
 #[test]
 fn an_issuer_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6/directory");
+    check_issuer(&Recording::of("797eb4b6/directory"), &["alice@example.org", "bob@example.org"]);
+}
+
+#[test]
+fn an_issuer_of_f5648666_opens_whole() {
+    let old = Recording::of("f5648666/directory");
+    let records = check_issuer(&old, &["alice@example.org", "bob@example.org", "dave@example.org"]);
+
+    let accounts = records.accounts().unwrap();
+    let admitted = accounts.iter().map(|account| records.sign_in(account, old.time()).unwrap());
+    assert_eq!(Vec::from_iter(admitted), [true, true, false]);
+
+    let Body::Json(page) = records.feed().unwrap().page("", "", 10).body else {
+        panic!("not JSON")
+    };
+    let events = json!([
+        {"kind": "account.deleted"},
+        {"kind": "account.suspended"},
+        {"kind": "account.suspended", "sub": accounts[2].id},
+        {"kind": "device.suspended", "sub": old.json("identity.json")["machine"]},
+    ]);
+    contains(&page["events"], &events, "events");
+}
+
+/// Checks the keys, the accounts and Carol's deletion.
+fn check_issuer(old: &Recording, expected: &[&str]) -> Records {
     let records = Records::open(&old.copy("issuer.db"), &mut SystemRandom).unwrap();
     old.check_rows("issuer.db", &LAYOUT, records.0.view());
 
@@ -22,7 +47,7 @@ fn an_issuer_of_797eb4b6_opens_whole() {
     assert_eq!(json!(keys.signer().key.machine()), published["keys"][1]["x"]);
     let accounts = records.accounts().unwrap();
     let emails: Vec<_> = accounts.iter().map(|account| account.email.as_str()).collect();
-    assert_eq!(emails, ["alice@example.org", "bob@example.org"]);
+    assert_eq!(emails, expected);
 
     let Body::Json(page) = records.feed().unwrap().page("", "", 10).body else {
         panic!("not JSON")
@@ -30,4 +55,5 @@ fn an_issuer_of_797eb4b6_opens_whole() {
     let id = page["events"][0]["sub"].as_str().unwrap().parse().unwrap();
     let deleted = Account { id, email: "carol@example.org".into(), name: None };
     assert!(!records.sign_in(&deleted, old.time()).unwrap());
+    records
 }

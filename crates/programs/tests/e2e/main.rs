@@ -40,6 +40,7 @@ mod pairing;
 mod proxy;
 mod queue;
 mod recovery;
+mod released;
 mod relocation;
 mod rotation;
 mod scp;

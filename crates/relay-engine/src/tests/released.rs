@@ -1,6 +1,6 @@
 //! Opens the PostgreSQL shards that released versions wrote, and delivers the mail that waits in them.
 //!
-//! The lab's `test_postgres.py` restores each `postgres.sql` and runs these tests on it. Without a server they run on
+//! The lab's `test_postgres.py` restores a `postgres.sql` for each test that calls [`open`]. Otherwise they run on
 //! `relay.db`, which that version's `migrate` made from the same shard.
 
 #[path = "../../../daemon-engine/src/tests/released/recording.rs"]
@@ -29,13 +29,14 @@ fn open(old: &Recording, shard: &str, layout: &Layout) -> Store {
 /// Connects Bob's device, and checks that it gets each envelope that waited for it.
 fn check_mail(
     old: &Recording,
+    file: &str,
     layout: &Layout,
     mut rig: Rig,
     hello: impl FnOnce(&Challenge, &Hash, &SigningKey) -> Value,
 ) {
     let key = old.key("identity.json", "signingKey");
     let sql = "SELECT realm, env FROM queue WHERE recipient = ?1 ORDER BY pos";
-    let original = old.original("relay.db", layout);
+    let original = old.original(file, layout);
     let queued: Vec<(String, String)> =
         original.view().rows(sql, [key.machine().as_str()], |row| row.try_into()).unwrap();
     let conn = rig.open();
@@ -54,9 +55,25 @@ fn check_mail(
 #[test]
 fn a_team_of_797eb4b6_opens_whole() {
     let old = Recording::of("797eb4b6/team");
+    check_team(&old, "relay.db", open(&old, "team", &TEAM_RELAY));
+}
+
+#[test]
+fn a_team_of_f5648666_opens_whole() {
+    let old = Recording::of("f5648666/team");
+    check_team(&old, "relay.db", old.open("relay.db", &TEAM_RELAY));
+}
+
+#[test]
+fn a_hosted_team_of_f5648666_opens_whole() {
+    let old = Recording::of("f5648666/host");
+    check_team(&old, "relay/relay.db", old.open("relay/relay.db", &TEAM_RELAY));
+}
+
+fn check_team(old: &Recording, file: &str, store: Store) {
     let now = Now { wall: old.time(), ..START };
-    let rig = Rig::over(open(&old, "team", &TEAM_RELAY), Config::new(RELAY), now);
-    check_mail(&old, &TEAM_RELAY, rig, |challenge, team, key| {
+    let rig = Rig::over(store, Config::new(RELAY), now);
+    check_mail(old, file, &TEAM_RELAY, rig, |challenge, team, key| {
         json!(RosterHello::sign(challenge, team, now.wall, key).unwrap())
     });
 }
@@ -64,6 +81,16 @@ fn a_team_of_797eb4b6_opens_whole() {
 #[test]
 fn a_directory_of_797eb4b6_opens_whole() {
     let old = Recording::of("797eb4b6/directory");
+    check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
+}
+
+#[test]
+fn a_directory_of_f5648666_opens_whole() {
+    let old = Recording::of("f5648666/directory");
+    check_directory(&old, old.open("relay.db", &DIRECTORY_RELAY));
+}
+
+fn check_directory(old: &Recording, store: Store) {
     let now = Now { wall: old.time(), ..START };
     let kid = old.json("service.jwk")["kid"].as_str().unwrap().to_owned();
     let config = DirectoryConfig {
@@ -73,11 +100,10 @@ fn a_directory_of_797eb4b6_opens_whole() {
         service_keys: vec![ServiceKey { kid, key: old.key("service.jwk", "d") }],
         ..directory::config()
     };
-    let store = open(&old, "directory", &DIRECTORY_RELAY);
     let sql = "SELECT person FROM dir_persons WHERE handle = 'bob'";
     let bob: String = store.view().row(sql, (), |row| row.get(0)).unwrap().unwrap();
     let rig = Rig::serve(store, config, Outside::new(), now).map_err(|(why, _)| why).unwrap();
-    check_mail(&old, &DIRECTORY_RELAY, rig, |challenge, realm, key| {
+    check_mail(old, "relay.db", &DIRECTORY_RELAY, rig, |challenge, realm, key| {
         json!(HostedHello::sign(challenge, realm, &bob.parse().unwrap(), now.wall, key).unwrap())
     });
 }

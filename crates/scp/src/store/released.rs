@@ -20,7 +20,16 @@ fn read<T: Serialize + DeserializeOwned>(db: &Db, table: &str) -> Vec<T> {
 
 #[test]
 fn a_store_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6/scp");
+    check_store("797eb4b6/scp");
+}
+
+#[test]
+fn a_store_of_f5648666_opens_whole() {
+    check_store("f5648666/scp");
+}
+
+fn check_store(name: &str) {
+    let old = Recording::of(name);
     let db = Db::open(&old.copy("scp.db")).unwrap();
     old.check_rows("scp.db", &LAYOUT, db.0.view());
 

@@ -13,7 +13,16 @@ use recording::{Recording, contains};
 
 #[test]
 fn a_hub_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6");
+    check_hub("797eb4b6");
+}
+
+#[test]
+fn a_hub_of_f5648666_opens_whole() {
+    check_hub("f5648666");
+}
+
+fn check_hub(name: &str) {
+    let old = Recording::of(name);
     let folder = old.copy("tau");
     let node = Node::open(folder.parent().unwrap(), Variables::default()).unwrap().unwrap();
     let view = node.view();

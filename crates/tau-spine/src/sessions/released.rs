@@ -14,7 +14,16 @@ use recording::Recording;
 
 #[tokio::test]
 async fn a_spine_of_797eb4b6_opens_whole() {
-    let old = Recording::of("797eb4b6/tau");
+    check_spine("797eb4b6/tau").await;
+}
+
+#[tokio::test]
+async fn a_spine_of_f5648666_opens_whole() {
+    check_spine("f5648666/tau").await;
+}
+
+async fn check_spine(name: &str) {
+    let old = Recording::of(name);
     let store = old.open("spine.db", &LAYOUT);
     let bob = Identity::from_file(old.text("identity.json").as_bytes()).unwrap();
     let card = mailbox::card(&store.view()).unwrap().unwrap();

@@ -1,4 +1,4 @@
-"""Writes every stored format with the programs of a released version, from 797eb4b6 on.
+"""Writes every stored format with the programs of a released version, from f5648666 on.
 
     MESSAGING_BIN=PROGRAMS PYTHONPATH=crates/lab python3 -B record.py OUT [PART...]
 
@@ -27,6 +27,8 @@ from tau import TOKEN
 # The engines' tests expect the relay here.
 PORT = 8080
 AWAY = "While you were away."
+# Stands for the recorded HOME in JSON files. A test replaces it with its own folder.
+USER = "/USER"
 
 
 class Empty(Lab):
@@ -86,6 +88,45 @@ def write(path: pathlib.Path, value: object) -> None:
     path.write_text(json.dumps(value) + "\n")
 
 
+def copy_relocated(one: Person, file: pathlib.Path, to: pathlib.Path) -> None:
+    to.write_text(file.read_text().replace(str(one.home), USER))
+
+
+def file_keys(database: pathlib.Path) -> list[object]:
+    """Returns the keys of the files, as their messages have them."""
+    with contextlib.closing(sqlite3.connect(database)) as connection:
+        rows = connection.execute("SELECT files FROM lines WHERE files IS NOT NULL").fetchall()
+    return [file for (text,) in rows for file in json.loads(text)]
+
+
+def add_offer(one: Person, *flags: str) -> None:
+    """Adds the offer `tests`, whose harness is a script that does nothing."""
+    script = one.home / "bin/claude"
+    script.parent.mkdir()
+    script.write_text("#!/bin/sh\n")
+    script.chmod(0o755)
+
+    path = one.env["PATH"]
+    one.env["PATH"] = f"{script.parent}:/usr/bin:/bin"
+    one.cli("offer", "add", "tests", "--harness=claude-code", "--yes", *flags)
+    one.env["PATH"] = path
+
+
+def post(port: int, name: str, body: object, token: str = "") -> Any:
+    """Calls the phone page's server, as its script does."""
+    headers = {"Authorization": f"Bearer {token}"} if token else {}
+    request = urllib.request.Request(f"http://127.0.0.1:{port}/api/{name}", json.dumps(body).encode(), headers)
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+        return json.load(response)
+
+
+def pair_browser(one: Person) -> tuple[str, str]:
+    """Starts the page, and pairs the browser `phone`. Returns the token and the public push key."""
+    one.cli("web", "start", "--port=7500")
+    token = post(7500, "pair", {"code": one.cli("web", "pair")["code"], "name": "phone"})["token"]
+    return token, post(7500, "state", {}, token)["browser"]["key"]
+
+
 def dump(lab: Lab, server: Postgres, out: pathlib.Path, *flags: object) -> None:
     """Saves the shard `out.name`, and the same rows as a SQLite file."""
     at = ["-h127.0.0.1", f"-p{server.port}", "-Uadmin"]
@@ -99,7 +140,7 @@ def dump(lab: Lab, server: Postgres, out: pathlib.Path, *flags: object) -> None:
 
 
 def team(lab: Lab, out: pathlib.Path) -> None:
-    """Bob's home and spool, and a relay with a message and a file for him."""
+    """Bob's home with an approver, a browser, an offer and a worker, and a relay with a message and a file for him."""
     server = Postgres(lab)
     files = lab.dir / "files"
     relay = Relay(lab, PORT, "--db", server.url, "--shard=team", "--files", files, "--genesis-allow=any", port=PORT)
@@ -131,17 +172,31 @@ def team(lab: Lab, out: pathlib.Path) -> None:
     agent.communicate()
     bob.cli("spawn", "--name=build", "--title=Build it", "--cwd=/", "--wait", "--", "echo", "The build is green.")
     bob.cli("group", "add", "backend", "db")
-    keys = {file.stem: file.read_text().strip() for file in home(bob).rglob("*.key")}
+    keys = {file.stem: file.read_text().strip() for file in home(bob).glob("cli/*.key")}
     mailboxes = {name: {"key": key, "agent": "cli", "name": name} for name, key in keys.items()}
     call = connect(home(bob) / "run/admin.sock")
     call("session.register", **mailboxes["db"])
     call("session.note", key=keys["db"], title="Migrate the db", state="blocked", now="The tests are red.")
     alice.cli(*send_file(alice, "bob", "relayed.txt"))
     bob.cli(*send_file(bob, "me", "local.txt"))
+
+    # That file stayed in the spool, because Bob had no second device yet.
+    laptop = person(lab, "laptop")
+    laptop.cli("team", "join", "--label=laptop", stdin=alice.cli("team", "invite", "bob")["ticket"])
+    assert until(lambda: bob.run("device", "approver", "add", "laptop", "--yes").returncode == 0)
+    add_offer(bob, "--from=me@laptop", "--cwd=/")
+    bob.cli("config", "set", "web.pushLocal", "true")
+    token, push_key = pair_browser(bob)
+    subscription = {"endpoint": "http://127.0.0.1:7501/phone", "p256dh": push_key, "auth": "A" * 22}
+    post(7500, "push", subscription, token)
+    bob.cli("web", "stop")
+    write(out / "browser.json", {"token": token, "subscription": subscription})
+
     bob.cli("grant", "set", "alice", "--ask=request", "--yes")
     alice.cli("send", "bob/cli", "This waits for approval.")
     assert until(lambda: "waits" in bob.run("request", "list").stdout)
     time.sleep(3)  # Lets the receipts arrive.
+    stop(laptop)
     stop(bob)
     alice.cli("send", "bob", AWAY)
     time.sleep(2)
@@ -157,7 +212,7 @@ def team(lab: Lab, out: pathlib.Path) -> None:
     assert until(lambda: "waiting.txt" in bob.run("chat", "alice").stdout)
     sending.kill()
     lists = ["conv.list", "grant.list", "request.list", "notice.list", "device.list", "mail.export"]
-    lists += ["agents.list", "agents.tasks"]
+    lists += ["agents.list", "agents.tasks", "approver.list", "web.list"]
     calls: list[tuple[str, dict[str, object]]] = [(method, {}) for method in lists]
     calls += [
         ("conv.read", {"conversation": "channel:ops"}),
@@ -180,14 +235,78 @@ def team(lab: Lab, out: pathlib.Path) -> None:
     vacuum(home(bob) / "messaging.db", out / "messaging.db")
     copy(out, home(bob) / "identity.json", home(bob) / "config.json")
     shutil.copytree(home(bob) / "files", out / "spool")
-    # The keys of the files, as their messages have them.
-    with contextlib.closing(sqlite3.connect(out / "messaging.db")) as connection:
-        rows = connection.execute("SELECT files FROM lines WHERE files IS NOT NULL").fetchall()
-    write(out / "files.json", [file for (text,) in rows for file in json.loads(text)])
+    write(out / "files.json", file_keys(out / "messaging.db"))
+
+
+def device(lab: Lab, out: pathlib.Path) -> None:
+    """A home with an offer and the phone page. Its team has no relay, so a test may run its daemon."""
+    bob = person(lab, "bob")
+    create_team(bob)
+    bob.cli("inbox")
+    add_offer(bob, "--from=me@desk", "--agents", "--max=3", "--scope=team", "--limit=2h", "--", "--model", "small")
+    _, push_key = pair_browser(bob)
+    bob.cli("web", "stop")
+    bob.cli("web", "start", f"--socket={home(bob)}/web/page.sock", "--origin=https://desk.invalid")
+    answers = {"offers": bob.cli("offer", "list")["offers"], "pushKey": push_key}
+    stop(bob)
+
+    (out / "answers.json").write_text(json.dumps(answers).replace(str(bob.home), USER) + "\n")
+    (out / "home/web").mkdir(parents=True)
+    vacuum(home(bob) / "messaging.db", out / "home/messaging.db")
+    shutil.copytree(home(bob) / "cli", out / "home/cli")
+    copy(out / "home/web", home(bob) / "web/push.key")
+    for name in ("identity.json", "offers.json", "web/settings.json", "web/stopped.json"):
+        copy_relocated(bob, home(bob) / name, out / "home" / name)
+
+
+def host(lab: Lab, out: pathlib.Path) -> None:
+    """The relay that Alice's daemon hosts, with a message and a file for Bob."""
+    alice = person(lab, "alice")
+    bob = person(lab, "bob")
+    create_team(alice)
+    hosted = alice.cli("team", "host", "--yes", f"--address=127.0.0.1:{PORT}")
+    bob.cli("team", "join", "--label=desk", stdin=alice.cli("team", "invite", "bob")["ticket"])
+    alice.welcome("bob")
+    stop(bob)
+
+    (alice.work / "relayed.txt").write_text("The text of relayed.txt.\n")
+    alice.cli("send", "bob", AWAY, "--file", "relayed.txt")
+    assert until(lambda: not alice.cli("api", "daemon.health")["busy"])
+    stop(alice)
+
+    relay = home(alice) / "relay"
+    (out / "relay").mkdir()
+    vacuum(relay / "relay.db", out / "relay/relay.db")
+    copy(out / "relay", relay / "host.json", relay / "relay.db-tls.crt", relay / "relay.db-tls.key")
+    shutil.copytree(relay / "relay.db-files", out / "relay/relay.db-files")
+    copy(out, home(bob) / "identity.json")
+    write(out / "files.json", file_keys(home(alice) / "messaging.db"))
+    write(out / "answers.json", {name: hosted[name] for name in ("relay", "relayKey", "listen")})
+
+
+def worktree(lab: Lab, out: pathlib.Path) -> None:
+    """A repository's history, and our records of a worktree with an unmerged commit and a copy of `.env`."""
+    bob = Person(lab, "bob")
+    create_team(bob)
+
+    def sh(script: str) -> bytes:
+        return subprocess.check_output(["sh", "-ec", script], cwd=bob.work, env=bob.env)
+
+    sh("""git config --global user.name Bob; git config --global user.email bob@example.org
+        git symbolic-ref HEAD refs/heads/main; git config filter.plain.clean cat
+        echo one > a; echo .env > .worktreeinclude; git add .; git commit -qm First
+        git branch develop; echo made-up > .env""")
+    bob.cli("spawn", "--worktree", "--name=fix", "--wait", "--", "sh", "-c", "echo two > a")
+    stop(bob)
+
+    (entry,) = (bob.work / ".git/worktrees").iterdir()
+    (out / "history").write_bytes(sh("git fast-export --all"))
+    (out / "worktrees" / entry.name).mkdir(parents=True)
+    copy(out / "worktrees" / entry.name, *entry.glob("messaging.*"))
 
 
 def directory(lab: Lab, out: pathlib.Path) -> None:
-    """An issuer with a replaced key and a deleted account, and a directory with a message for Bob."""
+    """An issuer with a replaced key, a deleted account and suspensions, and a directory with a message for Bob."""
     server = Postgres(lab)
     issuer = "http://127.0.0.1:8090"
     db = f"--db={lab.dir}/issuer.db"
@@ -208,6 +327,7 @@ def directory(lab: Lab, out: pathlib.Path) -> None:
         subprocess.check_output(command, env=node, timeout=90)
 
     browse("carol")
+    browse("dave")
     relay_command("issuer", "delete-account", db, "carol@example.org").check_returncode()
     relay_command("issuer", "rotate-key", db).check_returncode()
     relay_command("keygen", lab.dir / "epoch.jwk", lab.dir / "service.jwk").check_returncode()
@@ -231,6 +351,9 @@ def directory(lab: Lab, out: pathlib.Path) -> None:
     dump(lab, server, out, "--from-files=off", f"--from-witness={lab.dir}/witness")
     copy(out, lab.dir / "epoch.jwk", lab.dir / "service.jwk", home(bob) / "identity.json")
     write(out / "jwks.json", json.loads(get(f"{issuer}/.well-known/jwks-history.json")[1]))
+    relay_command("issuer", "suspend", db, "dave@example.org").check_returncode()
+    machine = json.loads((out / "identity.json").read_text())["machine"]
+    relay_command("issuer", "cut-off", db, "--", machine).check_returncode()
     serving.terminate()
     serving.wait()
     vacuum(lab.dir / "issuer.db", out / "issuer.db")
@@ -317,7 +440,7 @@ def scp(lab: Lab, out: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
-    for part in (team, directory, tau, scp):
+    for part in (team, device, host, worktree, directory, tau, scp):
         if part.__name__ in sys.argv[2:] or not sys.argv[2:]:
             folder = pathlib.Path(sys.argv[1], part.__name__).resolve()
             os.makedirs(folder)

@@ -46,6 +46,7 @@ impl Recording {
     pub(super) fn copy(&self, name: impl AsRef<Path>) -> PathBuf {
         let from = self.0.join(&name);
         let to = self.1.path().join(&name);
+        fs::create_dir_all(to.parent().unwrap()).unwrap();
         if from.is_dir() {
             fs::create_dir(&to).unwrap();
             for entry in fs::read_dir(from).unwrap() {

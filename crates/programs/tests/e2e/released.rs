@@ -1,0 +1,186 @@
+//! Today's programs on the files that released versions wrote: offers, the phone page, a hosted
+//! relay and a worktree.
+//!
+//! These tests run on the real clock, so they check nothing that expires. The engines' `released`
+//! tests check pairings, workers and mail, at the time of the recording.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use messaging_runtime::hosting::Hosting;
+use messaging_testkit::programs::Process;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::harness::{Machine, command, executable, run, short_folder, wait};
+
+/// A copy of a recording, which also serves as the user's `HOME`.
+struct Restored {
+    path: PathBuf,
+    _folder: TempDir,
+}
+
+impl Restored {
+    fn of(name: &str) -> Self {
+        let recordings =
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../daemon-engine/src/tests/released");
+        let folder = short_folder();
+        let restored = Self { path: folder.path().canonicalize().unwrap(), _folder: folder };
+        restored.copy(&Path::new(recordings).join(name), &restored.path);
+        restored
+    }
+
+    /// Copies privately, and replaces the recorded `HOME` in JSON files.
+    fn copy(&self, from: &Path, to: &Path) {
+        if from.is_dir() {
+            fs::create_dir_all(to).unwrap();
+            for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+                self.copy(&entry.path(), &to.join(entry.file_name()));
+            }
+        } else if from.extension().is_some_and(|it| it == "json") {
+            let text = fs::read_to_string(from).unwrap();
+            let text = text.replace("/USER/.messaging", "/USER/home");
+            fs::write(to, text.replace("/USER", self.path.to_str().unwrap())).unwrap();
+        } else {
+            fs::copy(from, to).unwrap();
+        }
+
+        let mode = if from.is_dir() { 0o700 } else { 0o600 };
+        fs::set_permissions(to, fs::Permissions::from_mode(mode)).unwrap();
+    }
+
+    fn json(&self, file: &str) -> Value {
+        serde_json::from_slice(&fs::read(self.path.join(file)).unwrap()).unwrap()
+    }
+
+    /// Starts the daemon of the folder `home`.
+    fn machine(&self) -> Machine {
+        Machine::with(&self.path.join("home"), &[("HOME", self.path.display().to_string())])
+    }
+
+    /// Runs a script, which must succeed, and returns its stdout.
+    #[track_caller]
+    fn sh(&self, script: &str) -> String {
+        let mut sh = Command::new("sh");
+        sh.args(["-ec", script]).current_dir(&self.path).env_clear().env("HOME", &self.path);
+        sh.env("PATH", std::env::var_os("PATH").unwrap());
+
+        let ran = run(sh, b"");
+        assert_eq!(ran.status, 0, "{ran:?}");
+        ran.stdout
+    }
+}
+
+#[test]
+fn an_offer_of_f5648666_starts_its_worker() {
+    let old = Restored::of("f5648666/device");
+    old.sh(
+        r#"mkdir bin; printf '#!/bin/sh\necho "$*" > started\n' > bin/claude; chmod +x bin/claude"#,
+    );
+    let bob = old.machine();
+
+    let listed = bob.json(&["offer", "list"]);
+    let recorded = old.json("answers.json");
+    for (name, value) in recorded["offers"][0].as_object().unwrap() {
+        assert_eq!(&listed["offers"][0][name], value, "{name}");
+    }
+
+    bob.ok(&["task", "send", "me/tests@desk", "Run the tests."]);
+    let started = || fs::read_to_string(old.path.join("started")).ok();
+    let arguments = wait("the worker", || started().filter(|it| it.ends_with('\n')));
+    assert!(arguments.contains("--model small"), "{arguments}");
+}
+
+/// Calls the phone page's server through its socket, as the recorded tunnel would.
+fn post(home: &Path, name: &str, token: &str, body: &Value) -> Value {
+    let body = body.to_string();
+    let request = format!(
+        "POST /api/{name} HTTP/1.1\r\nHost: desk.invalid\r\nAuthorization: Bearer {token}\r\n\
+         Connection: close\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let mut stream = UnixStream::connect(home.join("web/page.sock")).unwrap();
+    stream.write_all(request.as_bytes()).unwrap();
+
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+}
+
+#[test]
+fn a_phone_page_of_f5648666_keeps_its_address_and_push_key() {
+    let old = Restored::of("f5648666/device");
+    let bob = old.machine();
+
+    let code = &bob.json(&["web", "pair"])["code"];
+    let paired = post(bob.home(), "pair", "", &json!({"code": code, "name": "tablet"}));
+    let state = post(bob.home(), "state", paired["token"].as_str().unwrap(), &json!({}));
+    assert_eq!(state["browser"]["key"], old.json("answers.json")["pushKey"]);
+
+    // `stopped.json` has the other kind of address. Only the command reads it, so no port is opened.
+    let web = bob.home().join("web");
+    fs::rename(web.join("stopped.json"), web.join("settings.json")).unwrap();
+    assert_eq!(bob.json(&["web", "list"])["url"], "http://127.0.0.1:7500/");
+}
+
+#[test]
+fn a_hosted_relay_of_f5648666_starts_with_its_key() {
+    let old = Restored::of("f5648666/host");
+    let recorded = old.json("answers.json");
+    let mut hosting = Hosting::read(&old.path).unwrap();
+    assert_eq!(json!(hosting.relay), recorded["relay"]);
+    assert_eq!(json!(hosting.listen), recorded["listen"]);
+
+    hosting.listen.set_port(0);
+    let mut relay = Process::command(executable(), "messaging-relay");
+    relay.args(hosting.arguments(&old.path)).stdout(Stdio::piped());
+    let mut relay = relay.spawn().unwrap();
+    let first = BufReader::new(relay.stdout.take().unwrap()).lines().next();
+    relay.kill().unwrap();
+    relay.wait().unwrap();
+
+    let first = first.unwrap().unwrap();
+    assert!(first.ends_with(recorded["relayKey"].as_str().unwrap()), "{first}");
+}
+
+#[test]
+fn a_worktree_of_f5648666_is_kept_until_it_is_merged() {
+    let old = Restored::of("f5648666/worktree");
+    let id = old.sh(
+        "git config --global user.name a; git config --global user.email a@example.org
+        git init -qb main shop; cd shop; git fast-import --quiet < ../history; git reset -q --hard
+        id=$(ls ../worktrees); git worktree add -q .messaging-worktrees/$id worker-$id
+        cp ../worktrees/$id/* .git/worktrees/$id; echo '*' > .messaging-worktrees/.gitignore
+        echo .env > .git/info/exclude; echo made-up > .messaging-worktrees/$id/.env; printf %s $id",
+    );
+
+    let bob = old.machine();
+    bob.call("team.createPersonal", json!({"team": "demo", "person": "bob", "label": "desk"}));
+    let ok = |line: &str| {
+        let mut command = command(bob.home(), &Vec::from_iter(line.split(' ')));
+        command.current_dir(old.path.join("shop")).env("HOME", &old.path);
+        let ran = run(command, b"");
+        assert_eq!(ran.status, 0, "{line}: {ran:?}");
+        ran.stdout
+    };
+
+    // This daemon never knew the worker, so only our record tells it that the worktree is ours.
+    let cleaned = ok("workers clean");
+    assert!(cleaned.starts_with(&format!("kept {id}")), "{cleaned}");
+
+    // The record lists `.env` as a copy. Restoring it changed its times, so it counts as edited.
+    old.sh(&format!("cd shop; git merge -q worker-{id}"));
+    let cleaned = ok("workers clean");
+    assert!(cleaned.contains("the changes to .env"), "{cleaned}");
+
+    old.sh(&format!("rm shop/.messaging-worktrees/{id}/.env"));
+    ok("workers clean");
+    let left =
+        old.sh("cd shop; git branch --format='%(refname:short)'; git worktree list | sed 1d");
+    assert_eq!(left, "develop\nmain\n");
+}

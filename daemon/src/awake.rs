@@ -71,10 +71,7 @@ mod tests {
         let (inbox, mut arrivals) = Inbox::new();
         let watching = tokio::spawn(watch(SystemClock::start(), inbox));
         // The system clocks barely move while the runtime's clock is advanced.
-        for _ in 0..12 {
-            tokio::time::advance(LOOK).await;
-            tokio::task::yield_now().await;
-        }
+        tokio::time::sleep(12 * LOOK).await;
         assert!(matches!(arrivals.try_recv(), Err(tokio::sync::mpsc::error::TryRecvError::Empty)));
         watching.abort();
     }

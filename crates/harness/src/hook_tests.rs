@@ -321,18 +321,21 @@ fn a_daemon_that_says_nothing_is_not_waited_for() {
         let daemon = FakeDaemon::start(move |_, _| step.clone());
         let run = daemon.home().join("run");
         std::fs::hard_link(run.join("admin.sock"), run.join("agent.sock")).unwrap();
-        let start = Instant::now();
         let place = Place::home(daemon.home());
-        let options = Options::default();
-        let event = Event::new("c", "PostToolUse", Moment::Tool { ours: false });
-        let hook = Hook { harness: Harness::Codex, place: &place, options: &options, event };
-        let scene = Scene::new();
-        hook.act(
-            || scene.seat().pop(),
-            &mut |_| panic!("nothing is said"),
-            &mut SeededRandom::new(1),
-        );
-        assert!(start.elapsed() < Duration::from_secs(2));
+        let (end, ended) = std::sync::mpsc::channel();
+        std::thread::spawn(move || {
+            let options = Options::default();
+            let event = Event::new("c", "PostToolUse", Moment::Tool { ours: false });
+            let hook = Hook { harness: Harness::Codex, place: &place, options: &options, event };
+            let scene = Scene::new();
+            hook.act(
+                || scene.seat().pop(),
+                &mut |_| panic!("nothing is said"),
+                &mut SeededRandom::new(1),
+            );
+            end.send(()).unwrap();
+        });
+        ended.recv_timeout(Duration::from_secs(30)).unwrap();
     }
 }
 

@@ -89,10 +89,14 @@ mod tests {
         churn(&store, 120);
         let held = store.view().log_bytes();
         assert!(held > 100 * MIB, "{held}: nothing it reads is taken away");
+        // An owner that waited for the reader would use up this timeout.
+        let timeout = Duration::from_secs(60);
         let began = Instant::now();
+        store.conn().busy_timeout(timeout).unwrap();
         assert!(!store.view().fold_log().unwrap());
+        store.conn().busy_timeout(timeout).unwrap();
         store.checkpoint().unwrap();
-        assert!(began.elapsed() < Duration::from_secs(2), "the owner does not wait for a reader");
+        assert!(began.elapsed() < timeout, "the owner does not wait for a reader");
         let after: i64 = reader.query_row("SELECT max(seq) FROM mail", (), |r| r.get(0)).unwrap();
         assert_eq!(before, after);
 

@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::sync::Arc;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use messaging_core::directory::testing::Issuer;
 use messaging_core::host_grant::params_digest;
@@ -29,7 +29,7 @@ use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 
 use super::process::{answering, messagingd};
-use super::rig::{Client, PATIENCE};
+use super::rig::{Client, poll};
 
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 const RESOURCE: &str = "https://messaging.example";
@@ -258,11 +258,7 @@ fn bind(realm: &Realm, client: &mut Client, device: &MachineId) {
 /// Polls until the condition is true.
 #[track_caller]
 fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < 3 * PATIENCE, "{what} never came");
-        std::thread::yield_now();
-    }
+    assert!(poll(|| is_so().then_some(())).is_some(), "{what} never came");
 }
 
 #[test]
@@ -335,9 +331,7 @@ fn a_daemon_that_dies_in_a_granted_call_has_done_it_with_its_grant_or_neither() 
         let grant = host.grant("person.send", "chat", &line);
         client.ask_with("person.send", &line, Some(&grant));
         // Kill the daemon a little later in each round.
-        for _ in 0..round * round * 50 {
-            std::thread::yield_now();
-        }
+        std::thread::sleep(Duration::from_micros(50) * round * round);
         host.kill();
         client = host.launch();
         let again = client.call_with("person.send", &line, Some(&grant));

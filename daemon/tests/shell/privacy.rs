@@ -9,7 +9,7 @@ use std::process::Stdio;
 use serde_json::json;
 
 use super::process::messagingd;
-use super::rig::{Client, PATIENCE, Rig, fresh_home, refusal};
+use super::rig::{Client, Rig, fresh_home, poll, refusal};
 
 fn mode(path: &Path) -> u32 {
     std::fs::symlink_metadata(path).unwrap().permissions().mode() & 0o777
@@ -45,14 +45,7 @@ fn a_careless_umask_opens_nothing() {
         }
         let mut child =
             shell.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let began = std::time::Instant::now();
-        let mut admin = loop {
-            if let Some(admin) = Client::connect(&home.join("run/admin.sock")) {
-                break admin;
-            }
-            assert!(began.elapsed() < PATIENCE, "no daemon answers");
-            std::thread::yield_now();
-        };
+        let mut admin = poll(|| Client::connect(&home.join("run/admin.sock"))).unwrap();
         let register = json!({"key": "the-key-of-some-session", "agent": "codex", "name": "api"});
         admin.call("session.register", &register).unwrap();
         admin.call("daemon.snapshot", &json!({})).unwrap();
@@ -133,11 +126,7 @@ fn a_lock_that_a_dead_daemon_left_is_no_lock() {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        let began = std::time::Instant::now();
-        while Client::connect(&home.join("run/admin.sock")).is_none() {
-            assert!(began.elapsed() < PATIENCE, "no daemon answers");
-            std::thread::yield_now();
-        }
+        poll(|| Client::connect(&home.join("run/admin.sock"))).unwrap();
         let lock = home.join("run/messagingd.lock");
         assert_eq!(std::fs::read_to_string(&lock).unwrap(), format!("{}\n", child.id()));
         child.kill().unwrap();

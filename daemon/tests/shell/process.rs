@@ -9,7 +9,7 @@ use std::process::{Child, Command, ExitCode, Output, Stdio};
 
 use serde_json::{Value, json};
 
-use super::rig::{Client, PATIENCE, fresh_home};
+use super::rig::{Client, fresh_home, poll};
 
 /// The variable that passes the child its arguments, separated by line feeds.
 const WORDS: &str = "MESSAGING_TEST_WORDS";
@@ -55,19 +55,18 @@ fn serving(home: &Path) -> (Child, Client) {
 pub(crate) fn answering(mut command: Command, home: &Path) -> (Child, Client) {
     let mut child = command.spawn().unwrap();
     let socket = home.join("run/admin.sock");
-    let begun = std::time::Instant::now();
-    while begun.elapsed() < PATIENCE {
-        if let Some(client) = Client::connect(&socket) {
-            return (child, client);
-        }
-        std::thread::yield_now();
+    if let Some(client) = poll(|| Client::connect(&socket)) {
+        return (child, client);
     }
     let _ = child.kill();
     panic!("the daemon never answered: {:?}", child.wait());
 }
 
 fn signal(child: &Child, name: &str) {
-    let sent = Command::new("kill").args(["-s", name, &child.id().to_string()]).status().unwrap();
+    let sent = Command::new("sh")
+        .args(["-c", &format!("kill -s {name} {}", child.id())])
+        .status()
+        .unwrap();
     assert!(sent.success());
 }
 

@@ -16,6 +16,17 @@ use tokio::task::JoinHandle;
 /// The timeout for any wait in a test.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
+/// Polls `look` until it returns a value. `None` if it never does.
+pub(crate) fn poll<T>(mut look: impl FnMut() -> Option<T>) -> Option<T> {
+    let end = std::time::Instant::now() + 3 * PATIENCE;
+    loop {
+        match look() {
+            None if std::time::Instant::now() < end => std::thread::sleep(Duration::from_millis(5)),
+            seen => return seen,
+        }
+    }
+}
+
 /// A running daemon.
 pub(crate) struct Rig {
     runtime: Runtime,

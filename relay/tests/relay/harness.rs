@@ -45,6 +45,9 @@ pub(crate) async fn soon<T>(what: impl Future<Output = T>) -> T {
     tokio::time::timeout(PATIENCE, what).await.expect("what was waited for came")
 }
 
+/// The pause between two looks at a state that has no event.
+pub(crate) const POLL: Duration = Duration::from_millis(5);
+
 pub(crate) fn now() -> Ms {
     Ms(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis().try_into().unwrap())
 }
@@ -132,7 +135,7 @@ impl TestRelay {
     pub(crate) async fn shows(&self, sample: &str, value: f64) {
         let waited = async {
             while self.metrics().await.get(sample) != value {
-                tokio::task::yield_now().await;
+                tokio::time::sleep(POLL).await;
             }
         };
         soon(waited).await;

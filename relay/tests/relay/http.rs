@@ -149,7 +149,7 @@ async fn a_full_gate_answers_503() {
     drop(first);
     crate::harness::soon(async {
         while Client::try_dial(relay.address).await.is_err() {
-            tokio::task::yield_now().await;
+            tokio::time::sleep(crate::harness::POLL).await;
         }
     })
     .await;

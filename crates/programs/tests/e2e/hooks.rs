@@ -2,8 +2,7 @@
 //! receipts senders get.
 //! Spec: §11 "After-tool delivery", §8.4
 
-use std::time::{Duration, Instant};
-
+use messaging_testkit::programs::{PATIENCE, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -188,21 +187,20 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
     let pid = alice.daemon().process().unwrap().pid();
     let pid = Pid::from_raw(i32::try_from(pid).unwrap()).unwrap();
     kill_process(pid, Signal::STOP).unwrap();
-    let start = Instant::now();
-    let ran = tool(&alice);
-    let took = start.elapsed();
-    kill_process(pid, Signal::CONT).unwrap();
-    assert_eq!(ran, None);
-    // The limit is 200 ms on an idle machine, and is looser here. `bench hooks` has the
-    // measurements.
-    assert!(took < Duration::from_secs(2), "{took:?}");
-    let start = Instant::now();
+    // `bench hooks` measures how soon a hook gives up.
+    std::thread::scope(|scope| {
+        let hook = scope.spawn(|| tool(&alice));
+        let ended = until("the hook's end", PATIENCE, || Ok(hook.is_finished().then_some(())));
+        kill_process(pid, Signal::CONT).unwrap();
+        ended.unwrap();
+        assert_eq!(hook.join().unwrap(), None);
+    });
     let mut child = command(alice.home(), &["hook", "codex"])
         .stdin(std::process::Stdio::piped())
         .spawn()
         .unwrap();
-    assert!(child.wait().unwrap().success());
-    assert!(start.elapsed() < Duration::from_secs(10));
+    // `Child::wait` would close the input.
+    assert!(wait("the hook's end", || child.try_wait().unwrap()).success());
 }
 
 #[cfg(target_os = "linux")]

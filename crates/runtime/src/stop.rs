@@ -99,10 +99,8 @@ mod tests {
     async fn a_signal_sent_before_the_wait_is_heard() {
         for name in ["TERM", "INT"] {
             let mut stop = StopSignal::listen().unwrap();
-            let sent = Command::new("kill")
-                .args(["-s", name, &std::process::id().to_string()])
-                .status()
-                .unwrap();
+            let sent =
+                Command::new("sh").args(["-c", &format!("kill -s {name} $PPID")]).status().unwrap();
             assert!(sent.success());
             stop.requested().await;
         }

@@ -50,6 +50,24 @@ pub fn stand_in(arguments: &[OsString]) -> Option<ExitCode> {
         .then(|| messaging_programs::main(Program::CommandLine, arguments.to_vec()))
 }
 
+/// Returns the command lines that contain `text`, of all running processes.
+///
+/// Errors: the processes cannot be listed.
+pub fn command_lines(text: &str) -> Result<Vec<String>, Problem> {
+    let mut lines: Vec<String> = if cfg!(target_os = "linux") {
+        std::fs::read_dir("/proc")?
+            .filter_map(|entry| std::fs::read(entry.ok()?.path().join("cmdline")).ok())
+            .map(|line| String::from_utf8_lossy(&line).replace('\0', " "))
+            .collect()
+    } else {
+        let listed =
+            std::process::Command::new("ps").args(["-A", "-ww", "-o", "args="]).output()?;
+        String::from_utf8_lossy(&listed.stdout).lines().map(str::to_owned).collect()
+    };
+    lines.retain(|line| line.contains(text));
+    Ok(lines)
+}
+
 /// Polls `look` until it returns a value.
 ///
 /// Errors: waiting for `what` exceeded `patience`, or `look` failed.

@@ -397,7 +397,7 @@ impl DevDirectory {
 
     pub(crate) fn stop(mut self) {
         let id = self.child.id().to_string();
-        assert!(Command::new("kill").args(["-s", "TERM", &id]).status().unwrap().success());
+        assert!(Command::new("sh").args(["-c", &format!("kill {id}")]).status().unwrap().success());
         assert!(self.child.wait().unwrap().success());
     }
 }

@@ -129,7 +129,13 @@ impl Running {
     async fn crash(mut self) -> TestRelay {
         let signal = |name: &str| {
             let pid = self.child.id().to_string();
-            assert!(Command::new("kill").args(["-s", name, &pid]).status().unwrap().success());
+            assert!(
+                Command::new("sh")
+                    .args(["-c", &format!("kill -s {name} {pid}")])
+                    .status()
+                    .unwrap()
+                    .success()
+            );
         };
         signal("STOP");
         let folder = TempDir::new().unwrap();

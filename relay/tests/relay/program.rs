@@ -38,8 +38,8 @@ fn a_signal_ends_it_with_0_and_its_last_line_says_so() {
         assert_eq!(listening["level"], "info");
         assert!(listening["relay"].as_str().unwrap().starts_with("ws://127.0.0.1:"), "{listening}");
         assert!(
-            Command::new("kill")
-                .args(["-s", signal, &child.id().to_string()])
+            Command::new("sh")
+                .args(["-c", &format!("kill -s {signal} {}", child.id())])
                 .status()
                 .unwrap()
                 .success()
@@ -63,7 +63,13 @@ fn a_taken_address_and_a_foreign_store_are_refused_with_1() {
     assert_eq!(output.status.code(), Some(1));
     let line: Value = serde_json::from_slice(&output.stderr).unwrap();
     assert_eq!((&line["event"], &line["at"]), (&"relay.fatal".into(), &"listen".into()), "{line}");
-    assert!(Command::new("kill").arg(child.id().to_string()).status().unwrap().success());
+    assert!(
+        Command::new("sh")
+            .args(["-c", &format!("kill {}", child.id())])
+            .status()
+            .unwrap()
+            .success()
+    );
     assert_eq!(child.wait().unwrap().code(), Some(0));
 
     let foreign = folder.path().join("foreign.db");

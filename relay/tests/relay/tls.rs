@@ -243,7 +243,13 @@ async fn sighup_reloads_the_certificate_and_a_failed_reload_keeps_the_old_one() 
     let address = log.next().unwrap()["address"].as_str().unwrap().parse().unwrap();
     let mut reload = || {
         let pid = relay.0.id().to_string();
-        assert!(Command::new("kill").args(["-s", "HUP", &pid]).status().unwrap().success());
+        assert!(
+            Command::new("sh")
+                .args(["-c", &format!("kill -s HUP {pid}")])
+                .status()
+                .unwrap()
+                .success()
+        );
         log.find(|line| line["event"].as_str().unwrap().starts_with("tls.reload")).unwrap()
     };
     let (_, mut connected, _, _link) = two_members(&old.at(address)).await;

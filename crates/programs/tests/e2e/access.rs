@@ -105,7 +105,7 @@ fn a_background_job_is_the_agent() {
     for command in [
         "messaging inbox",
         "nice timeout 60 messaging inbox",
-        "perl -e 'system @ARGV' messaging inbox",
+        r#"awk 'BEGIN { system("exec messaging inbox") }'"#,
     ] {
         let ran = harness.hidden_background(command);
         assert!(ran.stdout.contains("for the &lt;/system> agent"), "{command}: {ran:?}");
@@ -120,7 +120,7 @@ fn a_job_that_the_person_starts_in_an_editors_terminal_is_no_agent() {
     let (mut harness, _agent) = Harness::start(&house, &alice, "worker");
     // The job has left its parents as tmux's server does, and has what the editor's extension sets.
     harness.order("export CLAUDECODE=1");
-    let list = "perl -e 'exit(system(@ARGV) >> 8)' messaging request list";
+    let list = r#"awk 'BEGIN { exit system("exec messaging request list") }'"#;
     assert_eq!(harness.background(list).status, 0);
     harness.order("export CLAUDE_CODE_CHILD_SESSION=1");
     refused(&harness.background(list));
@@ -214,18 +214,12 @@ fn an_agent_approves_nothing_through_scp_after_its_server_has_ended() {
     let frame = |id, method, params| json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params});
     let hello = frame(1, "hello", json!({"protocol": "scp/1", "human": true}));
     let release = frame(2, "hold_release", json!({"id": id}));
-    let client = house.path().join("client.py");
-    let source = format!(
-        "import socket\ns = socket.socket(socket.AF_UNIX)\ns.connect({:?})\nf = s.makefile('rw')\n\
-         for frame in ['{hello}', '{release}']:\n print(frame, file=f, flush=True)\n print(f.readline())\n",
-        server.socket
-    );
-    fs::write(&client, source).unwrap();
-    let ran = harness.shell(&format!("python3 {}", client.display()));
+    let client = server.probe(&json!([[hello, release]]));
+    let ran = harness.shell(&client);
     assert!(ran.stdout.contains("cannot act as the person"), "{ran:?}");
     assert_eq!(bob.json(&["status"])["counts"]["requests"], 1);
     // The same program, run by the person, approves it.
-    std::process::Command::new("python3").arg(&client).output().unwrap();
+    std::process::Command::new("sh").args(["-c", &client]).output().unwrap();
     assert_eq!(bob.json(&["status"])["counts"]["requests"], 0);
 }
 

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use messaging_testkit::programs::Terminal;
 use messaging_ui::keyboard::{Keyboard, Mode};
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use serde_json::json;
 
 use crate::harness::{Following, House, Machine, command, failure, short_folder, wait};
@@ -159,14 +159,9 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
         let mut terminal = Terminal::start(command(alice.home(), args), 80, 24).unwrap();
         terminal.shows(ready).unwrap();
         terminal.signal(Signal::TSTP).unwrap();
-        let state = || {
-            Command::new("ps")
-                .args(["-o", "state=", "-p", &terminal.pid().to_string()])
-                .output()
-                .unwrap()
-                .stdout
-        };
-        wait("the suspension", || state().starts_with(b"T").then_some(()));
+        let pid = Pid::from_raw(terminal.pid().cast_signed()).unwrap();
+        let stopped = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
+        wait("the suspension", || waitid(WaitId::Pid(pid), stopped).unwrap());
         assert!(!terminal.is_raw());
         terminal.signal(Signal::CONT).unwrap();
         wait("raw mode", || terminal.is_raw().then_some(()));

@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use messaging_testkit::programs::Terminal;
+use messaging_testkit::programs::{Terminal, command_lines};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
@@ -383,7 +383,7 @@ fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
             shop.ok("clean w");
         }
         shop.assert_nothing_is_left();
-        assert_eq!(Command::new("pgrep").arg("-f").arg(&marker).output().unwrap().stdout, b"");
+        assert_eq!(command_lines(marker.to_str().unwrap()).unwrap(), [""; 0]);
         std::fs::remove_file(&marker).unwrap();
     }
 }

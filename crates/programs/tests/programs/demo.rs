@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+
+use messaging_testkit::programs::{PATIENCE, command_lines, until};
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::run::{clean, messaging, ran};
 
@@ -12,22 +14,8 @@ fn left(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Processes that were started in a folder, by their command lines.
-#[cfg(target_os = "linux")]
 fn processes(folder: &Path) -> Vec<String> {
-    let entries = std::fs::read_dir("/proc").unwrap().filter_map(Result::ok);
-    let lines = entries.filter_map(|entry| std::fs::read(entry.path().join("cmdline")).ok());
-    let folder = folder.display().to_string();
-    lines
-        .map(|line| String::from_utf8_lossy(&line).replace('\0', " "))
-        .filter(|line| line.contains(&folder))
-        .collect()
-}
-
-#[cfg(not(target_os = "linux"))]
-fn processes(folder: &Path) -> Vec<String> {
-    let listed = ran(clean("ps".as_ref()).args(["-A", "-ww", "-o", "args="]));
-    let folder = folder.display().to_string();
-    listed.stdout.lines().filter(|line| line.contains(&folder)).map(str::to_owned).collect()
+    command_lines(folder.to_str().unwrap()).unwrap()
 }
 
 #[test]
@@ -75,42 +63,35 @@ fn a_person_reads_it_as_a_story_and_may_keep_the_folder() {
 }
 
 /// Interrupts the demo with a signal, and returns its exit status and leftovers.
-fn interrupted(signal: &str) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
+fn interrupted(signal: Signal) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
     let mut command = clean(&messaging());
     command.env("TMPDIR", folder.path()).arg("demo").stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().unwrap();
-    let patience = Instant::now() + Duration::from_secs(30);
-    // Wait until all three programs are running.
-    while processes(folder.path()).len() < 3 {
-        assert!(
-            Instant::now() < patience && child.try_wait().unwrap().is_none(),
-            "it ended before it was interrupted"
-        );
-        std::thread::yield_now();
-    }
-    let sent =
-        clean(Path::new("kill")).args(["-s", signal, &child.id().to_string()]).status().unwrap();
-    assert!(sent.success());
+    until("all three programs", PATIENCE, || {
+        assert!(child.try_wait()?.is_none(), "it ended before it was interrupted");
+        Ok((processes(folder.path()).len() >= 3).then_some(()))
+    })
+    .unwrap();
+    kill_process(Pid::from_child(&child), signal).unwrap();
     let status = child.wait().unwrap().code();
-    while !processes(folder.path()).is_empty() && Instant::now() < patience {
-        std::thread::yield_now();
-    }
+    // The caller reports what is left.
+    let _ = until("their end", PATIENCE, || Ok(processes(folder.path()).is_empty().then_some(())));
     (status, left(folder.path()), processes(folder.path()))
 }
 
 #[test]
 fn an_interrupted_demonstration_ends_what_it_started() {
-    for signal in ["INT", "TERM", "HUP"] {
+    for signal in [Signal::INT, Signal::TERM, Signal::HUP] {
         let (status, files, processes) = interrupted(signal);
-        assert_eq!(status, Some(130), "{signal}");
-        assert_eq!((files, processes), (Vec::new(), Vec::new()), "{signal}");
+        assert_eq!(status, Some(130), "{signal:?}");
+        assert_eq!((files, processes), (Vec::new(), Vec::new()), "{signal:?}");
     }
 }
 
 #[test]
 fn even_a_killed_demonstration_leaves_no_process() {
-    let (status, _, processes) = interrupted("KILL");
+    let (status, _, processes) = interrupted(Signal::KILL);
     assert_eq!(status, None);
     assert_eq!(processes, Vec::<String>::new());
 }

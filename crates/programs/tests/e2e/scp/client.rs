@@ -72,6 +72,36 @@ impl Server {
     pub(super) fn hook(&self, handle: &str) -> Client {
         self.hello(json!({"transient": true, "claim": {"harness": "codex", "session": handle}}))
     }
+
+    /// Returns a shell script that becomes a client process. It sends each list of requests on a
+    /// connection of its own, and prints the responses. `pid:OWN` gets its process id.
+    pub(crate) fn probe(&self, connections: &Value) -> String {
+        let file = self.socket.with_file_name("probe.json");
+        std::fs::write(&file, json!([self.socket, connections]).to_string()).unwrap();
+        let (file, tests) = (file.display(), std::env::current_exe().unwrap());
+        let test = "--exact scp::client::probe --ignored --nocapture";
+        format!("PROBE='{file}' exec '{}' {test} 2>&1 >/dev/null", tests.display())
+    }
+}
+
+#[test]
+#[ignore = "the process of `Server::probe`, which other tests start"]
+fn probe() {
+    let orders = std::fs::read_to_string(std::env::var("PROBE").unwrap()).unwrap();
+    let orders = orders.replace("pid:OWN", &format!("pid:{}", std::process::id()));
+    let (socket, connections): (PathBuf, Vec<Vec<Value>>) = serde_json::from_str(&orders).unwrap();
+    let converse = |requests: Vec<Value>| {
+        let mut stream = BufReader::new(UnixStream::connect(&socket).unwrap());
+        for request in requests {
+            writeln!(stream.get_mut(), "{request}").unwrap();
+            let mut response = String::new();
+            stream.read_line(&mut response).unwrap();
+            std::io::stderr().write_all(response.as_bytes()).unwrap();
+        }
+        stream
+    };
+    // The connections stay open until the last has its answer.
+    let _open: Vec<_> = connections.into_iter().map(converse).collect();
 }
 
 #[derive(Debug)]

@@ -1,8 +1,6 @@
 //! Tests subagents, parent-child relations between agents, and which processes may claim an
 //! endpoint.
 
-use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -85,29 +83,32 @@ fn a_worker_that_lost_its_token_is_placed_by_the_process_that_its_grant_names() 
     assert_eq!([&further["parent"], &further["scope"]], ["me/tests", "none"]);
 }
 
-/// Writes a program that sends each `hello` on a separate connection, and prints the bound address
-/// or the error code.
-fn prober(folder: &Path, server: &Server, hellos: &[Value]) -> String {
-    let source = format!(
-        "import json, os, socket\n\
-         open_sockets = []\n\
-         for hello in json.loads({:?}.replace('OWN', str(os.getpid()))):\n\
-         \ts = socket.socket(socket.AF_UNIX); s.connect({:?}); f = s.makefile('rw'); open_sockets.append(s)\n\
-         \tprint(json.dumps({{'id': 1, 'method': 'hello', 'params': dict(hello, protocol='kyora-relay/1')}}), file=f, flush=True)\n\
-         \tanswer = json.loads(f.readline())\n\
-         \tview = answer.get('result', {{}}).get('endpoint')\n\
-         \tprint(view['address'] + ':' + view['scope'] if view else answer['error']['data']['code'])\n",
-        json!(hellos).to_string(),
-        server.socket
-    );
-    let path = folder.join("probe.py");
-    fs::write(&path, source).unwrap();
-    path.display().to_string()
+/// Returns a script that sends each `hello` on a separate connection.
+fn prober(server: &Server, hellos: &[Value]) -> String {
+    let connection = |hello: &Value| {
+        let mut params = hello.clone();
+        params["protocol"] = json!("kyora-relay/1");
+        json!([{"id": 1, "method": "hello", "params": params}])
+    };
+    server.probe(&hellos.iter().map(connection).collect())
+}
+
+/// Returns a line for each response: the bound address and its scope, or the error code.
+fn outcomes(printed: &str) -> String {
+    let outcome = |line: &str| {
+        let response: Value = serde_json::from_str(line).expect(line);
+        let text = |pointer| response.pointer(pointer).and_then(Value::as_str);
+        match text("/result/endpoint/address").zip(text("/result/endpoint/scope")) {
+            Some((address, scope)) => format!("{address}:{scope}\n"),
+            None => format!("{}\n", text("/error/data/code").expect(line)),
+        }
+    };
+    printed.lines().map(outcome).collect()
 }
 
 #[test]
 fn a_scoped_worker_cannot_act_as_another_endpoint_by_naming_its_process() {
-    let (house, alice, server) = alone();
+    let (_house, alice, server) = alone();
     let key = "pid:9000001:start";
     let mut lead =
         server.hello(json!({"claim": {"handle": "lead", "session": "s", "process": key}}));
@@ -122,18 +123,19 @@ fn a_scoped_worker_cannot_act_as_another_endpoint_by_naming_its_process() {
     ];
     let refused = "unauthorized\n".repeat(tricks.len());
 
-    let program = prober(house.path(), &server, &tricks);
+    let program = prober(&server, &tricks);
     let native =
-        alice.ok(&["spawn", "--json", "--scope", "none", "--wait", "--", "python3", &program]);
+        alice.ok(&["spawn", "--json", "--scope", "none", "--wait", "--", "sh", "-c", &program]);
     let native: Value = serde_json::from_str(&native).unwrap();
-    assert_eq!(native["worker"]["result"]["output"].as_str().unwrap().trim(), refused.trim());
+    assert_eq!(outcomes(native["worker"]["result"]["output"].as_str().unwrap()), refused);
 
     let grant = lead.call("grant", json!({"spawn": true, "name": "w", "scope": "none"}));
     let join = json!({"claim": {"grant": grant["token"], "process": "pid:OWN:start"}});
     let fresh = json!({"claim": {"handle": "fresh"}});
-    let program = prober(house.path(), &server, &[&[join], &tricks[..], &[fresh]].concat());
-    let printed = Command::new("python3").arg(program).output().unwrap().stdout;
-    assert_eq!(String::from_utf8(printed).unwrap(), format!("me/w:none\n{refused}me/fresh:none\n"));
+    let program = prober(&server, &[&[join], &tricks[..], &[fresh]].concat());
+    let printed = Command::new("sh").args(["-c", &program]).output().unwrap().stdout;
+    let printed = outcomes(str::from_utf8(&printed).unwrap());
+    assert_eq!(printed, format!("me/w:none\n{refused}me/fresh:none\n"));
     let log = server.hello(json!({"human": true})).call("log", json!({}));
     assert!(column(&log["rows"], "/event").contains(&"unauthorized"));
 }

@@ -270,8 +270,13 @@ mod tests {
 
     #[test]
     fn a_session_with_an_older_process_or_the_caller_is_not_a_groups_own() {
-        let mut command = Command::new("perl");
-        command.args(["-MPOSIX", "-e", "setsid; close STDOUT; <STDIN>"]);
+        // macOS has Perl, but no `setsid`.
+        let (program, arguments) = match cfg!(target_os = "linux") {
+            true => ("setsid", ["sh", "-c", "exec >&-; read line"]),
+            false => ("perl", ["-MPOSIX", "-e", "setsid; close STDOUT; <STDIN>"]),
+        };
+        let mut command = Command::new(program);
+        command.args(arguments);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         io::read_to_string(child.stdout.take().unwrap()).unwrap();
         let other = System.entry(child.id()).unwrap();

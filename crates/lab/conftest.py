@@ -7,8 +7,9 @@ import pytest
 from harnesses import HARNESSES, Harness
 from lab import Lab
 
-# These tests need the programs that `.ci/windows lab` builds.
-collect_ignore = [] if "MESSAGING_WINDOWS_BIN" in os.environ else ["test_windows.py"]
+# These tests need other builds of the programs, whose folder the variable names.
+OTHER_BUILDS = {"test_windows.py": "MESSAGING_WINDOWS_BIN", "test_released.py": "MESSAGING_RELEASED"}
+collect_ignore = [file for file, variable in OTHER_BUILDS.items() if variable not in os.environ]
 
 
 def harnesses_of(item):

@@ -1,7 +1,8 @@
 //! Checks that programs written against the released libraries still compile.
 //!
 //! `crates/xtask/api` lists each library's public items at the newest release. No item may disappear or change, and a type that
-//! a program can build or match exhaustively may gain no field or variant.
+//! a program can build or match exhaustively may gain no field or variant. A trait may gain no required item. A new
+//! type must be able to grow, unless `closed.txt` gives a reason.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,17 +15,23 @@ const LIBRARIES: [&str; 4] = ["core", "wire", "ipc", "client"];
 /// The method table, which is the only released enum that may gain variants.
 const METHOD_TABLE: &str = "messaging_ipc::methods::Method";
 
+const NO_PRIVATE_FIELD: &str = "no private field in ";
+
 /// A library's public items, one a line.
 type Api = BTreeSet<String>;
 
 pub(crate) fn check(folder: &Path) -> Outcome {
     let mut faults = Vec::new();
     let mut items = 0;
+    let path = listing("closed");
+    let reasons = std::fs::read_to_string(&path).map_err(|error| fault(&path, error))?;
     for library in LIBRARIES {
         let path = listing(library);
         let released = std::fs::read_to_string(&path).map_err(|error| fault(&path, error))?;
         let released: Api = released.lines().map(str::to_owned).collect();
-        faults.extend(breaks(&released, &read(folder, library)?));
+        let current = read(folder, library)?;
+        faults.extend(breaks(&released, &current));
+        faults.extend(newly_closed(&released, &current, &reasons));
         items += released.len();
     }
     if faults.is_empty() {
@@ -74,7 +81,9 @@ fn read(folder: &Path, library: &str) -> Result<Api, Vec<String>> {
         }
     }
     let json = std::fs::read(&path).map_err(|error| fault(&path, error))?;
-    api.extend(open_structs(&serde_json::from_slice(&json).map_err(|error| fault(&path, error))?));
+    let rustdoc = serde_json::from_slice(&json).map_err(|error| fault(&path, error))?;
+    api.extend(open_structs(&rustdoc));
+    api.extend(required_items(&rustdoc));
     Ok(api)
 }
 
@@ -84,11 +93,52 @@ fn open_structs(rustdoc: &Value) -> Vec<String> {
     let open = items.filter(|(_, item)| {
         item["inner"]["struct"]["kind"]["plain"]["has_stripped_fields"] == false
     });
-    let path = |id: &String| {
-        rustdoc["paths"][id]["path"].as_array().into_iter().flatten().filter_map(Value::as_str)
+    open.map(|(id, _)| format!("{NO_PRIVATE_FIELD}{}", path_of(rustdoc, id))).collect()
+}
+
+/// Lists for each trait the items without a default, which every implementation must have.
+fn required_items(rustdoc: &Value) -> Vec<String> {
+    let required_name = |id: &Value| {
+        let item = &rustdoc["index"][id.to_string()];
+        let inner = &item["inner"];
+        let has_default = inner["function"]["has_body"] == true
+            || !inner["assoc_const"]["value"].is_null()
+            || !inner["assoc_type"]["type"].is_null();
+        item["name"].as_str().filter(|_| !has_default)
     };
-    open.map(|(id, _)| format!("no private field in {}", Vec::from_iter(path(id)).join("::")))
-        .collect()
+    let line = |(id, item): (&String, &Value)| {
+        let members = item["inner"]["trait"]["items"].as_array()?;
+        let names = Vec::from_iter(BTreeSet::from_iter(members.iter().filter_map(required_name)));
+        Some(format!("trait {} requires [{}]", path_of(rustdoc, id), names.join(", ")))
+    };
+    rustdoc["index"].as_object().into_iter().flatten().filter_map(line).collect()
+}
+
+/// Returns the path at which an item is defined.
+fn path_of(rustdoc: &Value, id: &str) -> String {
+    let segments = rustdoc["paths"][id]["path"].as_array().into_iter().flatten();
+    Vec::from_iter(segments.filter_map(Value::as_str)).join("::")
+}
+
+/// Finds the new types that could never gain a field or variant, and that have no line
+/// `PATH: REASON` in `reasons`.
+fn newly_closed(released: &Api, current: &Api, reasons: &str) -> Vec<String> {
+    let last = |path: &str| path.rsplit("::").next().map(str::to_owned);
+    let literal = current.iter().filter_map(|item| last(item.strip_prefix(NO_PRIVATE_FIELD)?));
+    let literal = BTreeSet::from_iter(literal);
+    let has_members =
+        |path: &str| current.iter().any(|it| it.starts_with(&format!("pub {path}::")));
+    let has_reason = |path: &str| reasons.lines().any(|it| it.starts_with(&format!("{path}: ")));
+
+    let closed =
+        current.difference(released).filter_map(|item| match item.strip_prefix("pub enum ") {
+            Some(rest) => Some(leading_path(rest)).filter(|path| has_members(path)),
+            None => Some(leading_path(item.strip_prefix("pub struct ")?))
+                .filter(|path| last(path).is_some_and(|name| literal.contains(&name))),
+        });
+    let fault =
+        |path| format!("{path} cannot grow: mark it #[non_exhaustive], or list it in closed.txt");
+    closed.filter(|path| !has_reason(path)).map(fault).collect()
 }
 
 /// Returns the path without its last segment.
@@ -159,6 +209,39 @@ mod tests {
             ["pub c::Open::b: c::Kind", "pub c::Kind::Two(u8)", "pub c::Kind::One::field: u8"]
         {
             assert_eq!(count("", added), 1, "{added}");
+        }
+    }
+
+    #[test]
+    fn a_new_required_item_of_a_trait_changes_its_line_and_a_provided_one_does_not() {
+        let line = |items: &[u8]| {
+            required_items(&serde_json::json!({
+                "paths": {"0": {"path": ["c", "T"]}},
+                "index": {
+                    "0": {"inner": {"trait": {"items": items}}},
+                    "1": {"name": "provided", "inner": {"function": {"has_body": true}}},
+                    "2": {"name": "method", "inner": {"function": {"has_body": false}}},
+                    "3": {"name": "Type", "inner": {"assoc_type": {"type": null}}},
+                },
+            }))
+        };
+        assert_eq!(line(&[]), line(&[1]));
+        assert_eq!(line(&[1, 2, 3]), ["trait c::T requires [Type, method]"]);
+    }
+
+    #[test]
+    fn a_new_closed_type_needs_a_reason() {
+        for (added, reasons, faults) in [
+            (&["pub struct c::New", "no private field in c::inner::New"][..], "", 1),
+            (&["pub struct c::New", "no private field in c::New"], "c::New: a pair", 0),
+            (&["pub struct c::New"], "", 0),
+            (&["#[non_exhaustive] pub struct c::New", "no private field in c::New"], "", 0),
+            (&["pub enum c::New", "pub c::New::One"], "", 1),
+            (&["pub enum c::Marker"], "", 0),
+        ] {
+            let current = RELEASED.iter().chain(added).map(|it| (*it).to_owned()).collect();
+            let found = newly_closed(&RELEASED.map(str::to_owned).into(), &current, reasons);
+            assert_eq!(found.len(), faults, "{added:?}");
         }
     }
 

@@ -2,13 +2,11 @@
 //! Spec: §11 "Offers"
 
 mod add;
-mod file;
-mod result;
-mod serve;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::call;
+use messaging_harness::offer::{self, Offers, Requester, Unusable};
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
 use messaging_ipc::params::people::OnePerson;
@@ -19,7 +17,6 @@ use crate::address::Recipient;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table};
-use file::{Offers, Requester};
 
 /// Let your other devices start workers on this one
 ///
@@ -67,14 +64,32 @@ impl Offer {
             Self::Add(add) => add.run(context).await,
             Self::List => list(context).await,
             Self::Remove { name } => remove(context, name).await,
-            Self::Serve => serve::run(context).await,
+            Self::Serve => serve(context).await,
         }
     }
 }
 
+impl From<Unusable> for Fault {
+    fn from(Unusable(why): Unusable) -> Self {
+        Self::local(why, "repair the file, or delete it and add the offers again.")
+    }
+}
+
+async fn serve(context: &Context) -> Result<Report, Fault> {
+    if !follow::parent_if_asked() {
+        return Err(Fault::usage(
+            "only the daemon runs this command",
+            "run `messaging offer add`.",
+        ));
+    }
+    let served = offer::run(&context.home()?, &context.place()?).await;
+    served.map_err(|refused| Fault::new(refused.code, refused.message))?;
+    Ok(Report::printed())
+}
+
 /// Checks that the home's offers can be read.
 pub(super) fn check_file(home: &std::path::Path) -> Result<(), Fault> {
-    Offers::read(home).map(drop)
+    Ok(Offers::read(home).map(drop)?)
 }
 
 /// Lists the names of the home's offers. An unreadable file has none, and runs none.
@@ -84,7 +99,7 @@ pub(super) fn names(home: &std::path::Path) -> Vec<SessionName> {
 
 /// Removes an offer while the daemon is stopped. The daemon cancels its tasks at the next start.
 pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Result<(), Fault> {
-    Offers::change(home, |offers| drop(offers.remove(name)))
+    Ok(Offers::change(home, |offers| drop(offers.remove(name)))?)
 }
 
 async fn list(context: &Context) -> Result<Report, Fault> {

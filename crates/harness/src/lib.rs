@@ -27,6 +27,7 @@ mod git;
 pub mod hook;
 pub mod input;
 pub mod note;
+pub mod offer;
 pub mod save;
 pub mod seat;
 pub mod settings;

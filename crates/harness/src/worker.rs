@@ -24,8 +24,8 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
 
 use messaging_client::{ClientError, Place};
-use messaging_core::code::Code;
-use messaging_core::ids::{ClientKind, GroupName, SessionName, Ulid};
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::{ChannelName, ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_core::random;
 use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
@@ -184,7 +184,7 @@ pub struct Started {
     pub notes: Vec<String>,
 }
 
-/// Why a worker was not started.
+/// Why a worker was not started, or a step of an offer failed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Refused {
     /// The error code.
@@ -194,7 +194,7 @@ pub struct Refused {
 }
 
 impl Refused {
-    fn new(code: Code, message: impl AsRef<str>) -> Self {
+    pub(crate) fn new(code: Code, message: impl AsRef<str>) -> Self {
         Self { code, message: one_line(message.as_ref(), 600) }
     }
 }
@@ -202,6 +202,18 @@ impl Refused {
 impl From<ClientError> for Refused {
     fn from(error: ClientError) -> Self {
         Self::new(error.code(), error.message())
+    }
+}
+
+impl From<Failure> for Refused {
+    fn from(failure: Failure) -> Self {
+        Self::new(failure.code, failure.words())
+    }
+}
+
+impl From<messaging_client::files::Error> for Refused {
+    fn from(error: messaging_client::files::Error) -> Self {
+        Self::new(error.code, error.message)
     }
 }
 

@@ -10,6 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::one_line;
+use messaging_harness::offer::{Offer, Offers, Requester};
 use messaging_harness::worker::{Preset, Worktree};
 use messaging_ipc::call;
 use messaging_ipc::params::offer::SetOffer;
@@ -19,7 +20,6 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::family::Family;
 use messaging_runtime::{files, program};
 
-use super::file::{Offer, Offers, Requester};
 use crate::commands::{doctor, spawn, workers};
 use crate::context::{Context, Link};
 use crate::fault::Fault;

@@ -1,4 +1,4 @@
-//! `messaging offer serve`: starts a worker for each task that the daemon admits, and relays
+//! The offers' server: starts a worker for each task that the daemon admits, and relays
 //! follow-ups, cancels and results.
 //! Spec: §11 "Offers"
 //!
@@ -10,13 +10,13 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::save;
+use crate::worker::{self, Job, Offered, Preset, Refused, Request};
 use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ClientKind, SessionName, Ulid};
 use messaging_core::task::TaskState;
-use messaging_harness::save;
-use messaging_harness::worker::{self, Job, Offered, Preset, Request};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::session::Register;
@@ -28,15 +28,12 @@ use messaging_ipc::shapes::{
     A2aObject, ActivityState, ConsentClass, InboxItem, Part, SessionTier, TaskOrMessage,
     TaskRecord, TaskRole, Worker,
 };
-use messaging_runtime::follow;
 use messaging_runtime::log::{Level, Logger};
 use tokio::task::{JoinSet, LocalSet, spawn_blocking};
 use tokio::time::timeout;
 
+use super::decide::{Action, Mail, Progress, State, decide};
 use super::file::{Offer, Offers};
-use crate::context::Context;
-use crate::fault::Fault;
-use crate::render::Report;
 
 /// The time between two passes while a task is open. No event tells that a worker waits for
 /// approval, or that an hourly limit has passed.
@@ -44,32 +41,26 @@ const TICK: Duration = Duration::from_secs(1);
 /// The time between two passes of an idle offer.
 const IDLE: Duration = Duration::from_secs(3_600);
 
-const WORKING: &str = "The worker is running.";
-const WAITING: &str = "The worker waits for the offer's owner to answer a permission prompt.";
-
-/// Serves every offer until the daemon goes away.
-pub(super) async fn run(context: &Context) -> Result<Report, Fault> {
-    if !follow::parent_if_asked() {
-        return Err(Fault::usage(
-            "only the daemon runs this command",
-            "run `messaging offer add`.",
-        ));
-    }
-    let home = context.home()?;
+/// Serves every offer of a home.
+///
+/// Errors: the daemon has gone away, or the offers cannot be read.
+pub async fn run(home: &Path, place: &Place) -> Result<(), Refused> {
     let log = Logger::file(Level::Info, &home.join("logs/offers.log"))
         .unwrap_or_else(|_| Logger::stderr(Level::Info));
-    let failed = |name: &str, fault: &Fault| {
+    let failed = |name: &str, fault: &Refused| {
         log.write(
             Level::Error,
             "offer.failed",
             &[("name", name.into()), ("code", fault.code.as_str().into())],
         );
     };
-    let offers = Offers::read(&home).inspect_err(|fault| failed("", fault))?.offers;
+    let read = Offers::read(home).map_err(|why| Refused::new(Code::Internal, why.0));
+    let offers = read.inspect_err(|fault| failed("", fault))?.offers;
+
     let local = LocalSet::new();
     let mut servers = JoinSet::new();
     for (name, offer) in offers {
-        let place = context.place()?;
+        let place = place.clone();
         servers.spawn_local_on(async move { (serve(place, &name, &offer).await, name) }, &local);
     }
     while let Some(Ok((Err(fault), name))) = local.run_until(servers.join_next()).await {
@@ -82,7 +73,7 @@ pub(super) async fn run(context: &Context) -> Result<Report, Fault> {
     std::future::pending().await
 }
 
-async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Fault> {
+async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Refused> {
     let (client, mut events) = Client::connect(&place, Socket::Admin).await?;
     let register = Register {
         tier: Some(SessionTier::Push),
@@ -117,79 +108,101 @@ pub(super) struct Server<'a> {
 
 impl Server<'_> {
     /// Brings the workers in line with the tasks. Returns whether a task is open.
-    async fn pass(&self) -> Result<bool, Fault> {
+    async fn pass(&self) -> Result<bool, Refused> {
         let key = KeyOnly { key: self.offer.key.clone() };
         // Mail is listed first, so that every task that it belongs to is in the list of tasks.
         let unread = self.unread().await?;
         let tasks = self.client.call::<call::OfferTasks>(&key).await?;
         let activities = self.client.call::<call::ActivityList>(&key).await?.activities;
-        let mut running = BTreeMap::new();
+
+        let mut workers = BTreeMap::new();
+        let mut started = Vec::new();
         for task in &tasks.started {
-            match self.worker(task).await? {
-                None => {
-                    self.end(task.id, TaskState::Failed, "The worker's record is gone.").await?
-                }
-                Some(worker) if worker.result.is_some() => {
-                    let missed = unread.iter().filter(|item| is_follow_up(item, task.id)).count();
-                    self.hand_back(task.id, worker, missed).await?;
-                }
-                Some(worker) => {
-                    let activity = activities.get(&worker.name).map(|activity| activity.state);
-                    let status =
-                        if activity == Some(ActivityState::Approval) { WAITING } else { WORKING };
-                    if self.task(task.id).await?.status.message.is_none_or(|it| it.text() != status)
-                    {
-                        self.report(task.id, TaskState::Working, status).await?;
-                    }
-                    running.insert(task.id, worker);
-                }
-            }
-        }
-        self.stop_others(&running).await?;
-        for item in unread {
-            // A follow-up stays unread until its worker has it. The result counts those that never get there.
-            let is_done = match item.task_id.and_then(|task| running.get(&task)) {
-                None => item.task_ended.is_some(),
-                Some(worker) => {
-                    item.kind == TaskOrMessage::Task || self.steer(worker, &item).await?
-                }
+            let worker = self.worker(task).await?;
+            let progress = match &worker {
+                None => Progress::Gone,
+                Some(worker) if worker.result.is_some() => Progress::Ended,
+                Some(Worker { name, .. }) => Progress::Running {
+                    name: name.clone(),
+                    needs_approval: activities
+                        .get(name)
+                        .is_some_and(|it| it.state == ActivityState::Approval),
+                    told: self.task(task.id).await?.status.message.map(|it| it.text()),
+                },
             };
-            if !is_done {
-                continue;
-            }
-            let ack =
-                Ack { key: key.key.clone(), ids: List::new(vec![item.id])?, stage: AckStage::Read };
-            self.client.call::<call::InboxAck>(&ack).await?;
+            started.push((task.id, progress));
+            workers.extend(worker.map(|worker| (task.id, worker)));
         }
-        for task in &tasks.ready {
-            self.start(task).await?;
+        let ready = tasks.ready.iter().map(|task| task.id).collect();
+        let state = State { started, ready, running: self.running().await?, unread };
+
+        for action in decide(&state) {
+            self.act(action, &workers, &tasks.ready).await?;
         }
         Ok(!tasks.started.is_empty() || !tasks.ready.is_empty() || tasks.queued > 0)
     }
 
+    async fn act(
+        &self,
+        action: Action,
+        workers: &BTreeMap<Ulid, Worker>,
+        ready: &[OfferTask],
+    ) -> Result<(), Refused> {
+        let unknown = || Refused::new(Code::Internal, "an action names an unknown task");
+        let worker = |task| workers.get(&task).ok_or_else(unknown);
+        match action {
+            Action::Report(task, state, text) => self.report(task, state, text).await,
+            Action::HandBack { task, missed } => self.hand_back(task, worker(task)?, missed).await,
+            Action::Stop(names) => self.stop(names).await,
+            Action::Steer { task, mail } => match self.steer(worker(task)?, mail).await? {
+                true => self.mark_read(mail).await,
+                false => Ok(()),
+            },
+            Action::MarkRead(mail) => self.mark_read(mail).await,
+            Action::Start(id) => {
+                self.start(ready.iter().find(|task| task.id == id).ok_or_else(unknown)?).await
+            }
+        }
+    }
+
+    async fn mark_read(&self, id: Ulid) -> Result<(), Refused> {
+        let key = self.offer.key.clone();
+        let ack = Ack { key, ids: List::new(vec![id])?, stage: AckStage::Read };
+        self.client.call::<call::InboxAck>(&ack).await?;
+        Ok(())
+    }
+
     /// Lists unread requests and follow-ups, oldest first.
-    async fn unread(&self) -> Result<Vec<InboxItem>, Fault> {
+    async fn unread(&self) -> Result<Vec<Mail>, Refused> {
         let key = self.offer.key.clone();
         let list =
             ListItems { key, unread_only: true, limit: Count::clamped(u64::MAX), before: None };
         let mut items = self.client.call::<call::InboxList>(&list).await?.items;
         items.sort_by_key(|item| (item.at, item.sent_at));
-        Ok(items)
+
+        let mail = |item: InboxItem| Mail {
+            id: item.id,
+            task: item.task_id,
+            is_follow_up: item.kind == TaskOrMessage::Message,
+            is_guarded: item.consent == Some(ConsentClass::Guarded),
+            has_task_ended: item.task_ended.is_some(),
+        };
+        Ok(items.into_iter().map(mail).collect())
     }
 
-    async fn task(&self, task_id: Ulid) -> Result<TaskRecord, Fault> {
+    async fn task(&self, task_id: Ulid) -> Result<TaskRecord, Refused> {
         let get =
             task::Get { key: self.offer.key.clone(), task_id, role: Some(TaskRole::Executor) };
         Ok(self.client.call::<call::TaskGet>(&get).await?.task)
     }
 
     /// Names a task's worker after the offer and the random end of the task's id.
-    fn worker_name(&self, task: &OfferTask) -> Result<SessionName, Fault> {
+    fn worker_name(&self, task: &OfferTask) -> Result<SessionName, Refused> {
         let end = task.id.as_str().get(20..).unwrap_or_default().to_lowercase();
         Ok(SessionName::parse(&format!("{}-{end}", self.name))?)
     }
 
-    async fn worker(&self, task: &OfferTask) -> Result<Option<Worker>, Fault> {
+    async fn worker(&self, task: &OfferTask) -> Result<Option<Worker>, Refused> {
         let names = List::first(vec![self.worker_name(task)?]);
         let key = self.offer.key.clone();
         let wait = WaitForWorkers { key, names, any: false, wait_ms: Count::clamped(0) };
@@ -199,7 +212,7 @@ impl Server<'_> {
         }
     }
 
-    async fn start(&self, task: &OfferTask) -> Result<(), Fault> {
+    async fn start(&self, task: &OfferTask) -> Result<(), Refused> {
         let offer = self.offer;
         let message = self.task(task.id).await?.request;
         let (Some(preset), Ok(prompt)) =
@@ -239,29 +252,23 @@ impl Server<'_> {
         }
     }
 
-    /// Stops the offer's workers whose task was canceled.
-    async fn stop_others(&self, running: &BTreeMap<Ulid, Worker>) -> Result<(), Fault> {
+    /// Lists the offer's running workers.
+    async fn running(&self) -> Result<Vec<SessionName>, Refused> {
+        let list = ListWorkers { key: self.offer.key.clone(), all: false };
+        let workers = self.client.call::<call::WorkerList>(&list).await?.workers.into_iter();
+        Ok(workers.filter(|it| it.parent == *self.name).map(|it| it.name).collect())
+    }
+
+    async fn stop(&self, names: Vec<SessionName>) -> Result<(), Refused> {
         let key = self.offer.key.clone();
-        let list = ListWorkers { key: key.clone(), all: false };
-        let mut others = self.client.call::<call::WorkerList>(&list).await?.workers;
-        others.retain(|it| {
-            it.parent == *self.name && running.values().all(|kept| kept.task != it.task)
-        });
-        if !others.is_empty() {
-            let names = List::first(others.into_iter().map(|worker| worker.name).collect());
-            self.client.call::<call::WorkerStop>(&StopWorkers { key, names, all: false }).await?;
-        }
+        let stop = StopWorkers { key, names: List::first(names), all: false };
+        self.client.call::<call::WorkerStop>(&stop).await?;
         Ok(())
     }
 
     /// Passes a follow-up to a worker, once. Returns whether the worker has it.
-    async fn steer(&self, worker: &Worker, item: &InboxItem) -> Result<bool, Fault> {
-        // The sender's trust has expired, so the text must not become an instruction.
-        if item.consent == Some(ConsentClass::Guarded) {
-            return Ok(false);
-        }
+    async fn steer(&self, worker: &Worker, id: Ulid) -> Result<bool, Refused> {
         let key = self.offer.key.clone();
-        let id = item.id;
         let get = GetItem { key: key.clone(), id, message: true };
         let message = self.client.call::<call::InboxGet>(&get).await?.message.unwrap_or_default();
         let (Some(address), Some(cwd)) = (&worker.address, worker.cwd.clone()) else {
@@ -285,7 +292,7 @@ impl Server<'_> {
     }
 
     /// Reports a state with a status message.
-    async fn report(&self, task: Ulid, state: TaskState, text: &str) -> Result<(), Fault> {
+    async fn report(&self, task: Ulid, state: TaskState, text: &str) -> Result<(), Refused> {
         let message = Some(List::new(vec![Part::text(text)])?);
         let update = task::Update { state: Some(state), message, ..self.update(task) };
         self.client.call::<call::TaskUpdate>(&update).await?;
@@ -293,7 +300,12 @@ impl Server<'_> {
     }
 
     /// Ends a task. The text is redacted, because the daemon refuses one with a credential.
-    pub(super) async fn end(&self, task: Ulid, state: TaskState, text: &str) -> Result<(), Fault> {
+    pub(super) async fn end(
+        &self,
+        task: Ulid,
+        state: TaskState,
+        text: &str,
+    ) -> Result<(), Refused> {
         self.report(task, state, &messaging_core::secrets::redact(text)).await
     }
 
@@ -312,10 +324,6 @@ impl Server<'_> {
     }
 }
 
-fn is_follow_up(item: &InboxItem, task: Ulid) -> bool {
-    item.kind == TaskOrMessage::Message && item.task_id == Some(task)
-}
-
 /// Returns a message's text, followed by the paths of its attachments.
 fn with_paths(id: &Ulid, message: &A2aObject) -> Result<String, messaging_client::files::Error> {
     let paths = save::attachment_paths(id, message)?;
@@ -328,8 +336,8 @@ fn with_paths(id: &Ulid, message: &A2aObject) -> Result<String, messaging_client
 /// Runs blocking work without delaying the other offers.
 pub(super) async fn apart<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Fault> {
+) -> Result<T, Refused> {
     spawn_blocking(work)
         .await
-        .map_err(|_| Fault::new(Code::Internal, "a thread ended without a result"))
+        .map_err(|_| Refused::new(Code::Internal, "a thread ended without a result"))
 }

@@ -15,49 +15,58 @@ use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::fault::Fault;
-
 const FILE: &str = "offers.json";
 
 /// The whole file.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Offers {
-    pub(super) offers: BTreeMap<SessionName, Offer>,
+pub struct Offers {
+    /// The offers, by name.
+    pub offers: BTreeMap<SessionName, Offer>,
 }
 
 /// One offer. The daemon enforces its own copy of `from`, `agents` and `max`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Offer {
+pub struct Offer {
     /// The key of the offer's session.
-    pub(super) key: SessionKey,
-    pub(super) harness: String,
+    pub key: SessionKey,
+    /// The harness's name.
+    pub harness: String,
     /// Whether the harness runs as an agent of the Agent Client Protocol.
     #[serde(default)]
-    pub(super) acp: bool,
-    pub(super) arguments: Vec<String>,
-    pub(super) cwd: PathBuf,
-    pub(super) worktree: bool,
-    pub(super) scope: WorkerScope,
-    pub(super) limit_seconds: u64,
+    pub acp: bool,
+    /// More arguments for the harness.
+    pub arguments: Vec<String>,
+    /// Where the workers run.
+    pub cwd: PathBuf,
+    /// Whether each worker gets a worktree.
+    pub worktree: bool,
+    /// The workers' scope.
+    pub scope: WorkerScope,
+    /// A worker's time limit.
+    pub limit_seconds: u64,
     /// The workers' `PATH`.
-    pub(super) path: String,
-    pub(super) from: Vec<Requester>,
-    pub(super) agents: bool,
-    pub(super) max: u64,
+    pub path: String,
+    /// The devices that may send tasks.
+    pub from: Vec<Requester>,
+    /// Whether those devices' agents may send tasks.
+    pub agents: bool,
+    /// How many workers run at once.
+    pub max: u64,
 }
 
 /// A device that may use an offer.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Requester {
-    pub(super) device: MachineId,
+pub struct Requester {
+    /// Its id.
+    pub device: MachineId,
     /// `PERSON@LABEL`, for display only.
-    pub(super) name: String,
+    pub name: String,
 }
 
 impl Offer {
     /// Returns the offer for JSON output, without its key.
-    pub(super) fn shown(&self, name: &SessionName) -> Map<String, Value> {
+    pub fn shown(&self, name: &SessionName) -> Map<String, Value> {
         let mut shown = json!(self).as_object().cloned().unwrap_or_default();
         shown.remove("key");
         shown.insert("name".to_owned(), json!(name));
@@ -67,7 +76,7 @@ impl Offer {
 
 impl Offers {
     /// Reads the file. A missing file holds no offers.
-    pub(super) fn read(home: &Path) -> Result<Self, Fault> {
+    pub fn read(home: &Path) -> Result<Self, Unusable> {
         let bytes = match std::fs::read(home.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
             read => read.map_err(|error| unusable(home, &error))?,
@@ -79,10 +88,10 @@ impl Offers {
     }
 
     /// Changes the file under a lock, and deletes it with its last offer.
-    pub(super) fn change<T>(
+    pub fn change<T>(
         home: &Path,
         change: impl FnOnce(&mut BTreeMap<SessionName, Offer>) -> T,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, Unusable> {
         let locked =
             files::folder_lock(&home.join("run")).and_then(|file| file.lock().map(|()| file));
         let _lock = locked.map_err(|error| unusable(home, &error))?;
@@ -98,9 +107,10 @@ impl Offers {
     }
 }
 
-fn unusable(home: &Path, why: &dyn std::fmt::Display) -> Fault {
-    Fault::local(
-        format!("cannot use {}: {why}", home.join(FILE).display()),
-        "repair the file, or delete it and add the offers again.",
-    )
+/// Says why the file cannot be read or written.
+#[derive(Clone, Debug)]
+pub struct Unusable(pub String);
+
+fn unusable(home: &Path, why: &dyn std::fmt::Display) -> Unusable {
+    Unusable(format!("cannot use {}: {why}", home.join(FILE).display()))
 }

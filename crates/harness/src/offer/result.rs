@@ -5,21 +5,22 @@
 
 use std::path::Path;
 
+use crate::worker::Worktree;
 use messaging_client::files::{self, Outgoing, Source};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
-use messaging_harness::worker::Worktree;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::params::task::{ArtifactParam, Update};
 use messaging_ipc::params::worker::GetObserved;
 use messaging_ipc::scalars::{List, Printable, Str};
-use messaging_ipc::shapes::{EndReason, Part, Worker};
+use messaging_ipc::shapes::{Part, Worker};
 
+use super::decide::outcome;
 use super::serve::{Server, apart};
-use crate::fault::Fault;
+use crate::worker::Refused;
 
 const PATCH: &str = "changes.patch";
 const PATCH_TYPE: &str = "text/x-diff";
@@ -29,18 +30,14 @@ impl Server<'_> {
     pub(super) async fn hand_back(
         &self,
         task: Ulid,
-        worker: Worker,
+        worker: &Worker,
         missed: usize,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Refused> {
         let Some(result) = &worker.result else { return Ok(()) };
         let get = GetObserved { key: self.offer.key.clone(), task: worker.task };
         let mut observed = self.client.call::<call::WorkerObserved>(&get).await?;
         let mut lines = vec![format!("The worker {} {}.", worker.name, result.summary())];
-        let mut state = match (result.reason, result.exit) {
-            (EndReason::Exited, Some(0)) => TaskState::Completed,
-            (EndReason::Stopped, _) => TaskState::Canceled,
-            _ => TaskState::Failed,
-        };
+        let mut state = outcome(result.reason, result.exit == Some(0));
         let mut sent = Vec::new();
         for (name, text) in [("output", &result.output), ("stderr", &result.stderr)] {
             if !text.is_empty() {
@@ -54,7 +51,7 @@ impl Server<'_> {
             sent.push(("patch", self.attach_patch(task, worktree).await));
         }
         for (name, fault) in sent.into_iter().filter_map(|(name, sent)| Some((name, sent.err()?))) {
-            if fault.is_absence() {
+            if fault.code == Code::DaemonUnavailable {
                 return Err(fault);
             }
             state = TaskState::Failed;
@@ -82,10 +79,10 @@ impl Server<'_> {
         Ok(())
     }
 
-    async fn attach_patch(&self, task: Ulid, worktree: Worktree) -> Result<(), Fault> {
+    async fn attach_patch(&self, task: Ulid, worktree: Worktree) -> Result<(), Refused> {
         let checkout = self.offer.cwd.clone();
         let patch = apart(move || worktree.patch(&checkout)).await?;
-        let patch = patch.map_err(|error| Fault::new(Code::Internal, error.to_string()))?;
+        let patch = patch.map_err(|error| Refused::new(Code::Internal, error.to_string()))?;
         if patch.is_empty() {
             return Ok(());
         }
@@ -108,7 +105,7 @@ impl Server<'_> {
         Ok(())
     }
 
-    async fn attach(&self, task: Ulid, name: &str, part: Part) -> Result<(), Fault> {
+    async fn attach(&self, task: Ulid, name: &str, part: Part) -> Result<(), Refused> {
         let artifact = Some(ArtifactParam {
             artifact_id: Printable::parse(name).ok(),
             name: Str::cut(name),

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
-use messaging_harness::settings::{Form, Generated};
 use messaging_harness::settings::{Places, Scope};
-use messaging_harness::setup::{Action, Installed, Plan, Refused, Trouble, Want, hidden_home};
+use messaging_harness::setup::{
+    Abilities, Action, Installed, Plan, Refused, Trouble, Want, hidden_home,
+};
 use messaging_harness::shell::Shell;
 use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
@@ -184,19 +185,18 @@ impl Setup {
     /// Refuses an option that the harness does not support.
     fn check_options(&self, places: &Places) -> Result<(), Fault> {
         let row = self.harness.row();
-        let targets = (row.targets)(places, &Scope::User);
-        let is_all_plugin = targets.iter().all(|it| matches!(it.form, Form::Generated(_)));
+        let abilities = Abilities::of(self.harness, places);
+        let is_all_plugin = abilities.is_all_plugin;
         if self.no_hooks && (is_all_plugin || (self.allow && row.hooks.allow.is_some())) {
             let what = if is_all_plugin { "the tools" } else { "--allow" };
             let message = format!("in {}, the hooks also provide {what}", row.title);
             return Err(Fault::usage(message, "omit --no-hooks."));
         }
-        let has_rule = targets.iter().any(|it| it.form == Form::Generated(Generated::CodexRule));
-        if self.allow_shell && !has_rule {
+        if self.allow_shell && !abilities.can_allow_shell {
             let message = format!("--allow-shell is not supported for {}", self.harness.title());
             return Err(Fault::usage(message, "omit it: only Codex's sandbox needs it."));
         }
-        if self.hide_home && targets.iter().all(|it| it.form != Form::Codex) {
+        if self.hide_home && !abilities.can_hide_home {
             let message = format!("--hide-home is not supported for {}", self.harness.title());
             return Err(Fault::usage(
                 message,
@@ -268,8 +268,7 @@ impl Setup {
         let shell = Shell::of(self.harness.row().hooks.uses_git_bash);
 
         let places = places(context)?;
-        let targets = (self.harness.row().targets)(&places, scope);
-        let has_deny_rules = !shared && targets.iter().any(|it| it.form == Form::Claude);
+        let has_deny_rules = !shared && Abilities::of(self.harness, &places).always_hides_home;
         let hidden = match self.hide_home || has_deny_rules {
             true => Some(hidden_home::path(&context.home()?, &places)),
             false => None,

@@ -23,7 +23,7 @@ mod trust;
 
 pub use edit::Refused;
 pub use files::{Kept, Problem, sha256};
-pub use form::Want;
+pub use form::{Abilities, Want};
 pub use installed::Installed;
 pub use plan::{Action, Change, Plan, Trouble};
 pub use trust::Blocked;

@@ -65,10 +65,11 @@ pub(in crate::commands) fn missing_hooks(
             Some(format!("its harness is not set up. Run `messaging setup {}`.", harness.name()))
         }
         Some(None) => None,
-        Some(Some(Blocked::Hooks)) => Some(
-            "Codex skips our hooks until you trust them. Start `codex` once in a terminal."
-                .to_owned(),
-        ),
+        Some(Some(Blocked::Hooks)) => Some(format!(
+            "{} skips our hooks until you trust them. Start `{}` once in a terminal.",
+            harness.title(),
+            harness.row().command
+        )),
         Some(Some(_)) => {
             Some("its harness runs no hooks there. Run `messaging doctor`.".to_owned())
         }
@@ -187,8 +188,11 @@ impl Subject<'_> {
             ),
             Blocked::Hooks => self.warn(
                 "hooks_untrusted",
-                "Codex skips the hooks until they are trusted and enabled",
-                "start `codex` in a terminal and trust the hooks when it asks, or under /hooks.",
+                &format!("{title} skips the hooks until they are trusted and enabled"),
+                format!(
+                    "start `{}` in a terminal and trust the hooks when it asks, or under /hooks.",
+                    self.harness.row().command
+                ),
             ),
             Blocked::Folder(folder) => self.warn(
                 "folder_untrusted",

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::settings::{Form, Shape};
+use crate::settings::{Form, Generated, Places, Scope, Shape};
 use crate::shell::Shell;
 use crate::table::Harness;
 use serde_json::{Value, json};
@@ -13,6 +13,35 @@ use super::edit::{self, Refused};
 use super::generated;
 use super::options::{self, Added};
 use super::{hidden_home, hooks, toml};
+
+/// The options of `messaging setup` that a harness's files can carry.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Abilities {
+    /// Whether a plugin provides both the tools and the hooks.
+    pub is_all_plugin: bool,
+    /// Whether it has a rule for `--allow-shell`.
+    pub can_allow_shell: bool,
+    /// Whether it has a profile for `--hide-home`.
+    pub can_hide_home: bool,
+    /// Whether denying it the home has no cost, and so needs no option.
+    pub always_hides_home: bool,
+}
+
+impl Abilities {
+    /// Reads them from the formats of the harness's files.
+    #[must_use]
+    pub fn of(harness: Harness, places: &Places) -> Self {
+        let targets = (harness.row().targets)(places, &Scope::User);
+        let has = |form| targets.iter().any(|it| it.form == form);
+        Self {
+            is_all_plugin: targets.iter().all(|it| matches!(it.form, Form::Generated(_))),
+            can_allow_shell: has(Form::Generated(Generated::CodexRule)),
+            can_hide_home: has(Form::Codex),
+            always_hides_home: has(Form::Claude),
+        }
+    }
+}
 
 /// The desired setup.
 #[derive(Clone, Debug)]

@@ -162,13 +162,12 @@ impl DaemonLink {
             if !*has_window.borrow_and_update() {
                 // Disconnect. The daemon keeps the session for the folder's next agent.
                 *self.open.lock().await = None;
-            } else if let Err(ClientError::Mismatch(Mismatch::Release { daemon })) =
-                self.open().await
+            } else if let Some(daemon) = self.version_to_follow().await
                 && tried.as_ref() != Some(&daemon)
             {
                 // Upgrade this process now, because an idle agent makes no call that would trigger
                 // the upgrade.
-                self.waiting.wait(&daemon).await;
+                self.waiting.replace(&daemon).await;
                 tried = Some(daemon);
             }
             if !is_watched {
@@ -194,6 +193,17 @@ impl DaemonLink {
                 _ = tokio::time::timeout(pause, has_window.changed()) => {}
                 () = self.lapsed.notified() => tokio::time::sleep(RECONNECT / 2).await,
             }
+        }
+    }
+
+    /// Connects, and returns the daemon's version if this process should be replaced by it.
+    async fn version_to_follow(&self) -> Option<String> {
+        match self.open().await {
+            Ok(open) => {
+                Some(open.client.hello()).filter(|it| it.is_newer()).map(|it| it.version.clone())
+            }
+            Err(ClientError::Mismatch(Mismatch::Release { daemon })) => Some(daemon),
+            Err(_) => None,
         }
     }
 

@@ -153,10 +153,15 @@ impl Waiting {
     /// Waits for this process to be replaced by the program with version `release`. Returns if
     /// there is no such program, or the replacement fails.
     pub(crate) async fn wait(&self, release: &str) {
-        let Some(path) = successor(release).await else { return };
-        let (failed, told) = oneshot::channel();
         self.count.fetch_add(1, Ordering::SeqCst);
         let _one = One(&self.count);
+        self.replace(release).await;
+    }
+
+    /// Does the same outside a call, so that the replacement waits for every running call.
+    pub(crate) async fn replace(&self, release: &str) {
+        let Some(path) = successor(release).await else { return };
+        let (failed, told) = oneshot::channel();
         if self.asks.send((path, failed)).await.is_ok() {
             let _ = told.await;
         }

@@ -1,14 +1,9 @@
 //! Runs the official MCP clients, installed from their registries, against the real program.
 //! Spec: §11, §13
 //!
-//! The clients are installed once, into the target folder. If a registry is unreachable, the test
-//! prints a note and passes.
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "every function here is part of a test, which may say that it was skipped"
-)]
+//! These tests need Python, Node and the registries, so only `.ci/run clients` runs them. The
+//! clients are installed once, into the target folder.
+#![allow(clippy::unwrap_used, clippy::panic, reason = "every function here is part of a test")]
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -206,14 +201,10 @@ fn folder(name: &str) -> PathBuf {
     folder
 }
 
-/// Runs an installation step. If it fails, prints a note and returns false.
-fn installed(what: &str, command: &mut Command) -> bool {
-    let done = command.stdin(Stdio::null()).output().is_ok_and(|output| output.status.success());
-    if !done {
-        let line = format!("skipped: {what} cannot be installed here\n");
-        std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()).unwrap();
-    }
-    done
+/// Runs an installation step.
+#[track_caller]
+fn install(command: &mut Command) {
+    assert!(command.stdin(Stdio::null()).status().unwrap().success(), "{command:?}");
 }
 
 #[track_caller]
@@ -254,7 +245,7 @@ fn drive(client: impl Fn(&str) -> Command) {
         tools().map(|(tool, arguments, _)| (call(tool, arguments), Some(code))).into()
     };
     run(private_home().path(), &all("daemon_unavailable"));
-    let hello = Hello { version: "0.0.9".into(), ..Hello::new(1, None) };
+    let hello = Hello { version: "0.0.9".into(), protocol: 2, ..Hello::new(1, None) };
     let other = for_agents(FakeDaemon::greeting(hello.line(), script));
     run(other.home(), &all("daemon_mismatch"));
 }
@@ -264,22 +255,23 @@ fn driver(name: &str) -> PathBuf {
 }
 
 #[test]
+#[ignore = "installs a client with pip; run `.ci/run clients`"]
 fn the_official_python_client_reads_every_result_and_every_refusal() {
     let folder = folder("python-client");
     let python = folder.join("bin/python");
     let module = ["-c", "import mcp, jsonschema"];
     let there =
         Command::new(&python).args(module).output().is_ok_and(|output| output.status.success());
-    let ready = there
-        || installed(
-            "a Python environment",
-            Command::new("python3").args(["-m", "venv"]).arg(&folder),
-        ) && installed(
-            "the Python client",
-            Command::new(&python).args(["-m", "pip", "install", "-q", "mcp==2.3.0", "jsonschema"]),
-        );
-    if !ready {
-        return;
+    if !there {
+        install(Command::new("python3").args(["-m", "venv"]).arg(&folder));
+        install(Command::new(&python).args([
+            "-m",
+            "pip",
+            "install",
+            "-q",
+            "mcp==2.3.0",
+            "jsonschema",
+        ]));
     }
     for mode in ["auto", "legacy"] {
         drive(|calls| {
@@ -291,19 +283,17 @@ fn the_official_python_client_reads_every_result_and_every_refusal() {
 }
 
 #[test]
+#[ignore = "installs a client with npm; run `.ci/run clients`"]
 fn the_official_typescript_client_reads_every_result_and_every_refusal() {
     let folder = folder("typescript-client");
     let package = "@modelcontextprotocol/sdk";
-    let ready = folder.join("node_modules").join(package).is_dir()
-        || installed(
-            "the TypeScript client",
+    if !folder.join("node_modules").join(package).is_dir() {
+        install(
             Command::new("npm")
                 .args(["install", "--silent", "--no-fund", "--no-audit", "--prefix"])
                 .arg(&folder)
                 .arg(format!("{package}@1.32.2")),
         );
-    if !ready {
-        return;
     }
     // Copy the script beside its package, where Node looks for it.
     let script = folder.join("drive.mjs");

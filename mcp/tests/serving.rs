@@ -454,7 +454,13 @@ fn a_signal_ends_it_with_success() {
         let mut host = spawn(&mut program(home.path()));
         host.initialize("2025-11-25");
         let pid = host.child.id().to_string();
-        assert!(Command::new("kill").args(["-s", signal, &pid]).status().unwrap().success());
+        assert!(
+            Command::new("sh")
+                .args(["-c", &format!("kill -s {signal} {pid}")])
+                .status()
+                .unwrap()
+                .success()
+        );
         assert_eq!(host.child.wait().unwrap().code(), Some(0), "{signal}");
     }
 }
@@ -495,7 +501,13 @@ fn no_server_outlives_its_parent_however_that_ends() {
         let mut host = spawn(&mut command);
         host.initialize("2025-11-25");
         let pid = host.child.id().to_string();
-        assert!(Command::new("kill").args(["-s", signal, &pid]).status().unwrap().success());
+        assert!(
+            Command::new("sh")
+                .args(["-c", &format!("kill -s {signal} {pid}")])
+                .status()
+                .unwrap()
+                .success()
+        );
         host.child.wait().unwrap();
         if closes {
             drop(host.to.take());
@@ -602,7 +614,7 @@ fn upgrade(path: &Path, release: &str, marker: &Path) {
 /// Returns a daemon that reports version 9.9.9 once `newer` is set. After the program has been
 /// upgraded too, the daemon reports a matching version again. It disconnects when its version
 /// changes.
-fn upgrading(newer: &Arc<AtomicBool>, marker: &Path) -> FakeDaemon {
+fn upgrading(newer: &Arc<AtomicBool>, marker: &Path, protocol: u64) -> FakeDaemon {
     let said = Arc::clone(newer);
     let is_newer = Arc::clone(newer);
     let marker = marker.to_owned();
@@ -613,12 +625,13 @@ fn upgrading(newer: &Arc<AtomicBool>, marker: &Path) -> FakeDaemon {
             let mut hello = Hello::new(1, None);
             if !fits() {
                 hello.version = "9.9.9".to_owned();
+                hello.protocol = protocol;
             }
             hello.line()
         }
     };
     let script = move |method: &str, params: &Value| {
-        if is_newer.load(Ordering::SeqCst) && !fits() {
+        if is_newer.load(Ordering::SeqCst) && !fits() && protocol != 1 {
             Step::HangUp
         } else {
             answer(method, params)
@@ -634,7 +647,7 @@ fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
     let marker = folder.path().join("upgraded");
     std::os::unix::fs::symlink(PROGRAM, &path).unwrap();
     let newer = Arc::new(AtomicBool::new(false));
-    let daemon = upgrading(&newer, &marker);
+    let daemon = upgrading(&newer, &marker, 2);
     let mut command = program(daemon.home());
     let args: Vec<_> = command.get_args().map(ToOwned::to_owned).collect();
     command = Command::new(&path);
@@ -680,13 +693,23 @@ fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
 }
 
 #[test]
+fn a_later_daemon_of_the_same_protocol_serves_calls() {
+    let folder = tempfile::tempdir().unwrap();
+    let daemon = upgrading(&Arc::new(AtomicBool::new(true)), &folder.path().join("upgraded"), 1);
+    let mut host = spawn(&mut program(daemon.home()));
+    host.initialize("2025-11-25");
+    assert_eq!(host.call("inbox", json!({}))["isError"], false);
+    assert_eq!(host.close(), Some(0));
+}
+
+#[test]
 fn without_a_program_of_the_daemons_release_a_call_says_the_one_step() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("messaging-mcp");
     let marker = folder.path().join("upgraded");
     std::os::unix::fs::symlink(PROGRAM, &path).unwrap();
     let newer = Arc::new(AtomicBool::new(true));
-    let daemon = upgrading(&newer, &marker);
+    let daemon = upgrading(&newer, &marker, 2);
     let mut command = Command::new(&path);
     command.arg("--home").arg(daemon.home());
     let mut host = spawn(&mut command);

@@ -189,7 +189,7 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
         Ok(hello) if hello.is_older() => {
             let message = format!(
                 "the daemon is still version {}, but this program is version {}",
-                hello.version,
+                messaging_core::peer_text::one_line(&hello.version, 40),
                 release()
             );
             Check::warn(id, message, "run `messaging daemon restart`.").coded("daemon_mismatch")
@@ -202,7 +202,8 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
             Check::warn(id, message, "run `messaging daemon restart`.").coded("program_replaced")
         }
         Ok(hello) if hello.clone().admit().is_ok() => {
-            Check::ok(id, format!("version {} is running, process {}", release(), hello.pid))
+            let found = messaging_core::peer_text::one_line(&hello.version, 40);
+            Check::ok(id, format!("version {found} is running, process {}", hello.pid))
         }
         Ok(hello) => {
             let found = messaging_core::peer_text::one_line(&hello.version, 40);

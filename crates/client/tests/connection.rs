@@ -91,7 +91,7 @@ async fn events_that_nobody_reads_end_the_connection_rather_than_the_memory() {
 
 #[tokio::test]
 async fn another_release_is_a_mismatch_that_names_both() {
-    let hello = Hello { version: "9.9.9".into(), ..Hello::new(1, None) };
+    let hello = Hello { version: "9.9.9".into(), protocol: 2, ..Hello::new(1, None) };
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::Silence);
     let error = connect(&daemon).await.unwrap_err();
     assert_eq!(error.code(), Code::DaemonMismatch);
@@ -163,18 +163,20 @@ async fn a_call_that_is_not_answered_ends_at_its_own_time() {
 #[tokio::test]
 async fn nonsense_ends_the_connection_and_every_call_on_it() {
     for step in [Step::Raw(b"nonsense\n".to_vec()), Step::HangUp] {
+        let (arrive, mut arrived) = tokio::sync::mpsc::unbounded_channel();
         let daemon = FakeDaemon::start(move |method, _| match method {
             "bad" => step.clone(),
-            _ => Step::Silence,
+            _ => {
+                arrive.send(()).unwrap();
+                Step::Silence
+            }
         });
         let client = connect(&daemon).await.unwrap();
         let waiting = tokio::spawn({
             let client = client.clone();
             async move { client.call_raw("waits", None, None).await }
         });
-        while daemon.seen().is_empty() {
-            tokio::task::yield_now().await;
-        }
+        arrived.recv().await.unwrap();
         assert_eq!(
             client.call_raw("bad", None, None).await.unwrap_err().code(),
             Code::DaemonUnavailable

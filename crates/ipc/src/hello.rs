@@ -12,10 +12,12 @@ use crate::methods::Method;
 /// The IPC protocol version of this build.
 pub const PROTOCOL: u64 = 1;
 
-/// The oldest version whose clients and daemons work with this build. Clients of that version
-/// reject a hello with any other `version`, so the hello puts this value there and the real version
-/// in `release`.
+/// The oldest version whose clients and daemons work with this build. Its clients reject a hello
+/// with any other `version`.
 pub const OLDEST_COMPATIBLE: &str = "0.1.0";
+
+/// The only `release` that clients of that version accept. The real version is in `daemonVersion`.
+const FROZEN_RELEASE: &str = "0.2.0";
 
 /// The version of this build.
 ///
@@ -101,9 +103,9 @@ impl Hello {
     /// Serializes the hello as a line, including the line feed.
     pub fn line(&self) -> Vec<u8> {
         let mut params = json!(self);
-        if self.version == env!("CARGO_PKG_VERSION") {
-            params["release"] = std::mem::replace(&mut params["version"], OLDEST_COMPATIBLE.into());
-        }
+        params["daemonVersion"] = params["version"].take();
+        params["version"] = OLDEST_COMPATIBLE.into();
+        params["release"] = FROZEN_RELEASE.into();
         crate::line::print(&json!({ "jsonrpc": "2.0", "method": "hello", "params": params }))
     }
 
@@ -118,8 +120,9 @@ impl Hello {
                 return None;
             }
             let hello: Self = json::decode(value.get("params")?).ok()?;
-            Some(match value.pointer("/params/release").and_then(Value::as_str) {
-                Some(release) => Self { version: release.to_owned(), ..hello },
+            let named = |member| value["params"].get(member)?.as_str();
+            Some(match named("daemonVersion").or(named("release")) {
+                Some(version) => Self { version: version.to_owned(), ..hello },
                 None => hello,
             })
         };
@@ -129,7 +132,13 @@ impl Hello {
     /// Whether the daemon is of an earlier version that this build works with, although it lacks some methods.
     #[must_use]
     pub fn is_older(&self) -> bool {
-        self.version == OLDEST_COMPATIBLE
+        self.protocol == PROTOCOL && numbers(&self.version) < numbers(release())
+    }
+
+    /// Whether the daemon is of a later version than this build.
+    #[must_use]
+    pub fn is_newer(&self) -> bool {
+        numbers(&self.version) > numbers(release())
     }
 
     /// Returns a version mismatch if `error` means that an older daemon does not know `method`. On
@@ -143,16 +152,20 @@ impl Hello {
 
     /// Checks that this build is compatible with the daemon.
     ///
-    /// Errors: [`Mismatch::Release`], unless the daemon has the same protocol and either this
-    /// version or [`OLDEST_COMPATIBLE`].
+    /// Errors: [`Mismatch::Release`], unless the daemon has the same protocol.
     pub fn admit(self) -> Result<Self, Mismatch> {
-        if (self.version == release() || self.is_older()) && self.protocol == PROTOCOL {
+        if self.protocol == PROTOCOL {
             Ok(self)
         } else {
             let daemon = messaging_core::peer_text::one_line(&self.version, 40);
             Err(Mismatch::Release { daemon })
         }
     }
+}
+
+/// Returns a version's major, minor and patch numbers.
+fn numbers(version: &str) -> Vec<u64> {
+    version.split(['.', '-', '+']).map_while(|part| part.parse().ok()).take(3).collect()
 }
 
 #[cfg(test)]
@@ -171,11 +184,27 @@ mod tests {
     }
 
     #[test]
-    fn version_0_1_0_and_this_one_accept_each_other() {
-        let line: Value = serde_json::from_slice(&Hello::new(1, None).line()).unwrap();
-        assert_eq!([&line["params"]["version"], &line["params"]["release"]], ["0.1.0", release()]);
-        let old = Hello { version: "0.1.0".into(), ..Hello::new(1, None) };
-        let old = Hello::parse(&old.line()).unwrap().admit().unwrap();
+    fn every_version_says_what_released_clients_accept_and_is_admitted() {
+        for (version, is_older, is_newer) in
+            [("0.2.1", true, false), (release(), false, false), ("0.100.0-rc.1", false, true)]
+        {
+            let line = Hello { version: version.into(), ..Hello::new(1, None) }.line();
+            let params = &serde_json::from_slice::<Value>(&line).unwrap()["params"];
+            assert_eq!([&params["version"], &params["release"]], ["0.1.0", "0.2.0"]);
+
+            let read = Hello::parse(&line).unwrap().admit().unwrap();
+            assert_eq!(
+                (&*read.version, read.is_older(), read.is_newer()),
+                (version, is_older, is_newer)
+            );
+        }
+    }
+
+    #[test]
+    fn a_method_that_a_released_daemon_lacks_is_a_mismatch() {
+        let line = br#"{"jsonrpc":"2.0","method":"hello","params":{"daemon":"messagingd","version":"0.1.0","release":"0.2.0","protocol":1,"pid":1}}"#;
+        let old = Hello::parse(line).unwrap().admit().unwrap();
+        assert_eq!(old.version, "0.2.0");
         let forbidden = Refusal::new(Code::Forbidden, "this socket serves only agent methods");
         for refusal in [Refusal::UnknownMethod, forbidden.clone()].map(RpcError::from) {
             assert!(old.lacks(Method::WorkerSpawn, &refusal).is_some());
@@ -188,7 +217,7 @@ mod tests {
     fn later_members_are_ignored_and_other_lines_refused() {
         let line = br#"{"jsonrpc":"2.0","method":"hello","params":{"daemon":"messagingd","version":"9","protocol":1,"pid":1,"later":[]},"x":1}"#;
         let hello = Hello::parse(line).unwrap();
-        assert_eq!(hello.admit(), Err(Mismatch::Release { daemon: "9".into() }));
+        assert_eq!(hello.admit().unwrap().version, "9");
         for bad in [
             &b""[..],
             b"{}",

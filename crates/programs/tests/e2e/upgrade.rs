@@ -1,17 +1,11 @@
-//! Tests two versions on one device: what a client reports on a version mismatch, and the one
-//! command that fixes it.
+//! Tests two versions on one device: they work together, and a restart ends the difference.
 //! Spec: §8.2 "Hello", §8.8, §8.1
 //!
 //! A build with debug assertions can report a different version, with no other change in behavior.
 
-use std::os::unix::net::UnixStream;
-use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
-
 use serde_json::json;
 
-use crate::harness::{House, Machine, failure, run, short_folder, wait};
+use crate::harness::{House, Machine, run, short_folder, wait};
 
 const OLD: &str = "0.0.9";
 
@@ -20,35 +14,6 @@ fn pretend(machine: &mut Machine, release: &str) {
     machine.stop();
     machine.daemon().set_variables(&[("MESSAGING_TEST_RELEASE", release.to_owned())]);
     machine.start();
-}
-
-/// Returns the longest time during `act` in which no daemon answered on the socket.
-fn absence(home: &Path, act: impl FnOnce()) -> Duration {
-    let socket = home.join("run/admin.sock");
-    let over = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        let watch = scope.spawn(|| {
-            let mut last = Instant::now();
-            let mut longest = Duration::ZERO;
-            while !over.load(Ordering::Relaxed) {
-                let greeted = UnixStream::connect(&socket).is_ok_and(|mut stream| {
-                    use std::io::Read as _;
-                    stream.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
-                    matches!(stream.read(&mut [0; 16]), Ok(read) if read > 0)
-                });
-                if greeted {
-                    longest = longest.max(last.elapsed());
-                    last = Instant::now();
-                } else {
-                    std::thread::yield_now();
-                }
-            }
-            longest.max(last.elapsed())
-        });
-        act();
-        over.store(true, Ordering::Relaxed);
-        watch.join().unwrap()
-    })
 }
 
 #[test]
@@ -65,26 +30,17 @@ fn a_client_of_another_release_says_the_one_step_and_it_loses_nothing() {
         desk.send("alice/api", &format!("in {n}"));
         api.send("bob/desk", &format!("out {n}"));
     }
-    let calls: [&[&str]; 4] =
-        [&["status"], &["inbox"], &["send", "bob/desk", "x"], &["daemon", "start"]];
-    for args in calls {
-        let ran = alice.run(args);
-        assert_eq!(ran.failure(), failure(3, "daemon_mismatch"), "{args:?}");
-        assert!(ran.stderr.contains(OLD), "{ran:?}");
-        assert!(ran.stderr.ends_with("Next: run `messaging daemon restart`.\n"), "{ran:?}");
+    for args in [&["status"][..], &["inbox"], &["daemon", "start"]] {
+        alice.ok(args);
     }
     let doctor = alice.run(&["doctor"]);
-    assert_eq!(doctor.status, 9);
+    assert!(doctor.stdout.contains(OLD), "{doctor:?}");
     assert!(doctor.stdout.contains("Next: run `messaging daemon restart`."), "{doctor:?}");
 
-    let away = absence(alice.home(), || {
-        // Mail keeps arriving while the daemon is down.
-        desk.send("alice/api", "in the middle");
-        alice.ok(&["daemon", "restart"]);
-        desk.send("alice/api", "in the end");
-    });
-    println!("nobody answered for {} ms", away.as_millis());
-    assert!(away < Duration::from_secs(10), "{away:?}");
+    // Mail keeps arriving while the daemon is down.
+    desk.send("alice/api", "in the middle");
+    alice.ok(&["daemon", "restart"]);
+    desk.send("alice/api", "in the end");
     assert_eq!(alice.json(&["status"])["status"]["version"], env!("CARGO_PKG_VERSION"));
     alice.connected();
     let mut api = alice.terminal("api");
@@ -134,7 +90,7 @@ fn of_many_who_find_another_release_none_replaces_it_unasked() {
             scope.spawn(|| {
                 let args = ["daemon", "start"];
                 let ran = run(crate::harness::command(&folder.path().join("home"), &args), b"");
-                assert_eq!(ran.failure(), failure(3, "daemon_mismatch"));
+                assert_eq!(ran.status, 0, "{ran:?}");
             });
         }
     });

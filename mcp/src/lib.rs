@@ -71,7 +71,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     if let Some(status) = messaging_harness::worker::run_if_keeper(&args) {
         return status;
     }
-    let args = match Args::try_parse_from(args) {
+    let mut args = match Args::try_parse_from(args) {
         Ok(args) => args,
         Err(error) => {
             let _ = error.print();
@@ -84,6 +84,11 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let environment = Environment::read();
     if let Some(home) = args.own_home(&environment).filter(|_| args.start_daemon) {
         autostart::start_daemon(&home);
+    }
+    if let Ok(place) = args.place(&environment) {
+        let given = seat::worker::channels(&place);
+        args.channels.retain(|name| !given.contains(name));
+        args.channels.extend(given);
     }
     let prepared = match Prepared::new(&args, &environment, log) {
         Ok(prepared) => prepared,

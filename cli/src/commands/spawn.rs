@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::TypedValueParser;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::{GroupName, SessionName};
+use messaging_core::ids::{ChannelName, GroupName, SessionName};
 use messaging_core::peer_text::one_line;
 use messaging_harness::caller;
 use messaging_harness::table::Harness;
@@ -68,6 +68,9 @@ pub(crate) struct Spawn {
     /// Add it to these groups, for `messaging send group:GROUP`
     #[arg(long = "group", value_name = "GROUP", num_args = 1..)]
     groups: Vec<String>,
+    /// Let it use this channel; repeatable, and implies --scope team
+    #[arg(long = "channel", value_name = "NAME", value_parser = crate::address::channel)]
+    channels: Vec<ChannelName>,
     /// Record its prompts and answers, for `messaging agents peek`
     #[arg(long)]
     peek: bool,
@@ -125,6 +128,10 @@ impl Spawn {
                 "spawn needs a command after `--`, or a prompt with --harness, --acp or --resume",
                 "run `messaging spawn -- COMMAND` or `messaging spawn --harness codex PROMPT`.",
             ));
+        }
+        if !self.channels.is_empty() {
+            check_channels(context.caller(), &self.channels, self.scope)?;
+            self.scope = Some(WorkerScope::Team);
         }
         let prompt = match self.prompt.clone() {
             Some(prompt) => Some(body::line(context, Some(prompt)).await?),
@@ -231,10 +238,28 @@ impl Spawn {
             no_push: self.no_push,
             no_ask: self.no_ask,
             groups,
+            channels: self.channels,
             peek: self.peek,
             key,
             ..base
         })
+    }
+}
+
+/// Refuses channels that the worker's scope excludes, or that the calling agent was not given.
+fn check_channels(
+    caller: &caller::Caller,
+    channels: &[ChannelName],
+    scope: Option<WorkerScope>,
+) -> Result<(), Fault> {
+    if scope.is_some_and(|scope| scope != WorkerScope::Team) {
+        return Err(Fault::usage("--channel needs the scope team", "omit --scope."));
+    }
+    let caller::Caller::Agent(agent) = caller else { return Ok(()) };
+    match channels.iter().find(|name| !agent.channels.contains(name)) {
+        Some(name) => Err(Fault::new(Code::Forbidden, format!("this agent was not given #{name}"))
+            .next("ask your person to start the worker.")),
+        None => Ok(()),
     }
 }
 

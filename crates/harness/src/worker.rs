@@ -113,6 +113,8 @@ pub struct Request {
     pub no_ask: bool,
     /// The groups that it joins.
     pub groups: Vec<GroupName>,
+    /// The channels that it may use.
+    pub channels: Vec<ChannelName>,
     /// Whether to record the worker's turns, so that others can peek at them.
     pub peek: bool,
     /// An idempotency key. A repeated request returns the first worker.
@@ -152,6 +154,7 @@ impl Request {
             no_push: false,
             no_ask: false,
             groups: Vec::new(),
+            channels: Vec::new(),
             peek: false,
             key: None,
             offered: None,
@@ -238,6 +241,8 @@ struct Plan {
     offered: Option<Offered>,
     #[serde(default)]
     is_typed: bool,
+    #[serde(default)]
+    channels: Vec<ChannelName>,
 }
 
 /// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
@@ -353,7 +358,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         idempotency_key: request.key,
         external: None,
     };
-    let Request { job, limit_seconds, no_ask, offered, is_typed, .. } = request;
+    let Request { job, limit_seconds, no_ask, offered, is_typed, channels, .. } = request;
     Ok(Plan {
         daemon: Daemon::at(place),
         spawn,
@@ -364,6 +369,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         no_ask,
         offered,
         is_typed,
+        channels,
     })
 }
 

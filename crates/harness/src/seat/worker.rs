@@ -6,7 +6,7 @@ use crate::table::Harness;
 use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
-use messaging_core::ids::SessionName;
+use messaging_core::ids::{ChannelName, SessionName};
 use messaging_runtime::family::{Family, Process};
 
 use super::{Found, Record, folder, names, nearest, path_of, read, remove, scope};
@@ -117,6 +117,16 @@ pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Re
             && (record.server.lives() || (is_other && host.lives()))
     };
     (!workers.iter().any(has_joined)).then_some(worker)
+}
+
+/// Returns the channels of the worker whose session this server is about to join.
+#[must_use]
+pub fn channels(place: &Place) -> Vec<ChannelName> {
+    let worker = || match Family::mine() {
+        Some(family) => vacant(&folder::of(place)?, place, &family),
+        None => Some(named(place)?.record),
+    };
+    worker().map(|record| record.channels).unwrap_or_default()
 }
 
 /// Finds the worker that this hook process acts for. All hooks of one worker get the same seat, so

@@ -128,7 +128,7 @@ pub(super) fn launch(
     Ok(Launched { group, child, seat, format, note: invocation.note, outcome })
 }
 
-fn take_seat(Plan { daemon, spawn, cwd, .. }: &Plan) -> io::Result<WorkerSeat> {
+fn take_seat(Plan { daemon, spawn, cwd, channels, .. }: &Plan) -> io::Result<WorkerSeat> {
     let agent = spawn.harness.clone().map_or_else(|| ClientKind::parse("worker"), Ok);
     let record = Record {
         key: spawn.worker_key.clone(),
@@ -138,7 +138,7 @@ fn take_seat(Plan { daemon, spawn, cwd, .. }: &Plan) -> io::Result<WorkerSeat> {
         tier: SessionTier::Pull,
         ticket_file: None,
         cwd: Some(cwd.to_string_lossy().into_owned().into()),
-        channels: Vec::new(),
+        channels: channels.clone(),
         beside: None,
         is_worker: true,
     };

@@ -2,13 +2,13 @@
 //! keeper process or the daemon.
 //! Spec: §11 "Workers"
 
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use messaging_runtime::family::Family;
 use messaging_runtime::process::is_zombie;
+use messaging_testkit::programs::command_lines;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -52,6 +52,27 @@ pub(crate) fn signal(process: &Value, signal: Signal) {
 
 fn lives(pid: u32) -> bool {
     Family::of(pid).is_some() && !is_zombie(pid)
+}
+
+#[test]
+fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() {
+    let house = House::new();
+    let (alice, _bob) = house.two();
+    alice.ok(&["channel", "create", "ops", "bob"]);
+    let post = "$M send '#ops' hello";
+    let nested = |options| format!("$M spawn {options} --wait -- $M send '#ops' hello");
+    for (options, script, expected) in [
+        ("--scope team", post.to_owned(), "as the agent"),
+        ("--scope own", post.to_owned(), "scope"),
+        ("--scope team", nested("--scope team"), "the channels that it was given"),
+        ("--scope team", nested("--channel ops"), "this agent was not given #ops"),
+        ("--channel ops", nested("--channel ops"), "as the agent"),
+        ("--channel ops --scope tree", post.to_owned(), "--channel needs the scope team"),
+    ] {
+        let options = Vec::from_iter(options.split(' ').chain(["--wait"]));
+        let ran = spawn(&alice, &options, &format!("{script} 2>&1"));
+        assert!((ran.stdout.clone() + &ran.stderr).contains(expected), "{script}: {ran:?}");
+    }
 }
 
 #[test]
@@ -213,24 +234,22 @@ fn every_descendant_ends_however_it_has_left_its_parent() {
         // Skip this case when the keeper is killed: an orphan with an empty environment can be
         // found only as the keeper's child.
         escapes.extend((ending != "lost").then(|| format!("(setsid env -i {tail} &)")));
-        let count = format!("pgrep -cf '^{tail}'");
-        let last = if ending == "exit" { "true" } else { FOR_EVER };
-        let script = format!(
-            "{}\nuntil [ $({count}) = {} ]; do :; done; echo ready; {last}",
-            escapes.join("\n"),
-            escapes.len()
-        );
+        let count =
+            || command_lines(&tail).unwrap().iter().filter(|line| line.starts_with(&tail)).count();
+        let exit = marker.with_extension("fifo");
+        assert!(std::process::Command::new("mkfifo").arg(&exit).status().unwrap().success());
+        let script = format!("{}\nread line < {}", escapes.join("\n"), exit.display());
         let limit = if ending == "limit" { "3" } else { "600" };
         let worker = started(&alice, &["--name", "w", "--limit", limit], &script);
-        wait("its children", || (alice.ok(&["workers", "logs", "w"]) == "ready\n").then_some(()));
+        wait("its children", || (count() == escapes.len()).then_some(()));
         match ending {
+            "exit" => std::fs::write(&exit, "\n").unwrap(),
             "stop" => drop(alice.ok(&["workers", "stop", "w"])),
             "lost" => signal(&worker["keeperPid"], Signal::KILL),
             _ => {}
         }
         let ended = result(&alice, "w");
-        let left = Command::new("sh").args(["-c", &count]).output().unwrap();
-        assert_eq!(left.stdout, b"0\n", "{ending}: {ended}");
+        assert_eq!(count(), 0, "{ending}: {ended}");
     }
 }
 
@@ -301,11 +320,9 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
         };
         let member = ["pid", "keeperPid", "keeperPid"][round % 3];
         let worker = look(member);
-        let until = Instant::now()
-            + Duration::from_micros(u64::from(random::bytes::<1>(&mut rng)[0]).pow(2));
-        while Instant::now() < until {
-            std::thread::yield_now();
-        }
+        // This waits for nothing: it picks the moment of the kill.
+        let delay = u64::from(random::bytes::<1>(&mut rng)[0]).pow(2);
+        std::thread::sleep(Duration::from_micros(delay));
         if round % 3 < 2 {
             signal(&worker[member], Signal::KILL);
         } else {
@@ -316,8 +333,8 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
         let first = result(&alice, &name);
         wait("the keeper's exit", || (!lives(pid(&worker["keeperPid"]))).then_some(()));
         assert_eq!(result(&alice, &name), first);
-        let left = Command::new("pgrep").arg("-f").arg(&marker).output().unwrap();
-        assert_eq!(left.stdout, b"", "round {round}: {first}");
+        let left = command_lines(marker.to_str().unwrap()).unwrap();
+        assert!(left.is_empty(), "round {round}: {first}: {left:?}");
         let task = alice.call("agents.task", json!({"taskId": worker["task"]}));
         let outputs = task["task"]["artifacts"]
             .as_array()

@@ -13,6 +13,7 @@ use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{Content, SendResult, TaskOrMessage};
+use messaging_store::{StoreError, View};
 use serde_json::json;
 
 use super::super::repeat::Repeat;
@@ -22,8 +23,16 @@ use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::{self, Draft};
 use crate::people::notices;
-use crate::store::suggestions;
+use crate::store::sessions::{self, SessionRow};
+use crate::store::{suggestions, workers};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
+
+/// Whether a session is a worker that runs a plain command of the person's, and no model.
+fn is_persons_command(view: &View<'_>, session: &SessionRow) -> Result<bool, StoreError> {
+    let is_plain = workers::get(view, session.id)?.is_some_and(|worker| worker.harness.is_none());
+    let parent = session.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();
+    Ok(is_plain && parent.is_some_and(|parent| parent.is_cli()))
+}
 
 /// Sends one chat message.
 pub(super) fn send(
@@ -39,7 +48,8 @@ pub(super) fn send(
         Room::Channel(name) => session.channels.contains(name),
         Room::Dm(person) => *person == own,
     };
-    if !is_given && engine.supervisor.is_none() && engine.ipc.is_agents_command(call.conn()) {
+    let is_agents = engine.supervisor.is_none() && engine.ipc.is_agents_command(call.conn());
+    if !is_given && is_agents && !is_persons_command(cx.tx, session)? {
         let words = "an agent can write only to other agents, its person, and the channels that it was given";
         return Err(Halt::refused(Code::Forbidden, words));
     }

@@ -8,7 +8,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
 use messaging_core::input;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Subject;
 use messaging_ipc::params::people::{OnePerson, PeopleQuery, Search};
@@ -319,7 +319,7 @@ pub(crate) fn channel(text: &str) -> Result<ChannelName, &'static str> {
 /// Errors: `no_identity` on a device that is not set up, or was removed.
 pub(crate) async fn own_person(link: &Link<'_>) -> Result<PersonId, Fault> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
-    if let Some(identity) = status.identity {
+    if let Some(identity) = status.released.identity {
         return Ok(identity.person);
     }
     Err(match link.call::<call::DeviceStatus>(&Nothing {}).await {

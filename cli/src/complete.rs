@@ -12,7 +12,7 @@ use clap_complete::CompletionCandidate;
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::ListConversations;
 use messaging_ipc::params::notice::ListNotices;
@@ -100,7 +100,7 @@ pub(crate) fn notices(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let list = ListNotices { lines: false, limit: Count::clamped(u64::MAX) };
         let found = client.call::<call::NoticeList>(&list).await.ok()?;
-        Some(found.notices.into_iter().map(|notice| notice.id).collect())
+        Some(found.notices.into_iter().map(|notice| notice.released.id).collect())
     })
 }
 

@@ -8,6 +8,7 @@ use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::RelayUrl;
 use messaging_ipc::error::{RETRY_UNTIMED, Reason};
+use messaging_ipc::latest::Cause;
 use serde_json::json;
 
 use crate::access::OWN_TERMINAL;
@@ -67,7 +68,7 @@ impl Fault {
     /// Replaces the next step if the failure has this code. A failure with a known cause, such as a
     /// refused certificate, keeps its own next step.
     pub(crate) fn next_if(self, code: Code, remedy: impl Into<Cow<'static, str>>) -> Self {
-        let has_cause = messaging_daemon_engine::cause_of(&self.message).is_some();
+        let has_cause = self.source.as_deref().and_then(cause).is_some();
         if self.code == code && !has_cause { self.next(remedy) } else { self }
     }
 
@@ -100,6 +101,12 @@ impl Fault {
             writeln!(to, "{}\n{}", render::line(&message), render::line(&remedy))
         }
     }
+}
+
+/// Returns why the daemon could not reach the relay.
+fn cause(error: &ClientError) -> Option<Cause> {
+    let ClientError::Refused(refused) = error else { return None };
+    refused.cause()
 }
 
 impl From<messaging_tau_hub::Error> for Fault {
@@ -180,9 +187,7 @@ fn step_for_reason(error: &ClientError) -> Option<&'static str> {
         Some(Reason::Removed) => {
             "run `messaging team leave`, which archives the team, and join again with a new invite. `messaging chat` and `messaging export` still work."
         }
-        Some(Reason::TurnedAway) => {
-            crate::remedy::explained(messaging_daemon_engine::Cause::TurnedAway).2
-        }
+        Some(Reason::TurnedAway) => crate::remedy::explained(Cause::TurnedAway).2,
         Some(Reason::HasKeys) => {
             "see `messaging status`: the device is being recovered from its relay. To abandon the team, run `messaging team leave`."
         }
@@ -197,9 +202,7 @@ fn step_for_reason(error: &ClientError) -> Option<&'static str> {
             "check `messaging status`, and try again when the relay is back."
         }
         _ if code == Code::RateLimited && error.retry_after_ms().is_none() => RETRY_UNTIMED,
-        _ if code == Code::RelayUnavailable => {
-            crate::remedy::explained(messaging_daemon_engine::cause_of(&error.message())?).2
-        }
+        _ if code == Code::RelayUnavailable => crate::remedy::explained(cause(error)?).2,
         _ if code == Code::Internal => {
             "run `messaging doctor` to check for a full disk, then `messaging daemon logs`."
         }

@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::peer_text::one_line;
 use messaging_harness::save::{Entry, Folder, defuse, plan};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
 

@@ -11,7 +11,7 @@ use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::random;
 use messaging_harness::caller::Caller;
 use messaging_harness::seat::Record;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{SessionState, SessionTier};

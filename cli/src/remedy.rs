@@ -2,7 +2,7 @@
 //! Spec: §13
 
 use messaging_core::code::Code;
-use messaging_daemon_engine::Cause;
+use messaging_ipc::latest::Cause;
 use messaging_ipc::methods::Method;
 
 /// Returns the next step after a failure, as a sentence without `Next: `.
@@ -180,6 +180,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
             "the relay is missing roster entries; mail is queued until the team's members restore them",
             "wait a minute; if this continues, ask the relay's operator to update it or to restore the team.",
         ),
+        _ => ("relay_unavailable", "the relay cannot be reached", of(Code::RelayUnavailable)),
     }
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use messaging_core::ids::Ulid;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::shapes::Waiting;
 use serde_json::json;

@@ -13,7 +13,7 @@ use messaging_core::input::{self, DurationError};
 use messaging_core::jcs;
 use messaging_core::random;
 use messaging_core::stage::Stage;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::{ListItems, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::params::{KeyOnly, Nothing};

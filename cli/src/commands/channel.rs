@@ -9,7 +9,7 @@ mod show;
 
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::ListConversations;
 use messaging_ipc::scalars::{Count, Room};
 use messaging_ipc::shapes::{ConversationKind, ConversationView};

@@ -9,7 +9,7 @@ use std::io::IsTerminal as _;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::Ulid;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::{ListConversations, MarkRead, PageCursor, Read};
 use messaging_ipc::results::conv::ConvPage;
 use messaging_ipc::scalars::{Conversation, Count, Room};

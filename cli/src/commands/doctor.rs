@@ -144,7 +144,7 @@ impl Doctor {
         checks.push(files::store_log(&home));
         checks.push(files::log(&home, context.screen.now));
         checks.extend(harnesses::all(context, link.as_ref()).await);
-        checks.extend(platform::all(context, &home, status.as_ref()));
+        checks.extend(platform::all(context, &home, status.as_deref()));
         checks.extend(tau::all(&home).await);
         Ok(self.report(context, &checks))
     }

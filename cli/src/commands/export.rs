@@ -17,7 +17,7 @@ use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_harness::save;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::archive::ExportMail;
 use messaging_ipc::results::archive::{Held, HeldPage};
@@ -108,7 +108,7 @@ impl Export {
             Some(with) => Some(with.resolve(&link).await?),
             None => None,
         };
-        let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
+        let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.released.identity;
         let me = identity.map(|identity| format!("{}@{}", identity.person, identity.label));
         let mut folder = Folder::open(&self.to)?;
         let mut sinks = Sinks {

@@ -4,7 +4,7 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};

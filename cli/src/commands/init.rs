@@ -13,8 +13,8 @@ mod switch;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
-use messaging_ipc::call;
 use messaging_ipc::error::TURNED_AWAY;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DaemonStatus, RealmKind};
 use serde_json::json;

@@ -12,9 +12,9 @@ mod status;
 use clap::ValueEnum;
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, RelayUrl};
-use messaging_daemon_engine::{Cause, cause_of};
-use messaging_ipc::call;
 use messaging_ipc::error::UNBOUND;
+use messaging_ipc::latest::Cause;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Login as Params, OwnKind};
 use messaging_ipc::shapes::{Binding, DeviceKind, DeviceStatus};
@@ -22,7 +22,7 @@ use messaging_ipc::shapes::{Binding, DeviceKind, DeviceStatus};
 pub(in crate::commands) use realm::enter;
 pub(in crate::commands) use sign_in::{PATIENCE, signed_in, who_i_am};
 
-use super::status::failure_now;
+use super::status::cause_now;
 use super::team;
 use crate::context::Context;
 use crate::fault::{ELSEWHERE, Fault};
@@ -151,8 +151,8 @@ impl Begin {
         if !enter(context, &link, self.directory, "login").await? {
             return Ok(Report::declined());
         }
-        let relay = link.call::<call::DaemonStatus>(&Nothing {}).await?.relay;
-        if failure_now(&relay).and_then(cause_of) == Some(Cause::Suspended) {
+        let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+        if cause_now(&status) == Some(Cause::Suspended) {
             return Err(refusal(Code::Forbidden, Cause::Suspended));
         }
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;

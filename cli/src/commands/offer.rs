@@ -11,6 +11,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
+use messaging_runtime::follow;
 use serde_json::{Value, json};
 
 use crate::address::Recipient;

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
 use messaging_core::prefilter::{self, Flag};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::OneLine;
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;

@@ -2,7 +2,7 @@
 //! Spec: §11, §8.2 "Chats"
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::Search as Params;
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::ChatLine;

@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::ListSent;
 use messaging_ipc::results::inbox::SentItem;
 use messaging_ipc::scalars::Count;

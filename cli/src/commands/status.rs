@@ -5,16 +5,15 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::jcs;
-use messaging_daemon_engine::TURNED_OFF;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
+use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Notice, NoticeKind};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
-use messaging_ipc::results::activity::Approvals;
 use messaging_ipc::results::notice::Counts;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{
-    Binding, DaemonAlarm, DaemonHealth, DaemonState, DaemonStatus, DeviceStatus, DirectoryHealth,
-    IdentityView, Notice, RealmKind, RelayState, RelayView,
+    Binding, DaemonAlarm, DaemonHealth, DaemonState, DeviceStatus, DirectoryHealth, IdentityView,
+    RealmKind, RelayState, RelayView,
 };
 pub(in crate::commands) use messaging_ui::words::counted;
 use serde_json::{Value, json};
@@ -126,7 +125,10 @@ impl Overview {
         let notices = notices.map_or(Ok(None), |notices| unless_damaged(is_damaged, notices))?;
         let listed = notices.iter().flat_map(|it| &it.notices);
         Ok(Self {
-            turned_off: listed.filter(|it| it.id.starts_with(TURNED_OFF)).cloned().collect(),
+            turned_off: listed
+                .filter(|it| it.kind == Some(NoticeKind::TurnedOff))
+                .cloned()
+                .collect(),
             device: unless_damaged(is_damaged, device)?,
             counts: notices.map(|it| it.counts),
             names: Names::of(link, &status.identity).await,
@@ -242,8 +244,7 @@ impl Overview {
                 RelayState::Connecting | RelayState::Offline => Style::Warn,
             },
         );
-        if let Some(cause) = failure_now(&status.relay).and_then(messaging_daemon_engine::cause_of)
-        {
+        if let Some(cause) = cause_now(status) {
             facts.add("Next", crate::remedy::explained(cause).2);
         }
         if let Some(rotation) = status.rotation.as_ref().and_then(|rotation| rotation.next_at) {
@@ -329,6 +330,11 @@ impl Overview {
 pub(in crate::commands) fn failure_now(relay: &RelayView) -> Option<&str> {
     let is_of_now = relay.state != RelayState::Connected || relay.last_error_at >= relay.since;
     relay.last_error.as_deref().filter(|_| is_of_now)
+}
+
+/// Returns the cause of [`failure_now`], if waiting does not fix it.
+pub(in crate::commands) fn cause_now(status: &DaemonStatus) -> Option<Cause> {
+    failure_now(&status.relay).and(status.relay_cause).filter(|cause| *cause != Cause::Unknown)
 }
 
 /// Converts a failure that a damaged database caused into `None`.

@@ -9,7 +9,7 @@ use messaging_harness::settings::Scope;
 use messaging_harness::setup::{Action, Installed, Kept, Plan, Trouble};
 use messaging_harness::table::Harness;
 use messaging_harness::worker::Worktree;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::files;

@@ -4,8 +4,8 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
-use messaging_ipc::call;
 use messaging_ipc::event::Event;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{PersonSend, Read};
 use messaging_ipc::params::task::Update;

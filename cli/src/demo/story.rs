@@ -12,8 +12,8 @@ use messaging_core::ids::{ClientKind, Label, RelayUrl, RosterPerson, SessionName
 use messaging_core::jcs;
 use messaging_core::random;
 use messaging_core::stage::Stage;
-use messaging_ipc::call;
 use messaging_ipc::event::Event;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::params::session::Register;

@@ -39,7 +39,8 @@ mod turn;
 
 pub use agents::wake;
 pub use engine::{Boot, DaemonEngine, StartError, Ticket};
-pub use process::restore::{OfferKeys, TURNED_OFF};
+pub use people::notices::TURNED_OFF;
+pub use process::restore::OfferKeys;
 pub use realm::host::Host;
 pub use realm::repair;
 pub use store::LAYOUT;

@@ -4,7 +4,7 @@
 //!
 //! # The table
 //! [`methods`] has one row for each of the 77 methods in the specification, and one for each of our
-//! extensions. [`call`] has the same table as types.
+//! extensions. [`call`] has the same table as types, and [`latest`] has the members that came later.
 //! # What travels
 //! [`params`], [`results`], [`shapes`], [`scalars`], [`event`], [`hello`], [`error`].
 //! # How it travels
@@ -19,6 +19,7 @@ pub mod error;
 pub mod event;
 pub mod files;
 pub mod hello;
+pub mod latest;
 pub mod line;
 pub mod methods;
 pub mod params;

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop")]
 
 use messaging_core::json::Misshape;
-use messaging_ipc::call::{self, Call};
+use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::methods::Method;
 use messaging_ipc::shapes::Observed;
 use messaging_ipc::{for_each_method, params};

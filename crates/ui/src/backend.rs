@@ -7,7 +7,7 @@ use messaging_client::Client;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::{b64, random};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::notice::AckNotices;
 use messaging_ipc::params::people::OneMessage;

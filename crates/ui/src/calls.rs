@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{MarkRead, PersonSend};

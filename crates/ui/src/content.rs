@@ -8,7 +8,7 @@ use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::params::conv::{PageCursor, Read, Search};
 use messaging_ipc::params::people::{OneMessage, ReadAgent};

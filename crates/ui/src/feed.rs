@@ -7,7 +7,7 @@ use std::time::Duration;
 use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::ids::Ulid;
 use messaging_harness::collision::Inspector;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use tokio::time::{Instant, sleep_until};
 

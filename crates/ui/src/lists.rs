@@ -3,8 +3,9 @@
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
+use messaging_ipc::latest::AgentView;
 use messaging_ipc::params::conv::PageCursor;
-use messaging_ipc::results::people::{AgentState, AgentView};
+use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{
     Activity, ActivityState, DirectoryEntry, RequestView, SessionState, WorkState,
 };

@@ -9,19 +9,20 @@ use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::call::{self, Call};
+use messaging_ipc::latest::call::{self, Call};
+use messaging_ipc::latest::{AgentView, Approval, Approvals, DaemonStatus, Notice};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::params::task::ListAll;
-use messaging_ipc::results::activity::{Approvals, Attention};
+use messaging_ipc::results::activity::Attention;
 use messaging_ipc::results::notice::Counts;
-use messaging_ipc::results::people::{AgentRead, AgentView};
+use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::{
-    Approval, Binding, DaemonStatus, DirectoryEntry, Edit, InboxItem, Notice, NoticeCategory,
-    RealmKind, RequestView, TaskListItem, WorkState, Worker,
+    Binding, DirectoryEntry, Edit, InboxItem, NoticeCategory, RealmKind, RequestView, TaskListItem,
+    WorkState, Worker,
 };
 use messaging_tau::contact::State;
 use messaging_tau_hub::{Contact, Node, Variables};

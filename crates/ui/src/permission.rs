@@ -1,7 +1,7 @@
 //! The content of a permission prompt, for the command line, the interface and the phone page.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_ipc::shapes::Approval;
+use messaging_ipc::latest::Approval;
 use serde_json::Value;
 
 use crate::exact::{Alphabet, Exact};

@@ -103,7 +103,8 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
             false,
         );
     }
-    for approval @ Approval { id, agent, device, tool, .. } in &overview.approvals.approvals {
+    for approval in &overview.approvals.approvals {
+        let Approval { id, agent, device, tool, .. } = &approval.released;
         let json =
             json!({"type": "approval", "id": id, "agent": agent, "device": device, "tool": tool});
         add(
@@ -117,7 +118,7 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         add(json, &format!("{from} asks to become a tau contact"), false);
     }
     for agent in overview.agents() {
-        let AgentView { agent: id, unread, .. } = agent;
+        let AgentView { agent: id, unread, .. } = &agent.released;
         let status = lists::status(agent).content;
         let activity = overview.attention.activities.get(id);
         let json = json!({"type": "agent", "id": id, "status": status, "unread": unread, "parent": agent.parent, "activity": activity});

@@ -4,9 +4,10 @@
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
-use messaging_ipc::call;
+use messaging_ipc::latest::AgentView;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::results::people::{AgentState, AgentView};
+use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::Activity;
 
 use crate::context::{Context, Link};
@@ -113,13 +114,8 @@ impl List {
                 agent.last_at.map_or_else(Cell::empty, |at| Cell::new(when(&context.screen, at))),
             ]);
         }
-        // An older daemon, or one that runs under a host, reports no activity.
-        let activities =
-            link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default().activities;
         let cells = Vec::from_iter(
-            shown
-                .iter()
-                .map(|agent| activities.get(&agent.agent).map(|it| activity(&context.screen, it))),
+            shown.iter().map(|agent| Some(activity(&context.screen, agent.activity.as_ref()?))),
         );
         table.column("ACTIVITY", cells.iter().map(Option::as_ref));
         for (name, cell) in EXTRAS {
@@ -128,11 +124,7 @@ impl List {
         }
         table.column("FOLDER", shown.iter().map(|agent| agent.folder.as_ref()));
         table.column("BRANCH", shown.iter().map(|agent| agent.branch.as_ref()));
-        let mut report = Report::of(&agents, table.render(&context.screen));
-        let listed = report.json["agents"].as_array_mut().into_iter().flatten();
-        for (json, agent) in listed.zip(&agents.agents) {
-            json["activity"] = serde_json::json!(activities.get(&agent.agent));
-        }
+        let report = Report::of(&agents, table.render(&context.screen));
         Ok(Report { note: left_out(hidden.len()), ..report })
     }
 }

@@ -7,7 +7,7 @@ mod transcript;
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Target};

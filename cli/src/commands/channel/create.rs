@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::channel::Create as Params;
 use messaging_ipc::scalars::List;
 

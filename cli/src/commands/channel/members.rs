@@ -4,7 +4,7 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::channel::Members;
 use messaging_ipc::results::conv::ChannelChanged;
 use messaging_ipc::scalars::List;

@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9 "Contact cards"
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OnePerson;
 
 use crate::address::Recipient;

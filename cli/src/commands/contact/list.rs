@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use messaging_harness::caller::Caller;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
 use messaging_ui::names::Names;

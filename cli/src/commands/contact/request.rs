@@ -6,7 +6,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::caller::Caller;
 use messaging_harness::seat::Record;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::{self, ContactWish};
 use messaging_ipc::params::people::{ContactPreview, ContactRequest};
 use messaging_ipc::scalars::{Email, List, Str};

@@ -1,7 +1,7 @@
 //! `messaging device status`.
 //! Spec: §11
 
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
 

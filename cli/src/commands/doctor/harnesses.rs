@@ -9,7 +9,7 @@ use messaging_harness::settings::{Places, Scope};
 use messaging_harness::setup::{Blocked, Installed};
 use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::{AgentState, AgentView};
 
@@ -249,12 +249,13 @@ async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Che
         let is_ours = agent.client.as_ref().is_some_and(|client| client.as_str() == harness.name());
         is_ours && agent.state == AgentState::Idle && is_covered(agent)
     });
-    idle.map(|AgentView { agent, wakes, .. }| match wakes {
-        true => Check::ok(harness.name(), format!("mail wakes the idle agent {agent}")),
-        false => {
-            let message = format!("mail cannot wake the idle agent {agent}");
-            Check::warn(harness.name(), message, &next).coded("wake_not_live")
-        }
-    })
-    .collect()
+    idle.map(|it| &it.released)
+        .map(|AgentView { agent, wakes, .. }| match wakes {
+            true => Check::ok(harness.name(), format!("mail wakes the idle agent {agent}")),
+            false => {
+                let message = format!("mail cannot wake the idle agent {agent}");
+                Check::warn(harness.name(), message, &next).coded("wake_not_live")
+            }
+        })
+        .collect()
 }

@@ -3,14 +3,15 @@
 //! Spec: §11
 
 use messaging_core::limits::RETAINED_KEYS;
-use messaging_daemon_engine::{Cause, LAYOUT, TWIN, cause_of};
+use messaging_daemon_engine::{LAYOUT, TWIN};
+use messaging_ipc::latest::Cause;
 use messaging_ipc::shapes::{
-    Binding, DaemonAlarm, DaemonState, DeviceStatus, DirectoryHealth, RelayState, RelayView,
+    Binding, DaemonAlarm, DaemonState, DeviceStatus, DirectoryHealth, RelayState,
 };
 
 use super::Check;
 use crate::commands::status::{
-    ADD_AN_ADMIN, ONLY_ADMIN, Overview, PERSONAL, RECOVERING, counted, failure_now,
+    ADD_AN_ADMIN, ONLY_ADMIN, Overview, PERSONAL, RECOVERING, cause_now, counted,
 };
 use crate::render::{since, when};
 use crate::screen::Screen;
@@ -223,14 +224,15 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
     let since = relay.since.map(|at| format!(", {}", since(screen, at))).unwrap_or_default();
     let why =
         relay.last_error.as_ref().map(|why| format!(", last failure: {why}")).unwrap_or_default();
-    if let Some(cause) = failure_now(relay).and_then(cause_of)
+    let cause = cause_now(&overview.status);
+    if let Some(cause) = cause
         && cause != Cause::Behind
         && (relay.state != RelayState::Connected || cause == Cause::SignInLapsed)
     {
         let (code, meaning, next) = crate::remedy::explained(cause);
         return Check::fail("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
-    if rejects_mail(relay) {
+    if relay.state == RelayState::Connected && cause == Some(Cause::Behind) {
         let (code, meaning, next) = crate::remedy::explained(Cause::Behind);
         return Check::warn("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
@@ -252,12 +254,6 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
 /// Whether this device has not signed in yet.
 fn is_unsigned(device: &DeviceStatus) -> bool {
     device.binding == Binding::None
-}
-
-/// Whether the relay accepted this device's connection but rejects its mail.
-fn rejects_mail(relay: &RelayView) -> bool {
-    relay.state == RelayState::Connected
-        && failure_now(relay).and_then(cause_of) == Some(Cause::Behind)
 }
 
 /// The fix for two instances that compete for the relay connection.
@@ -314,30 +310,11 @@ fn rotation(overview: &Overview) -> Check {
 mod tests {
     use super::super::State;
     use super::*;
-    use messaging_core::time::Ms;
 
     #[test]
     fn a_twin_that_was_met_fails() {
         assert_eq!(twin(true).state, State::Fail);
         assert_eq!(twin(false).state, State::Ok);
-    }
-
-    #[test]
-    fn a_relay_that_takes_no_mail_is_not_well_though_it_is_connected() {
-        let told = |state, last_error: &str, at| {
-            rejects_mail(&RelayView {
-                url: None,
-                state,
-                since: Some(Ms(10)),
-                last_error: Some(last_error.to_owned()),
-                last_error_at: Some(Ms(at)),
-            })
-        };
-        let behind = "the relay's roster is behind this device's";
-        assert!(told(RelayState::Connected, behind, 10));
-        assert!(!told(RelayState::Connected, behind, 9), "that was another link");
-        assert!(!told(RelayState::Offline, behind, 10), "there are other worries");
-        assert!(!told(RelayState::Connected, "the relay stopped", 10));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 //! Spec: §11, §8.2, §6.9
 
 use messaging_core::time::Ms;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, GrantView};
 

@@ -1,7 +1,7 @@
 //! `messaging grant review`.
 //! Spec: §11, §6.9
 
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
 
 use super::list::{Levels, subject};

@@ -1,7 +1,7 @@
 //! `messaging identity rotate-enc`.
 //! Spec: §11, §4 "Encryption-key rotation"
 
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::Context;

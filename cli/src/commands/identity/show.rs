@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::jcs;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use serde_json::json;
 
@@ -30,7 +30,7 @@ impl Show {
         let link = context.connect().await?;
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
-        let Some(identity) = status.identity else {
+        let Some(identity) = status.identity.clone() else {
             return Err(Fault::new(
                 Code::NoIdentity,
                 "this device is not in a team and not signed in",

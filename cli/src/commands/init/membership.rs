@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::InviteTicket;
-use messaging_ipc::call;
+use messaging_ipc::latest::DaemonStatus;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{CreatePersonal, Join};
 use messaging_ipc::scalars::Secret;
-use messaging_ipc::shapes::{DaemonStatus, RealmKind, RelayState};
+use messaging_ipc::shapes::{RealmKind, RelayState};
 
 use super::startup::Startup;
 use super::{is_stranded, refusal, switch};

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
 use messaging_core::url::{is_same_relay, origin};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::directory::{Find, Join};
 use messaging_ipc::results::directory::Directory;
@@ -75,7 +75,7 @@ pub(super) async fn replacement(link: &Link<'_>) -> Result<Option<(RelayUrl, Dir
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     let is_doubtful =
         status.realm.kind == RealmKind::Directory && status.relay.state != RelayState::Connected;
-    let Some(url) = status.relay.url.filter(|_| is_doubtful) else { return Ok(None) };
+    let Some(url) = status.relay.url.clone().filter(|_| is_doubtful) else { return Ok(None) };
     let found =
         link.wait::<call::DirectoryFind>("reading the directory", &Find { url: url.clone() }).await;
     Ok(found.ok().filter(|found| Some(found.realm) != status.realm.id).map(|found| (url, found)))

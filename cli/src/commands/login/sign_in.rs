@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use messaging_core::code::Code;
-use messaging_ipc::call;
 use messaging_ipc::error::RESTORED;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Wait;
 use messaging_ipc::scalars::Count;
@@ -102,7 +102,7 @@ pub(in crate::commands) async fn who_i_am(
             loop {
                 let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
                 if status.identity.is_some() || Instant::now() >= end {
-                    return Ok::<_, Fault>(status.identity);
+                    return Ok::<_, Fault>(status.released.identity);
                 }
                 tokio::time::sleep(AGAIN).await;
             }

@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::results::archive::{HeldMail, MailHits};
 use messaging_ipc::scalars::{Count, Str};

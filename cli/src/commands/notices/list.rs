@@ -1,7 +1,7 @@
 //! `messaging notices list`.
 //! Spec: §11
 
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Notice, NoticeCategory};

@@ -2,8 +2,8 @@
 //! Spec: §11, §8.2
 
 use messaging_core::jcs;
-use messaging_ipc::call;
 use messaging_ipc::event::Event;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::notice::Subscribe;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Notice, NoticeCategory};

@@ -12,7 +12,7 @@ use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::one_line;
 use messaging_harness::offer::{Offer, Offers, Requester};
 use messaging_harness::worker::{Preset, Worktree};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::offer::SetOffer;
 use messaging_ipc::scalars::{Count, List};
 use messaging_ipc::shapes::{Relation, WorkerScope};
@@ -148,7 +148,7 @@ impl Add {
             ));
         }
         let status = link.call::<call::DaemonStatus>(&messaging_ipc::params::Nothing {}).await?;
-        let label = status.identity.map(|me| me.label.to_string()).unwrap_or_default();
+        let label = status.released.identity.map(|me| me.label.to_string()).unwrap_or_default();
         let next = format!(
             "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A teammate writes your name for `me`."
         );

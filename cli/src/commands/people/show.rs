@@ -2,7 +2,7 @@
 //! Spec: §11, §8.2 "A person's devices changed"
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
 use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};

@@ -2,11 +2,11 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::code::Code;
-use messaging_ipc::call;
+use messaging_ipc::latest::Approval;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Str;
-use messaging_ipc::shapes::Approval;
 use messaging_ui::{permission, words};
 use serde_json::json;
 

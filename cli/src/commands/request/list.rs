@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9
 
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 use messaging_ui::names::{Names, requester};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
 use messaging_core::{b64, input, jcs, random};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::group::Resolve;
 use messaging_ipc::params::msg;
 use messaging_ipc::scalars::{Broadcast, Printable, Target};

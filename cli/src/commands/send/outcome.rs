@@ -3,7 +3,7 @@
 
 use messaging_core::stage::Stage;
 use messaging_harness::table::Harness;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Expect, SendResult};
 

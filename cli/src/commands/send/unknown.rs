@@ -1,8 +1,8 @@
 //! Explains a send that failed because its recipient is unknown.
 
 use messaging_core::ids::ChannelName;
-use messaging_ipc::call;
 use messaging_ipc::error::Reason;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Target};
 use messaging_ui::names::Names;

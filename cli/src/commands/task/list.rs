@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::task::TaskPage;
@@ -221,7 +221,12 @@ async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
     let link = context.connect().await?;
     let mut address = whom.resolve(&link).await?.to_string();
     if !address.contains('@') {
-        let own = link.call::<call::DaemonStatus>(&Nothing {}).await?.identity.ok_or_else(wrong)?;
+        let own = link
+            .call::<call::DaemonStatus>(&Nothing {})
+            .await?
+            .released
+            .identity
+            .ok_or_else(wrong)?;
         address = format!("{address}@{}", own.label);
     }
     SessionAddress::parse(&address).map_err(|_| wrong())

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::Target;

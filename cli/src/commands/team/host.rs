@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use messaging_core::code::Code;
 use messaging_core::file::size_text;
 use messaging_core::ids::{Hash, MachineId, RelayUrl};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::RealmKind;
 use messaging_runtime::hosting::{FILE_BYTES, Hosting, QUEUE_BYTES};
@@ -78,7 +78,7 @@ impl Host {
         let own = before.as_ref().map(|it| it.listen);
         let listen = address::listener(&relay, self.listen.or(kept.map(|it| it.listen)), own)?;
         let hosting = Hosting { relay, listen, founder };
-        let moved_from = status.relay.url.filter(|old| *old != hosting.relay);
+        let moved_from = status.released.relay.url.filter(|old| *old != hosting.relay);
         let is_new = before.as_ref() != Some(&hosting) || moved_from.is_some();
         if is_new
             && !crate::commands::init::confirm(context, &plan(&hosting, moved_from.as_ref()))

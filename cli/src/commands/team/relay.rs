@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{SetRelay, WithKey};
 use messaging_ipc::results::team::RelaySet;
@@ -85,7 +85,8 @@ pub(in crate::commands) async fn set(
 /// Waits up to five seconds for the daemon to connect or fail, so that the next command finds it online.
 pub(in crate::commands) async fn await_connection(link: &Link<'_>) {
     for _ in 0..200 {
-        let relay = link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.relay);
+        let relay =
+            link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.released.relay);
         if !relay.is_ok_and(|it| it.state != RelayState::Connected && it.last_error.is_none()) {
             return;
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::worker::{GetObserved, WaitForWorkers};

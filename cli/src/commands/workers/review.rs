@@ -9,7 +9,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
 use messaging_harness::worker::{self, Worktree};
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
 use serde_json::json;

@@ -8,9 +8,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::{Mono, Ms};
+use messaging_ipc::latest::Approval;
 use messaging_ipc::params::activity::{Dialog, Digest};
 use messaging_ipc::results::activity::Decision;
-use messaging_ipc::shapes::{Activity, ActivityState, Approval, Sample};
+use messaging_ipc::shapes::{Activity, ActivityState, Sample};
 
 use super::activity::ToolCall;
 use crate::clients::ipc::Reply;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::code::Code;
 use messaging_core::time::Now;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{Refusal, RpcError};
 use messaging_ipc::reply::{error_line, result_line};
 use messaging_ipc::request::RequestId;
 use messaging_ipc::scalars::SessionKey;
@@ -103,7 +103,13 @@ impl Reply {
     /// Answers with a refusal.
     pub(crate) fn refuse(&self, cx: &mut Ctx<'_, '_>, refusal: Refusal) {
         cx.log(LogEvent::IpcError { method: self.method, code: refusal.as_code() });
-        self.send(cx, error_line(Some(&self.id), refusal.into()));
+        let mut error = RpcError::from(refusal);
+        if error.as_code() == Code::RelayUnavailable
+            && let Some(cause) = crate::transport::link::errors::cause_of(&error.message)
+        {
+            error = error.caused_by(cause);
+        }
+        self.send(cx, error_line(Some(&self.id), error));
     }
 
     fn send(&self, cx: &mut Ctx<'_, '_>, line: Vec<u8>) {

@@ -79,7 +79,7 @@ pub(super) fn report(
     Ok(Answer::Now(reported))
 }
 
-fn activity(engine: &DaemonEngine, session: SessionId) -> Option<Activity> {
+pub(super) fn activity(engine: &DaemonEngine, session: SessionId) -> Option<Activity> {
     engine.approvals.activity(session).or_else(|| engine.activities.of(session))
 }
 

@@ -6,11 +6,12 @@ use std::cmp::Reverse;
 use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
 use messaging_core::presence::Activity;
+use messaging_ipc::latest::{self, Agents};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::{OneMessage, ReadAgent};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::archive::HeldMail;
-use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView, Agents};
+use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView};
 use messaging_ipc::scalars::{Conversation, True};
 use messaging_store::{StoreError, View};
 
@@ -29,12 +30,14 @@ pub(super) fn list(
     _: &Call,
     _: Nothing,
 ) -> Handled<Agents> {
-    let mut agents = Vec::new();
+    let mut found = Agents::default();
     for row in sessions::open(cx.tx)?.into_iter().filter(|row| !row.is_guest) {
-        agents.push(view(cx.tx, &row, engine.waiters.has(row.id))?);
+        let mut agent = latest::AgentView::from(view(cx.tx, &row, engine.waiters.has(row.id))?);
+        agent.activity = super::activity::activity(engine, row.id);
+        found.agents.push(agent);
     }
-    agents.sort_by(|a, b| (Reverse(a.last_at), &a.agent).cmp(&(Reverse(b.last_at), &b.agent)));
-    Ok(Answer::Now(Agents { agents }))
+    found.agents.sort_by_cached_key(|it| (Reverse(it.last_at), it.agent.clone()));
+    Ok(Answer::Now(found))
 }
 
 fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, StoreError> {

@@ -2,13 +2,13 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::code::Code;
+use messaging_ipc::latest::{Approval, Approvals, AskApproval};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::{
-    AnswerApproval, AskApproval, Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway,
+    AnswerApproval, Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway,
 };
 use messaging_ipc::results::Done;
-use messaging_ipc::results::activity::{Approvals, Decision};
-use messaging_ipc::shapes::Approval;
+use messaging_ipc::results::activity::Decision;
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
@@ -57,7 +57,7 @@ pub(super) fn ask(
         .filter(|input| !input.is_null() && input.to_string().len() <= INPUT_BYTES);
     let tool_call =
         ToolCall::new(&params.tool, params.detail.as_deref().unwrap_or_default(), params.digest);
-    let view = Approval {
+    let mut view = Approval::from(messaging_ipc::shapes::Approval {
         id: cx.ulid(),
         agent: agent.name,
         device: engine.home.machine,
@@ -65,7 +65,6 @@ pub(super) fn ask(
         tool: tool_call.tool.clone(),
         detail: tool_call.detail.clone(),
         folder: params.folder.as_str().into(),
-        real_paths: params.real_paths.iter().map(|path| path.as_str().into()).collect(),
         since: cx.wall(),
         exp: cx.wall().plus(wait_ms),
         can_allow: waits && input.is_some(),
@@ -73,7 +72,9 @@ pub(super) fn ask(
         in_terminal: !waits || dialog == Dialog::Meanwhile,
         unsandboxed: params.unsandboxed,
         input: input.unwrap_or(Value::Null),
-    };
+    });
+    view.real_paths = params.real_paths.iter().map(|path| path.as_str().into()).collect();
+
     engine.approvals.add(Prompt {
         session: agent.id,
         view,

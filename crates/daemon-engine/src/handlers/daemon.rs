@@ -1,12 +1,13 @@
 //! `daemon.*`.
 //! Spec: §8.2, §8.1
 
+use messaging_ipc::latest::DaemonStatus;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::daemon::Snapshot;
 use messaging_ipc::results::Done;
 use messaging_ipc::results::daemon::{Snapshotted, Stopping};
 use messaging_ipc::scalars::True;
-use messaging_ipc::shapes::{DaemonHealth, DaemonStatus};
+use messaging_ipc::shapes::DaemonHealth;
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
@@ -21,8 +22,11 @@ pub(super) fn status(
     _: &Call,
     _: Nothing,
 ) -> Handled<DaemonStatus> {
-    let twin_since = engine.link.twin_since(cx.mono());
-    Ok(Answer::Now(DaemonStatus { twin_since, ..status::daemon(engine, cx.wall()) }))
+    let mut status = DaemonStatus::from(status::daemon(engine, cx.wall()));
+    status.twin_since = engine.link.twin_since(cx.mono());
+    status.relay_cause =
+        status.relay.last_error.as_deref().and_then(crate::transport::link::cause_of);
+    Ok(Answer::Now(status))
 }
 
 /// Returns a short status, without reading the database.

@@ -2,8 +2,9 @@
 //! Spec: §8.2 "Notices"
 
 use messaging_ipc::event::Event;
+use messaging_ipc::latest::{Notice, Notices};
 use messaging_ipc::params::notice::{AckNotices, ListNotices, Subscribe};
-use messaging_ipc::results::notice::{NoticeSubscribed, Notices, NoticesAcked};
+use messaging_ipc::results::notice::{NoticeSubscribed, NoticesAcked};
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
@@ -50,9 +51,14 @@ pub(super) fn list(
 ) -> Handled<Notices> {
     let limit = u32::try_from(params.limit.value()).unwrap_or(u32::MAX);
     let rows = rows::newest(cx.tx, limit)?;
-    let view = |row| notices::view(engine, cx.tx, row, params.lines);
-    let listed = rows.into_iter().map(view).collect::<Result<Vec<_>, _>>()?;
-    Ok(Answer::Now(Notices { notices: listed, counts: notices::counts(cx.tx, cx.wall())? }))
+    let mut found = Notices::default();
+    for row in rows {
+        let mut notice = Notice::from(notices::view(engine, cx.tx, row, params.lines)?);
+        notice.kind = notices::kind(&notice.id);
+        found.notices.push(notice);
+    }
+    found.counts = notices::counts(cx.tx, cx.wall())?;
+    Ok(Answer::Now(found))
 }
 
 /// Marks notifications as seen. Any request that they refer to stays pending.

@@ -219,7 +219,7 @@ fn position(all: &[Paired], name: &SessionName) -> CallResult<usize> {
 }
 
 fn alert(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, text: String) -> Result<(), StoreError> {
-    let source = format!("web_{}", cx.ulid());
+    let source = format!("{}{}", notices::BROWSER_PAIRED, cx.ulid());
     let at = cx.wall();
     notices::alert(engine, cx, Alert { source, person: None, device: None, text, at })
 }

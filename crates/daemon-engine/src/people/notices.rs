@@ -13,6 +13,7 @@ use messaging_core::peer_text::{PeerText, one_line};
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
 use messaging_ipc::event::Event;
+use messaging_ipc::latest::NoticeKind;
 use messaging_ipc::results::notice::Counts;
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{Notice, NoticeCategory, NoticeDevice, NoticeFrom, RemoveBy};
@@ -142,6 +143,19 @@ pub(crate) struct Alert {
     /// A fixed text from §8.2.
     pub(crate) text: String,
     pub(crate) at: Ms,
+}
+
+/// The start of the id of each alert about an approver, a browser or an offer that was turned off.
+pub const TURNED_OFF: &str = "a_off_";
+/// The start of the source of an alert about a paired browser.
+pub(crate) const BROWSER_PAIRED: &str = "web_";
+
+/// Returns the kind of a stored alert, whose id starts with its source.
+pub(crate) fn kind(id: &str) -> Option<NoticeKind> {
+    if id.starts_with(TURNED_OFF) {
+        return Some(NoticeKind::TurnedOff);
+    }
+    id.strip_prefix("a_")?.starts_with(BROWSER_PAIRED).then_some(NoticeKind::BrowserPaired)
 }
 
 /// Records an alert.

@@ -24,9 +24,6 @@ use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, notices as notice_rows};
 use crate::turn::ctx::{Ctx, split_refusal};
 
-/// The start of the id of each alert about an approver, a browser or an offer that was turned off.
-pub const TURNED_OFF: &str = "a_off_";
-
 /// The key of each offer in `offers.json`.
 pub type OfferKeys = BTreeMap<SessionName, SessionKey>;
 

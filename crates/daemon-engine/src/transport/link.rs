@@ -5,7 +5,7 @@
 //! after the challenge.
 
 mod backfill;
-mod errors;
+pub(crate) mod errors;
 mod frames;
 mod pace;
 mod roster;

@@ -11,7 +11,8 @@ use messaging_core::bounded::List;
 use messaging_core::code::Code;
 use messaging_core::random::Random;
 use messaging_core::{jcs, json};
-use messaging_ipc::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
+use messaging_ipc::latest::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
+use messaging_ipc::latest::{self};
 use messaging_ipc::params::activity::{
     ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Dialog, INPUT_BYTES,
     MOST_WAIT_SECONDS, ReportActivity,
@@ -191,19 +192,20 @@ impl Hook<'_> {
         let folder = self.event.cwd.as_deref().map(files::destination).unwrap_or_default();
         let real_paths = real_paths(call, &folder);
         let is_whole = real_paths.is_some() && is_showable(&call.input);
-        let ask = AskApproval {
+        let mut ask = latest::AskApproval::from(AskApproval {
             key: seat.record.key.clone(),
             tool: call.tool.clone(),
             input: if is_whole { call.input.clone() } else { Value::Null },
             folder: Str::cut(&folder.to_string_lossy())?,
-            real_paths: real_paths.unwrap_or_default(),
             deadline: clock::wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000),
             detail: call.detail(),
             digest: call.digest().filter(|_| self.event.names_call),
             dialog: if is_headless { Dialog::Never } else { hooks.dialog },
             report_only: !can_answer || never_waits,
             unsandboxed: hooks.allows_escape,
-        };
+        });
+        ask.real_paths = real_paths.unwrap_or_default();
+
         if let Some(shows_dialog) = hooks.shows_dialog.filter(|_| !is_headless) {
             let seat = seat.clone();
             // If the person approves in the harness's own dialog, the harness leaves this hook
@@ -229,7 +231,7 @@ impl Hook<'_> {
     }
 
     /// Waits for the person's answer, and registers the prompt again if the daemon restarts.
-    fn decision(&self, ask: &AskApproval) -> Option<Decision> {
+    fn decision(&self, ask: &latest::AskApproval) -> Option<Decision> {
         let until = Instant::now() + MOST_WAIT + CALLS;
         let connect = || Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok();
         let mut daemon = connect()?;

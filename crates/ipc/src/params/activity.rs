@@ -107,40 +107,45 @@ pub struct ListEdits {
     pub agent: Option<SessionName>,
 }
 
-/// Waits for the person's answer to a permission prompt.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct AskApproval {
-    /// The session. Knowing its key authorizes the call.
-    pub key: SessionKey,
-    /// The tool.
-    pub tool: ToolName,
-    /// The tool's whole input. A prompt with `null` or more than 64 KiB of input can only be
-    /// denied.
-    pub input: Value,
-    /// The folder in which it would run.
-    pub folder: Str<0, 4_096>,
-    /// The files that the input names through a symbolic link, with the links resolved.
-    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
-    pub real_paths: List<Str<1, 4_096>, 0, 16>,
-    /// The time after which the caller no longer waits.
-    pub deadline: Ms,
-    /// The input's command or path.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub detail: Option<Detail>,
-    /// The tool call's hash. Without it, a report-only prompt is withdrawn when any tool finishes.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub digest: Option<Digest>,
-    /// When the harness shows its own dialog.
-    #[serde(default)]
-    pub dialog: Dialog,
-    /// Only reports the prompt and returns at once, because the caller cannot forward an answer to
-    /// the harness.
-    #[serde(default)]
-    pub report_only: bool,
-    /// Whether the tool may run outside the harness's sandbox.
-    #[serde(default)]
-    pub unsandboxed: bool,
+crate::latest::grown_params! {
+    /// Waits for the person's answer to a permission prompt.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[serde(deny_unknown_fields, rename_all = "camelCase")]
+    pub struct AskApproval {
+        /// The session. Knowing its key authorizes the call.
+        pub key: SessionKey,
+        /// The tool.
+        pub tool: ToolName,
+        /// The tool's whole input. A prompt with `null` or more than 64 KiB of input can only be
+        /// denied.
+        pub input: Value,
+        /// The folder in which it would run.
+        pub folder: Str<0, 4_096>,
+        /// The time after which the caller no longer waits.
+        pub deadline: Ms,
+        /// The input's command or path.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub detail: Option<Detail>,
+        /// The tool call's hash. Without it, a report-only prompt is withdrawn when any tool finishes.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub digest: Option<Digest>,
+        /// When the harness shows its own dialog.
+        #[serde(default)]
+        pub dialog: Dialog,
+        /// Only reports the prompt and returns at once, because the caller cannot forward an answer to
+        /// the harness.
+        #[serde(default)]
+        pub report_only: bool,
+        /// Whether the tool may run outside the harness's sandbox.
+        #[serde(default)]
+        pub unsandboxed: bool,
+    }
+
+    mod ask_approval adds {
+        /// The files that the input names through a symbolic link, with the links resolved.
+        #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+        pub real_paths: List<Str<1, 4_096>, 0, 16>,
+    }
 }
 
 /// When a harness shows its own dialog for a permission prompt.
@@ -194,5 +199,6 @@ impl Params for ReportActivity {}
 impl Params for ConfirmCollisions {}
 impl Params for ListEdits {}
 impl Params for AskApproval {}
+impl Params for ask_approval::AskApproval {}
 impl Params for AnswerApproval {}
 impl Params for SetAway {}

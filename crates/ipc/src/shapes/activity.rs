@@ -90,9 +90,6 @@ pub struct Approval {
     pub detail: PeerText,
     /// The folder in which the tool would run.
     pub folder: PeerText,
-    /// The files that the input names through a symbolic link, with the links resolved.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub real_paths: Vec<PeerText>,
     /// When it was asked.
     pub since: Ms,
     /// When its hook stops waiting.

@@ -19,18 +19,21 @@ fn found(ran: &Ran, id: &str) -> Value {
     checks.iter().find(|check| check["id"] == id).unwrap_or_else(|| panic!("{ran:?}")).clone()
 }
 
-/// Returns the relay check of `doctor` for a daemon whose connection failed with this message.
-fn relay_after(words: &'static str) -> Value {
+/// Returns the relay check of `doctor` for a daemon whose connection failed for this cause.
+fn relay_after(cause: Option<&'static str>) -> Value {
     let daemon = FakeDaemon::start(move |method, _| match method {
         "daemon.status" => {
             let mut status = status(true);
             status["relay"] = json!({"url": "wss://relay.example/v1/connect", "state": "offline",
-                "since": 1_767_225_600_000_u64, "lastError": words, "lastErrorAt": 1_767_225_600_000_u64});
+                "since": 1_767_225_600_000_u64, "lastError": "some words", "lastErrorAt": 1_767_225_600_000_u64});
+            if let Some(cause) = cause {
+                status["relayCause"] = cause.into();
+            }
             Step::Result(status)
         }
         "daemon.health" => Step::Result(health()),
         "device.status" => Step::Result(device()),
-        "team.join" | "team.create" => Step::Refuse(Refusal::new(Code::RelayUnavailable, words)),
+        "approval.list" => Step::Result(json!({"approvals": [], "ended": [], "away": false})),
         "notice.list" => {
             Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
         }
@@ -65,48 +68,26 @@ fn relay_after(words: &'static str) -> Value {
 
 #[test]
 fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
-    for (words, code, step) in [
-        (
-            "the relay's clock differs too much from this device's",
-            "clock_skew",
-            "set this device's date and time",
-        ),
-        (
-            "the relay's certificate is not valid at this device's current time",
-            "clock_skew",
-            "set this device's date and time",
-        ),
-        ("the proxy refused the connection", "proxy_refused", "NO_PROXY"),
-        ("the proxy requires a valid user name and password", "proxy_password", "HTTPS_PROXY"),
-        ("the proxy is not responding", "proxy_unusable", "HTTPS_PROXY"),
-        ("the proxy's address is invalid", "proxy_unusable", "HTTPS_PROXY"),
-        ("the relay's certificate has an unknown issuer", "certificate_unknown", "SSL_CERT_FILE"),
-        ("this device has no trusted root certificates", "certificate_unknown", "SSL_CERT_FILE"),
-        (
-            "the relay's certificate is for another host name",
-            "certificate_wrong",
-            "the relay's operator",
-        ),
-        ("the relay's certificate was not accepted", "certificate_wrong", "the relay's operator"),
-        ("the relay's certificate has expired", "certificate_expired", "renew"),
-        (
-            "the relay uses a CA certificate as its server certificate",
-            "certificate_is_ca",
-            "CA:FALSE",
-        ),
-        (
-            "the relay calls itself by a different address (its --relay-id) than the one you connected to",
-            "relay_mismatch",
-            "--relay-id",
-        ),
+    for (cause, code, step) in [
+        ("clock", "clock_skew", "set this device's date and time"),
+        ("proxy_refused", "proxy_refused", "NO_PROXY"),
+        ("proxy_password", "proxy_password", "HTTPS_PROXY"),
+        ("proxy_unusable", "proxy_unusable", "HTTPS_PROXY"),
+        ("certificate_unknown", "certificate_unknown", "SSL_CERT_FILE"),
+        ("certificate_wrong", "certificate_wrong", "the relay's operator"),
+        ("certificate_expired", "certificate_expired", "renew"),
+        ("certificate_is_ca", "certificate_is_ca", "CA:FALSE"),
+        ("other_relay", "relay_mismatch", "--relay-id"),
     ] {
-        let check = relay_after(words);
-        assert_eq!(check["code"], code, "{words}");
+        let check = relay_after(Some(cause));
+        assert_eq!(check["code"], code, "{cause}");
         assert!(check["next"].as_str().unwrap().contains(step), "{check}");
         assert!(check["message"].as_str().unwrap().contains("wss://relay.example"), "{check}");
     }
     // A problem that only waiting can fix has no code.
-    assert_eq!(relay_after("the relay is not responding")["code"], Value::Null);
+    for cause in [None, Some("of_a_later_version")] {
+        assert_eq!(relay_after(cause)["code"], Value::Null);
+    }
 }
 
 #[test]
@@ -159,7 +140,7 @@ fn a_lock_that_was_left_has_a_name() {
 
 #[test]
 fn a_daemon_of_another_release_and_none_at_all_have_a_name() {
-    let hello = Hello { version: "0.0.9".into(), ..Hello::new(1, None) };
+    let hello = Hello { version: "0.0.9".into(), protocol: 2, ..Hello::new(1, None) };
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::HangUp);
     let check = found(&on(daemon.home(), &["doctor", "--json"]), "daemon");
     assert_eq!((&check["state"], &check["code"]), (&json!("fail"), &json!("daemon_mismatch")));

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::ids::SessionName;
 use messaging_harness::worker::Preset;
-use messaging_ipc::shapes::{Approval, Worker};
+use messaging_ipc::latest::Approval;
+use messaging_ipc::shapes::Worker;
 
 use super::{Act, Binding, Intent, Purpose, Recipient, bind, cancel, open_tasks, write_to_own};
 use crate::content::Wanted;

@@ -2,7 +2,8 @@
 
 use messaging_core::prefilter;
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::{Approval, Notice, NoticeFrom, RequestView};
+use messaging_ipc::latest::{Approval, Notice, NoticeKind};
+use messaging_ipc::shapes::{NoticeFrom, RequestView};
 
 use super::{Action, Button, Card, Open, Tag, Tone};
 use crate::actions::parties;
@@ -10,8 +11,6 @@ use crate::overview::Overview;
 use crate::permission;
 use crate::text::line;
 
-/// The start of the ids of alerts about paired browsers.
-const PAIRING_ALERT: &str = "a_web_";
 /// The columns and rows of input that a small phone shows together with the buttons.
 const SMALL_SCREEN: (usize, usize) = (28, 12);
 
@@ -62,7 +61,8 @@ pub(super) fn needs_you(overview: &Overview, paired_at: Ms) -> Vec<Card> {
         }
     }));
     // A browser is warned of later pairings, but not of its own.
-    let is_news = |alert: &&Notice| !alert.id.starts_with(PAIRING_ALERT) || alert.at > paired_at;
+    let is_news =
+        |alert: &&Notice| alert.kind != Some(NoticeKind::BrowserPaired) || alert.at > paired_at;
     for alert in overview.alerts.iter().filter(is_news) {
         let text = alert.line.as_deref().unwrap_or_default();
         cards.push(notice(&alert.id, Tag::new("Alert", Tone::Warn), text, "messaging notices"));

@@ -5,8 +5,8 @@ use std::slice;
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_ipc::call;
 use messaging_ipc::event::Event;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentRead;

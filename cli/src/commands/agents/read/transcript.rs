@@ -2,7 +2,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::jcs;
-use messaging_ipc::call;
+use messaging_ipc::latest::call;
 use messaging_ipc::params::people::OneMessage;
 use messaging_ipc::params::task::GetAny;
 use messaging_ipc::shapes::{A2aObject, ConvEntry, Direction};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_ipc::call;
 use messaging_ipc::event::{Event, TaskChange};
+use messaging_ipc::latest::call;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::task::ListTasks;
 use messaging_ipc::results::task::TaskPage;

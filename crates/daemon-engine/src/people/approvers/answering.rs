@@ -9,10 +9,10 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::secrets;
 use messaging_core::time::Mono;
 use messaging_ipc::error::{ALREADY_ANSWERED, Refusal};
+use messaging_ipc::latest::Approval;
 use messaging_ipc::params::activity::{AnswerApproval, INPUT_BYTES, MOST_WAIT_SECONDS};
 use messaging_ipc::results::Done;
 use messaging_ipc::scalars::Str;
-use messaging_ipc::shapes::Approval;
 
 use super::sibling;
 use super::signal::{self, Answer, Outcome, Signal};
@@ -137,7 +137,7 @@ pub(super) fn add(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     sender: &Device,
-    view: Approval,
+    mut view: Approval,
 ) {
     let device = sender.machine;
     let remote = &mut engine.approvers.remote;
@@ -155,13 +155,11 @@ pub(super) fn add(
     let lifetime_ms = lifetime_ms.min(u64::from(MOST_WAIT_SECONDS) * 1_000 + CLOCK_SKEW_MS);
     remote.ended.retain(|(id, _)| *id != view.id);
     remote.version += 1;
+    view.device = Some(device);
+    view.label = Some(sender.label.clone());
+    view.can_deny = true;
     remote.open.push(RemotePrompt {
-        view: Approval {
-            device: Some(device),
-            label: Some(sender.label.clone()),
-            can_deny: true,
-            ..view
-        },
+        view,
         device,
         was_online: false,
         expires: cx.mono().plus(lifetime_ms),

@@ -7,8 +7,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::secrets;
 use messaging_core::time::Ms;
+use messaging_ipc::latest::Approval;
 use messaging_ipc::results::activity::Decision;
-use messaging_ipc::shapes::Approval;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
@@ -46,14 +46,13 @@ fn shown(view: &Approval, own_keys: &OwnKeys) -> Approval {
     if !has_credential && depth(&view.input) <= INPUT_DEPTH {
         return view.clone();
     }
-    Approval {
+    Approval::from(messaging_ipc::shapes::Approval {
         tool: secrets::redact(view.tool.as_untrusted()).into(),
         folder: secrets::redact(view.folder.as_untrusted()).into(),
-        real_paths: Vec::new(),
         input: Value::Null,
         can_allow: false,
-        ..view.clone()
-    }
+        ..view.released.clone()
+    })
 }
 
 fn depth(value: &Value) -> usize {

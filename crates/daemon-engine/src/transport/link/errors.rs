@@ -3,47 +3,10 @@
 
 use messaging_core::code::Code;
 use messaging_ipc::error::TURNED_AWAY;
+pub use messaging_ipc::latest::Cause;
 use messaging_wire::CloseCode;
 
 use crate::turn::input::LinkFault;
-
-/// A reason for not reaching the relay that waiting does not fix.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// The two clocks are too far apart, or a certificate is not valid at this device's current
-    /// time.
-    Clock,
-    /// The proxy refused the connection.
-    ProxyRefused,
-    /// The proxy requires credentials, or rejected the given ones.
-    ProxyPassword,
-    /// The proxy is unreachable, or its address is invalid.
-    ProxyUnusable,
-    /// The relay's certificate has an unknown issuer.
-    CertificateUnknown,
-    /// The relay's certificate is for another host name, or is invalid.
-    CertificateWrong,
-    /// The relay's certificate has expired.
-    CertificateExpired,
-    /// The relay uses a CA certificate as its server certificate.
-    CertificateIsCa,
-    /// The relay reports a different identity.
-    OtherRelay,
-    /// The relay does not count this device as a member: it was probably removed while it was offline.
-    TurnedAway,
-    /// The home has lost its database, and its settings do not say which team to recover.
-    NoTeamId,
-    /// The relay is missing roster entries, and refuses mail from members who have them.
-    Behind,
-    /// The server at the relay's address does not have the pinned key.
-    OtherKey,
-    /// The directory at this address is not the one that the home joined.
-    OtherDirectory,
-    /// The directory's operator has suspended this person or this device.
-    Suspended,
-    /// The directory withholds this device's mail until the device signs in again.
-    SignInLapsed,
-}
 
 /// Returns the cause for a `relay.lastError` text, or `None` if waiting is the only remedy.
 #[must_use]

@@ -1,0 +1,122 @@
+//! Every method as a type: its successor if it has one, and else its [released call](crate::call).
+//! Spec: §8.2
+
+pub use crate::call::{Call, TeamShow};
+use crate::methods::Method;
+use crate::params::{self, Nothing};
+use crate::results;
+
+/// The methods that have a successor.
+#[rustfmt::skip]
+macro_rules! latest {
+    (AgentsList) => { successor!(AgentsList: Nothing => super::Agents); };
+    (ApprovalAsk) => { successor!(ApprovalAsk: super::AskApproval => results::activity::Decision); };
+    (ApprovalList) => { successor!(ApprovalList: Nothing => super::Approvals); };
+    (DaemonStatus) => { successor!(DaemonStatus: Nothing => super::DaemonStatus); };
+    (NoticeList) => { successor!(NoticeList: params::notice::ListNotices => super::Notices); };
+    ($released:ident) => { pub use crate::call::$released; };
+}
+
+macro_rules! successor {
+    ($method:ident: $params:ty => $result:ty) => {
+        #[doc = concat!("[`", stringify!($method), "`](crate::call::", stringify!($method), ") with all its members.")]
+        #[derive(Clone, Copy, Debug)]
+        pub enum $method {}
+
+        impl Call for $method {
+            const METHOD: Method = Method::$method;
+            type Params = $params;
+            type Result = $result;
+        }
+    };
+}
+
+macro_rules! calls {
+    ($($variant:ident $name:literal [$($tier:ident),+] $class:ident $key:ident $scope:ident $realm:ident $caller:ident
+        $params:ty => $result:ty, $module:ident :: $handler:ident, $spec:literal;)*) => {
+        $(latest!($variant);)*
+
+        #[test]
+        fn every_successor_and_its_released_type_read_each_others_json() {
+            $(tests::check::<crate::call::$variant, $variant>();)*
+        }
+    };
+}
+crate::for_each_method!(calls);
+
+#[cfg(test)]
+mod tests {
+    use std::any::type_name;
+
+    use serde_json::{Map, Value, json};
+
+    use super::Call;
+    use crate::schema;
+
+    /// Checks that a released client reads every result, and that the daemon reads its parameters.
+    pub(super) fn check<Released: Call, Latest: Call>() {
+        if type_name::<Released>() == type_name::<Latest>() {
+            return;
+        }
+        let name = Latest::METHOD.name();
+        for is_full in [true, false] {
+            let result = example::<Latest::Result>(is_full);
+            assert_reads::<Latest::Result>(name, &result);
+            assert_reads::<Released::Result>(name, &result);
+            assert_reads::<Latest::Result>(name, &example::<Released::Result>(is_full));
+            assert_reads::<Latest::Params>(name, &example::<Released::Params>(is_full));
+        }
+    }
+
+    fn assert_reads<T: serde::de::DeserializeOwned>(name: &str, value: &Value) {
+        let read = messaging_core::json::decode::<T>(value);
+        assert_eq!(read.err(), None, "{name}: {value}");
+    }
+
+    /// Builds a value from a type's schema, with all its members or only the required ones.
+    fn example<T: schemars::JsonSchema>(is_full: bool) -> Value {
+        let root = json!(schema::of::<T>());
+        of_schema(&root, &root, is_full)
+    }
+
+    fn of_schema(root: &Value, schema: &Value, is_full: bool) -> Value {
+        if let Some(path) = schema["$ref"].as_str() {
+            let defined = root.pointer(&path[1..]).unwrap();
+            return text(path.rsplit('/').next().unwrap())
+                .unwrap_or_else(|| of_schema(root, defined, is_full));
+        }
+        let choices = schema["oneOf"].as_array().or(schema["anyOf"].as_array());
+        if let Some(choices) = choices {
+            return of_schema(root, &choices[0], is_full);
+        }
+        if let Some(fixed) = schema.get("const").or(schema["enum"].get(0)) {
+            return fixed.clone();
+        }
+
+        match schema["type"].get(0).unwrap_or(&schema["type"]).as_str() {
+            Some("object") => {
+                let required = schema["required"].as_array().cloned().unwrap_or_default();
+                let members = schema["properties"].as_object().into_iter().flatten();
+                let chosen = members.filter(|(name, _)| is_full || required.contains(&json!(name)));
+                let filled = chosen.map(|(name, it)| (name.clone(), of_schema(root, it, is_full)));
+                Map::from_iter(filled).into()
+            }
+            Some("array") => json!([of_schema(root, &schema["items"], is_full)]),
+            Some("integer") => json!(1),
+            Some("boolean") => json!(true),
+            _ => json!("a".repeat(schema["minLength"].as_u64().unwrap_or(1).max(1) as usize)),
+        }
+    }
+
+    /// Returns a valid value for a type whose schema does not give one.
+    fn text(name: &str) -> Option<Value> {
+        Some(json!(match name {
+            "Ulid" => "01ARZ3NDEKTSV4RRFFQ69G5FAV",
+            "MachineId" | "Hash" | "EncKey" => "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo",
+            "SessionKey" => "kkkkkkkkkkkkkkkkkkkkkk",
+            "RelayUrl" => "wss://relay.example",
+            "Conversation" => "dm:bob",
+            _ => return None,
+        }))
+    }
+}

@@ -1,0 +1,129 @@
+//! The successors of results. Each holds its released type, and dereferences to it.
+//! Spec: §8.2
+
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
+
+use messaging_core::ids::Ulid;
+use messaging_core::peer_text::PeerText;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Cause;
+use crate::results::notice::Counts;
+use crate::results::people;
+use crate::scalars::or_null;
+use crate::shapes::{self, Activity};
+
+macro_rules! grown {
+    ($($(#[$meta:meta])* $name:ident($released:ty) adds { $($(#[$new_meta:meta])* $new:ident: $type:ty,)* })*) => {$(
+        $(#[$meta])*
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+        #[serde(rename_all = "camelCase")]
+        #[non_exhaustive]
+        pub struct $name {
+            /// The released members.
+            #[serde(flatten)]
+            pub released: $released,
+            $($(#[$new_meta])* #[serde(default)] pub $new: $type,)*
+        }
+
+        impl From<$released> for $name {
+            fn from(released: $released) -> Self {
+                Self { released, $($new: Default::default(),)* }
+            }
+        }
+
+        impl Deref for $name {
+            type Target = $released;
+
+            fn deref(&self) -> &$released {
+                &self.released
+            }
+        }
+
+        impl DerefMut for $name {
+            fn deref_mut(&mut self) -> &mut $released {
+                &mut self.released
+            }
+        }
+    )*};
+}
+
+grown! {
+    /// One of the person's agents on this device.
+    AgentView(people::AgentView) adds {
+        /// What it is doing, if one of its hooks has run since the daemon started.
+        #[serde(deserialize_with = "or_null")]
+        activity: Option<Activity>,
+    }
+
+    /// A pending permission prompt.
+    Approval(shapes::Approval) adds {
+        /// The files that the input names through a symbolic link, with the links resolved.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        real_paths: Vec<PeerText>,
+    }
+
+    /// The daemon's full status.
+    DaemonStatus(shapes::DaemonStatus) adds {
+        /// The cause of `relay.lastError`, if waiting does not fix it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        relay_cause: Option<Cause>,
+    }
+
+    /// One notification.
+    Notice(shapes::Notice) adds {
+        /// What an alert is about, if clients treat it specially.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        kind: Option<NoticeKind>,
+    }
+}
+
+/// What an alert is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum NoticeKind {
+    /// A browser was paired.
+    BrowserPaired,
+    /// A restore turned off an approver, a browser or an offer.
+    TurnedOff,
+    /// A kind from a later version.
+    #[serde(other)]
+    Unknown,
+}
+
+/// The person's agents, most recent first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Agents {
+    /// The agents.
+    pub agents: Vec<AgentView>,
+}
+
+/// The result of `approval.list`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Approvals {
+    /// The pending prompts, oldest first. If their tool inputs total more than 2 MiB, the newest
+    /// are omitted.
+    pub approvals: Vec<Approval>,
+    /// The latest 256 prompts of this device that were answered or withdrawn, and as many of other devices.
+    pub ended: Vec<Ulid>,
+    /// Why each ended prompt of another device can no longer be answered here.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub reasons: BTreeMap<Ulid, String>,
+    /// Whether the person is away.
+    pub away: bool,
+}
+
+/// The unseen notifications, newest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Notices {
+    /// The notifications.
+    pub notices: Vec<Notice>,
+    /// The person's counts.
+    pub counts: Counts,
+}

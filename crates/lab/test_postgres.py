@@ -32,15 +32,16 @@ def test_the_engines_tests_pass_on_postgres(lab):
     assert int(server.sql("SELECT count(*) FROM pg_tables WHERE tablename = 'lease'")) > 200
 
 
-def test_the_shards_of_released_versions_open_whole(lab: Lab) -> None:
+@pytest.mark.parametrize("commit", ["797eb4b6", "f5648666"])
+def test_the_shards_of_released_versions_open_whole(lab: Lab, commit: str) -> None:
     server = Postgres(lab)
-    released = pathlib.Path(__file__).parents[1] / "daemon-engine/src/tests/released/797eb4b6"
+    released = pathlib.Path(__file__).parents[1] / "daemon-engine/src/tests/released" / commit
     for shard in ("team", "directory"):
         at = ["-h127.0.0.1", f"-p{server.port}", "-Uadmin", "-drelay"]
         server.run("psql", "-Xq1", "-vON_ERROR_STOP=1", *at, "-f", released / shard / "postgres.sql")
     terms = "SELECT term FROM messaging_team.lease UNION ALL SELECT term FROM messaging_directory.lease"
     before = server.sql(terms).split()
-    run_engine_tests(lab, "tests::released::", MESSAGING_TEST_RELEASED_POSTGRES=server.url)
+    run_engine_tests(lab, f"_of_{commit}_", MESSAGING_TEST_RELEASED_POSTGRES=server.url)
     # The tests took both leases, so they ran on this server.
     assert server.sql(terms).split() == [str(int(term) + 1) for term in before]
 

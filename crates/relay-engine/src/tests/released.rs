@@ -61,7 +61,7 @@ fn a_team_of_797eb4b6_opens_whole() {
 #[test]
 fn a_team_of_f5648666_opens_whole() {
     let old = Recording::of("f5648666/team");
-    check_team(&old, "relay.db", old.open("relay.db", &TEAM_RELAY));
+    check_team(&old, "relay.db", open(&old, "team", &TEAM_RELAY));
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_directory_of_797eb4b6_opens_whole() {
 #[test]
 fn a_directory_of_f5648666_opens_whole() {
     let old = Recording::of("f5648666/directory");
-    check_directory(&old, old.open("relay.db", &DIRECTORY_RELAY));
+    check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
 }
 
 fn check_directory(old: &Recording, store: Store) {

@@ -89,7 +89,7 @@ def test_a_worker_asks_and_the_person_answers_in_the_ui_or_by_command(lab, kind)
 
 
 @kinds(ClaudeCode, Codex)
-def test_long_a_workers_prompt_is_refused_after_its_deadline_a_crash_or_no_ask(lab, kind):
+def test_a_workers_prompt_is_refused_after_its_deadline_a_crash_or_no_ask(lab, kind):
     bob = lab.bob
     (agent,) = install(bob, kind)
     as_worker(lab, agent, "--no-ask").call(*touch(agent, "f-no-ask"), seconds=10).say()

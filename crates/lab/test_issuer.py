@@ -22,7 +22,7 @@ def exchange(sender, recipient):
 
 
 @pytest.mark.servers
-def test_long_people_sign_in_at_a_provider_and_exchange_mail(lab):
+def test_people_sign_in_at_a_provider_and_exchange_mail(lab):
     server, (front, port, provider) = Postgres(lab), (free_port() for _ in range(3))
     issuer, db = f"http://127.0.0.1:{port}", f"--db={lab.dir}/issuer.db"
     node = {"NODE_PATH": str(node_modules()), "CHROMIUM": shutil.which("chromium"), "HOME": str(lab.dir)}

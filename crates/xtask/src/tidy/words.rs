@@ -13,8 +13,9 @@ const MACHINE: [&str; 6] = [
 ];
 
 /// Markers of work postponed without an issue, and of disabled tests.
+/// An ignored test needs a reason, which says what runs it.
 const PUT_OFF: [&str; 4] =
-    [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:"), concat!("#[ign", "ore")];
+    [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:"), concat!("#[ign", "ore]")];
 
 /// Runs the checks for any text file.
 pub(super) fn any(file: &TextFile, faults: &mut Vec<String>) {

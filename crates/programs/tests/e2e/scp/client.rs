@@ -78,7 +78,8 @@ impl Server {
     pub(crate) fn probe(&self, connections: &Value) -> String {
         let file = self.socket.with_file_name("probe.json");
         std::fs::write(&file, json!([self.socket, connections]).to_string()).unwrap();
-        let (file, tests) = (file.display(), std::env::current_exe().unwrap());
+        let file = file.display();
+        let tests = std::env::current_exe().unwrap();
         let test = "--exact scp::client::probe --ignored --nocapture";
         format!("PROBE='{file}' exec '{}' {test} 2>&1 >/dev/null", tests.display())
     }

@@ -21,11 +21,12 @@ fn found(ran: &Ran, id: &str) -> Value {
 
 /// Returns the relay check of `doctor` for a daemon whose connection failed for this cause.
 fn relay_after(cause: Option<&'static str>) -> Value {
+    let words = "the daemon's words";
     let daemon = FakeDaemon::start(move |method, _| match method {
         "daemon.status" => {
             let mut status = status(true);
             status["relay"] = json!({"url": "wss://relay.example/v1/connect", "state": "offline",
-                "since": 1_767_225_600_000_u64, "lastError": "some words", "lastErrorAt": 1_767_225_600_000_u64});
+                "since": 1_767_225_600_000_u64, "lastError": words, "lastErrorAt": 1_767_225_600_000_u64});
             if let Some(cause) = cause {
                 status["relayCause"] = cause.into();
             }
@@ -33,6 +34,13 @@ fn relay_after(cause: Option<&'static str>) -> Value {
         }
         "daemon.health" => Step::Result(health()),
         "device.status" => Step::Result(device()),
+        "team.join" | "team.create" => Step::Refuse(Refusal::Call {
+            code: Code::RelayUnavailable,
+            message: words.into(),
+            field: None,
+            retry_after_ms: None,
+            kind: cause,
+        }),
         "approval.list" => Step::Result(json!({"approvals": [], "ended": [], "away": false})),
         "notice.list" => {
             Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))

@@ -140,7 +140,10 @@ impl Spawn {
             None => None,
         };
         let mut caller = Caller::open(context, &self.mailbox).await?;
-        check_joined(&caller, &self.channels).await?;
+        // An agent cannot list its person's channels, and passes on only its own.
+        if !matches!(context.caller(), caller::Caller::Agent(_)) {
+            check_joined(&caller, &self.channels).await?;
+        }
         let wait = self.wait;
         let is_typed = self.prompt.as_deref() != Some("-")
             && matches!(context.caller(), caller::Caller::Person)

@@ -18,11 +18,12 @@ mod notice;
 mod observed;
 mod peek;
 mod peer;
+mod stalled;
 mod task;
 mod team;
 mod worker;
 
-pub use a2a::{A2aObject, Content, Part, TaskStatus, TypedIn};
+pub use a2a::{A2aObject, Approved, Content, Part, TaskStatus, TypedIn};
 pub use activity::{Activity, ActivityState, Approval, TmuxPane};
 pub use chat::{ChatLine, ConversationKind, ConversationView, Direction, LineState};
 pub use collision::{Action, Change, Collision, Edit, EditedFile, GitCommand, PathText};
@@ -47,6 +48,7 @@ pub use peer::{
     Can, ConsentClass, DelegationSummary, DirectoryEntry, Expect, OrgTie, PeerRef, Person, Reach,
     ReachSource, Relation, SessionState, SessionTier,
 };
+pub use stalled::{LastWords, StuckMail};
 pub use task::{FollowUp, TaskDelivery, TaskListItem, TaskRecord, TaskRole};
 pub use team::{InviteView, Member};
 pub use worker::{

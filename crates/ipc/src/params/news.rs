@@ -2,6 +2,7 @@
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::ids::{PersonId, Ulid};
+use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -105,13 +106,28 @@ pub struct EndTurn {
     /// Only lists the reminders, and changes nothing.
     #[serde(default)]
     pub dry_run: bool,
+    /// Why the turn failed. Only the agent's own person learns this text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<Str<1, 1_000>>,
+    /// When the newest background command that still runs was first seen. The messages that arrived
+    /// before then are still being worked on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub background_since: Option<Ms>,
 }
 
 impl EndTurn {
     /// Creates the parameters for an ordinary turn (not a peer turn), without a text.
     #[must_use]
     pub const fn new(key: SessionKey) -> Self {
-        Self { key, text: None, peer_turns: false, peer: None, dry_run: false }
+        Self {
+            key,
+            text: None,
+            peer_turns: false,
+            peer: None,
+            dry_run: false,
+            error: None,
+            background_since: None,
+        }
     }
 }
 

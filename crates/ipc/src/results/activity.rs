@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::{
-    Activity, AgentTurn, Approval, Change, Collision, Edit, InboxItem, TmuxPane, Worker,
+    Activity, AgentTurn, Approval, Change, Collision, Edit, InboxItem, StuckMail, TmuxPane, Worker,
 };
 
 /// The activity of running agents. An agent is left out if none of its hooks has run since the
@@ -128,4 +128,10 @@ pub struct Attention {
     /// The latest 200 edits of files that several running agents have edited.
     #[serde(default)]
     pub overlaps: Vec<Edit>,
+    /// The oldest 50 requests of other people that were delivered to an idle agent, and did not wake it.
+    #[serde(default)]
+    pub unseen: Vec<InboxItem>,
+    /// The mail that is stuck in the outbox, for at most 50 people.
+    #[serde(default)]
+    pub stuck: Vec<StuckMail>,
 }

@@ -235,7 +235,31 @@ impl TypedIn {
     pub const MEMBER: &str = "typedIn";
 }
 
+/// What the person allowed when they approved a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Approved {
+    /// The agent may answer it.
+    Answer,
+    /// The person instructs the agent to carry it out.
+    Act,
+}
+
+impl Approved {
+    /// The field of a received message's provenance that stores this value.
+    pub const MEMBER: &str = "approved";
+}
+
 impl A2aObject {
+    /// Returns how the person approved this received request. No sender can claim this.
+    #[must_use]
+    pub fn approved(&self) -> Option<Approved> {
+        let provenance =
+            self.members().get("metadata")?.get(messaging_core::delegation::PROVENANCE)?;
+        Approved::deserialize(provenance.get(Approved::MEMBER)?).ok()
+    }
+
     /// Returns where the person typed this received message, if the daemon saw them do so. The
     /// daemon replaces a message's whole provenance, so no sender can claim this.
     #[must_use]

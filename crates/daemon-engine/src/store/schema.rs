@@ -11,11 +11,11 @@ pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,
     generation: 2,
-    schema: 7,
+    schema: 8,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
-    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7],
+    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8],
     ignored: &[],
     pages: Pages::SMALL,
 };
@@ -147,6 +147,20 @@ const SCHEMA_7: Growth = Growth {
            session_id INTEGER NOT NULL, other_id INTEGER NOT NULL, PRIMARY KEY (session_id, other_id)
          ) STRICT, WITHOUT ROWID",
     )],
+};
+
+/// Adds which answers wake an agent, and what was told of a turn that ended without one.
+const SCHEMA_8: Growth = Growth {
+    schema: 8,
+    steps: &[
+        Step::Column { table: "inbox", name: "awaited", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "inbox", name: "typed", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "inbox", name: "told", decl: "TEXT" },
+        Step::Column { table: "sent", name: "wakes", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "sent", name: "automatic", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "tasks", name: "questions", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "sessions", name: "last_words", decl: "TEXT" },
+    ],
 };
 
 const BASELINE: &str = "
@@ -331,7 +345,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_7", store.shape().unwrap());
+        insta::assert_snapshot!("store_schema_8", store.shape().unwrap());
     }
 
     #[test]
@@ -380,7 +394,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "7")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "8")]
         );
     }
 }

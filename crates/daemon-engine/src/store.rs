@@ -8,6 +8,7 @@
 pub(crate) mod agent_history;
 pub(crate) mod allowed;
 pub(crate) mod archive;
+pub(crate) mod awaited;
 pub(crate) mod cards;
 pub(crate) mod causal_budget;
 pub(crate) mod channels;
@@ -41,6 +42,7 @@ pub(crate) mod sent;
 pub(crate) mod sent_text;
 pub(crate) mod sessions;
 pub(crate) mod spent;
+pub(crate) mod stalled;
 pub(crate) mod suggestions;
 pub(crate) mod sweep;
 pub(crate) mod tasks;

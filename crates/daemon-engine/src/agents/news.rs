@@ -26,7 +26,6 @@ use crate::agents::{addresses, workers};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::{chats, consent};
-use crate::store::channels;
 use crate::store::inbox::{self, Audience};
 use crate::store::lines::{self, LineRow};
 use crate::store::news::{self, Kind, NewsRow};
@@ -34,6 +33,7 @@ use crate::store::rooms::RoomKey;
 use crate::store::sent::{self, SentRow};
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
+use crate::store::{awaited, channels};
 use crate::turn::ctx::Ctx;
 
 /// Records a task state change that the session did not cause, if the agent has to act on it.
@@ -47,6 +47,11 @@ pub(crate) fn task_changed(cx: &mut Ctx<'_, '_>, row: &TaskRow) -> Result<(), St
         TaskRole::Executor if inbox::is_unseen(cx.tx, &row.request_id)? => return Ok(()),
         TaskRole::Executor => Kind::Executed,
     };
+    // A question that replaces an unseen one takes over its wake.
+    let is_unseen = news::waiting(cx.tx, row.session)?.iter().any(|it| it.id == row.id);
+    if !row.state.is_terminal() && !is_unseen {
+        awaited::add_question(cx.tx, row.session, &row.id)?;
+    }
     cx.stir(row.session);
     news::add(cx.tx, row.session, kind, row.id)
 }

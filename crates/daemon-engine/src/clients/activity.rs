@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use messaging_core::ids::Ulid;
 use messaging_core::peer_text::{PeerText, one_line};
 use messaging_core::secrets;
 use messaging_core::time::Ms;
@@ -15,6 +16,8 @@ use crate::store::sessions::SessionId;
 #[derive(Debug, Default)]
 pub(crate) struct Activities {
     sessions: BTreeMap<SessionId, Entry>,
+    /// The task on which each session reported progress with its latest tool call.
+    progress: BTreeMap<SessionId, Ulid>,
     /// Incremented on each change, so that watchers are notified.
     version: u64,
 }
@@ -60,6 +63,7 @@ impl Activities {
         let old = self.sessions.get_mut(&session);
         if old.as_ref().is_none_or(|old| old.is_working != is_working) {
             let pane = old.and_then(|old| old.pane.take());
+            self.progress.remove(&session);
             self.sessions.insert(session, Entry { is_working, since: now, call: None, pane });
             self.version += 1;
         }
@@ -75,6 +79,7 @@ impl Activities {
     }
 
     pub(crate) fn tool_started(&mut self, session: SessionId, call: ToolCall, now: Ms) {
+        self.progress.remove(&session);
         let working = Entry { is_working: true, since: now, call: None, pane: None };
         self.sessions.entry(session).or_insert(working).call = Some(call);
         self.version += 1;
@@ -98,6 +103,16 @@ impl Activities {
 
     pub(crate) fn forget(&mut self, session: SessionId) {
         self.sessions.remove(&session);
+        self.progress.remove(&session);
+    }
+
+    pub(crate) fn reported_progress(&mut self, session: SessionId, task: Ulid) {
+        self.progress.insert(session, task);
+    }
+
+    /// Returns the task on which a session has just reported progress.
+    pub(crate) fn progress(&self, session: SessionId) -> Option<Ulid> {
+        self.progress.get(&session).copied()
     }
 
     pub(crate) fn of(&self, session: SessionId) -> Option<Activity> {

@@ -40,7 +40,7 @@ use crate::store::judging::Side;
 use crate::store::news;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
-use crate::store::{inbox, reminders};
+use crate::store::{awaited, inbox, reminders};
 use crate::transport::outbound;
 use crate::turn::ctx::split_refusal;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -148,8 +148,17 @@ pub(super) fn send(
     if let Some(place) = typed_in.filter(|_| engine.is_me(&to.device)) {
         inbox::set_typed(cx.tx, &row.id, place)?;
     }
-    if params.metadata.as_ref().is_some_and(|it| it.members().contains_key(REPLY_EXTENSION)) {
+    let asks =
+        params.metadata.as_ref().is_some_and(|it| it.members().contains_key(REPLY_EXTENSION));
+    if asks {
         reminders::set_asks(cx.tx, &row.id)?;
+    }
+    // A plain reply earns no wake, or two agents could keep waking each other.
+    if asks || params.reply_to.is_none() {
+        awaited::expect_reply(cx.tx, &row.id)?;
+    }
+    if let Some(task) = &params.task_id {
+        awaited::take_question(cx.tx, session.id, task)?;
     }
     crate::clients::subscriptions::agent(&engine.ipc, cx, &session.name);
     // The recipient always has an agent, because the address names one.

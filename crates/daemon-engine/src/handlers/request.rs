@@ -1,16 +1,19 @@
 //! `request.*`.
 //! Spec: §6.9 "Holds", §8.2 "Consent"
 
+use messaging_core::code::Code;
+use messaging_ipc::latest;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{AnswerRequest, GetRequest};
 use messaging_ipc::results::request::{AnswerPreview, Answered, RequestText, Requests};
+use messaging_ipc::shapes::Approved;
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{answers, views};
 use crate::store::{contacts, held, suggestions};
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::{Ctx, Halt};
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
 /// requests, then suggestions.
@@ -60,10 +63,17 @@ pub(super) fn get(
 pub(super) fn answer(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
-    _: &Call,
-    params: AnswerRequest,
+    call: &Call,
+    params: latest::AnswerRequest,
 ) -> Handled<Answered> {
-    let answered = answers::answer(engine, cx, &params.id, params.answer, params.all)?;
+    let latest::AnswerRequest { id, answer, all, act, .. } = params;
+    if act && engine.ipc.typed_in(call.conn()).is_none() {
+        let words = "this gives the agent your instruction, so it must be typed in a terminal or a paired browser";
+        return Err(Halt::refused(Code::Forbidden, words));
+    }
+
+    let approved = if act { Approved::Act } else { Approved::Answer };
+    let answered = answers::answer(engine, cx, &id, answer, all, approved)?;
     Ok(Answer::Now(Answered { answered }))
 }
 

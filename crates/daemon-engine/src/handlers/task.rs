@@ -19,10 +19,10 @@ use super::{Answer, Call, Handled, field};
 use crate::agents::tasks::executor::{self, Artifact, By, Report};
 use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
-use crate::store::reminders;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, Cursor, Filter, TaskRow};
 use crate::store::workers;
+use crate::store::{awaited, reminders};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Returns one of a session's tasks. If the session has both roles, returns the executor's record
@@ -168,6 +168,10 @@ pub(super) fn update(
     let row = executor::report(engine, cx, row, report, by)?;
     if matches!(params.state, Some(TaskState::InputRequired | TaskState::AuthRequired)) {
         reminders::set_task_reported(cx.tx, session.id, &row.id)?;
+        awaited::add_question(cx.tx, session.id, &row.id)?;
+    } else if params.state == Some(TaskState::Working) {
+        awaited::take_question(cx.tx, session.id, &row.id)?;
+        engine.activities.reported_progress(session.id, row.id);
     }
     Ok(Answer::Now(OneTask { task: view::record(cx.tx, &row)? }))
 }

@@ -28,6 +28,7 @@ use crate::people::consent::holds::{self, Asked};
 use crate::people::consent::requests::{self, Taken};
 use crate::people::consent::{cards, chain_persons, judge, sync};
 use crate::realm::{self, Device, Recipient};
+use crate::store::awaited;
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{contacts, held, sent, suggestions, workers};
@@ -233,7 +234,7 @@ pub(super) fn hold(
     class: Option<ConsentClass>,
 ) -> Result<Filed, StoreError> {
     match class {
-        Some(class) => judged::wait(engine, cx, letter, session, class, false),
+        Some(class) => judged::wait(engine, cx, letter, session, class, None),
         None => holds::keep(engine, cx, &letter.asked(session)),
     }
 }
@@ -478,6 +479,9 @@ pub(super) fn keep(
     } else {
         inbox::insert(cx.tx, &row, &text)?;
     }
+    if is_awaited(cx, &row, &letter.raw["message"])? {
+        awaited::mark(cx.tx, &row.id)?;
+    }
     if judging::of(engine, &row.from_person).is_some_and(|judge| !judge.enforces) {
         judged::ask(engine, cx, letter)?;
     }
@@ -496,6 +500,18 @@ pub(super) fn keep(
     }
     cx.stir(session.id);
     wake::arrived(engine, cx, &row, &session)
+}
+
+/// Whether an item is the first answer to its agent's message, or to its question about a task.
+fn is_awaited(cx: &mut Ctx<'_, '_>, item: &InboxRow, message: &Value) -> Result<bool, StoreError> {
+    let is_automatic = message["metadata"][REPLY_EXTENSION]["automatic"] == true;
+    match (item.kind, &item.task_id, &item.reply_to) {
+        (ItemKind::Message, Some(task), _) => awaited::take_question(cx.tx, item.session, task),
+        (ItemKind::Message, None, Some(sent)) => {
+            awaited::take_reply(cx.tx, item.session, &item.from_device, sent, is_automatic)
+        }
+        _ => Ok(false),
+    }
 }
 
 /// Returns the message with its verified sender, replacing any provenance that the peer claimed.

@@ -6,6 +6,7 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{MachineId, SessionAddress, Ulid};
 use messaging_core::json;
 use messaging_core::receipt::Receipt;
+use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, View};
 
 use super::deliver::{Arrived, Filed};
@@ -30,13 +31,14 @@ pub(super) fn wait(
     letter: &Arrived<'_>,
     session: &SessionRow,
     class: ConsentClass,
-    approved: bool,
+    approved: Option<Approved>,
 ) -> Result<Filed, StoreError> {
     if !judging::has_room(&engine.config, cx.tx, &letter.envelope.from.device)? {
         return Ok(Err(Code::RateLimited));
     }
     let row = holds::row(&letter.asked(session), cx.wall());
-    let shown = row.shown.map(|shown| held::Shown { approved, ..shown });
+    let acts = approved == Some(Approved::Act);
+    let shown = row.shown.map(|shown| held::Shown { approved: approved.is_some(), acts, ..shown });
     let row = HeldRow { judged_in: Some(class), shown, ..row };
     held::insert(cx.tx, &row, letter.wire, letter.raw)?;
     ask(engine, cx, letter).map(Ok)
@@ -97,7 +99,8 @@ pub(crate) fn judged(
         holds::present(engine, cx, &row, &envelope, &payload)?
     } else {
         let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
-        let approved = row.shown.is_some_and(|shown| shown.approved);
+        let approved = row.shown.filter(|shown| shown.approved);
+        let approved = approved.map(|it| if it.acts { Approved::Act } else { Approved::Answer });
         release(
             engine,
             cx,

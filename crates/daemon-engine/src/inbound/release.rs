@@ -5,6 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::Checked;
 use messaging_core::payload::{MessageKind, MessagePayload};
+use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 use serde_json::Value;
 
@@ -24,8 +25,8 @@ pub(crate) struct Released {
     /// The payload, parsed.
     pub(crate) message: MessagePayload,
     pub(crate) class: ConsentClass,
-    /// Whether the person approved the request, in which case it wakes its agent.
-    pub(crate) approved: bool,
+    /// How the person approved the request, if they did. It then wakes its agent.
+    pub(crate) approved: Option<Approved>,
     /// Whether the judge has already reviewed the request.
     pub(crate) was_judged: bool,
 }
@@ -75,8 +76,8 @@ pub(crate) fn release(
         (None, Some(id)) => task::go_on(engine, cx, &letter, admitted, id),
         (None, None) => keep(engine, cx, &letter, admitted, None, was_judged).map(Ok),
     }?;
-    if approved {
-        inbox::set_approved(cx.tx, &envelope.id)?;
+    if let Some(approved) = approved.filter(|_| filed.is_ok()) {
+        inbox::set_approved(cx.tx, &envelope.id, approved)?;
     }
     Ok(filed)
 }

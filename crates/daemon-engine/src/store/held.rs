@@ -59,6 +59,9 @@ pub(crate) struct Shown {
     /// Whether the person approved it before the judge read it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) approved: bool,
+    /// Whether they also told the agent to carry it out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) acts: bool,
     /// Why the judge held it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,

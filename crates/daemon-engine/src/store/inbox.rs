@@ -7,7 +7,7 @@ use messaging_core::prefilter::Flag;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::{Kinship, TypedIn};
+use messaging_ipc::shapes::{Approved, Kinship, TypedIn};
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
@@ -332,9 +332,9 @@ impl<'a> Audience<'a> {
 const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed";
 
 /// Selects the items of an [`Audience`]. A guarded sender's tasks and new mail are for a peer
-/// turn; an answer is for the session that asked.
+/// turn; an answer is for the session that asked, and so is a request that the person wants done.
 pub(super) const AUDIENCE: &str =
-    "(?2 IS NULL OR ?2 = (consent IS 'guarded' AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
+    "(?2 IS NULL OR ?2 = (consent IS 'guarded' AND approved < 2 AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
   AND (?3 IS NULL OR from_person = ?3)";
 
 /// Returns the first unseen items: those from `terminals` (a JSON array of `device/agent`), then
@@ -372,7 +372,7 @@ pub(crate) fn count_unseen(
 
 /// Returns the senders of unseen items that have a wake hint, earliest first. If `peer_turn` is
 /// `Some(true)`, these are the guarded senders. Otherwise they are the senders of own, trusted and
-/// approved mail. Pass `None` for a session without peer turns. Items of ended tasks are skipped.
+/// approved mail, and of awaited answers. Pass `None` for a session without peer turns. Items of ended tasks are skipped.
 pub(crate) fn wakers(
     view: &View<'_>,
     session: SessionId,
@@ -380,7 +380,8 @@ pub(crate) fn wakers(
 ) -> Result<Vec<PersonId>, StoreError> {
     view.rows(
         &format!(
-            "SELECT from_person FROM inbox WHERE {UNSEEN} AND {AUDIENCE} AND wake_hint AND (?2 OR consent IN ('self', 'trusted') OR approved)
+            "SELECT from_person FROM inbox WHERE {UNSEEN} AND {AUDIENCE} 
+               AND (awaited OR approved = 2 OR (wake_hint AND (?2 OR consent IN ('self', 'trusted') OR approved)))
                AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor' AND state IN
                  ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
              GROUP BY from_person ORDER BY min(seq)"
@@ -390,22 +391,38 @@ pub(crate) fn wakers(
     )
 }
 
-/// Records that the person approved an item.
-pub(crate) fn set_approved(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET approved = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
+/// Records that the person approved an item: 1 for an answer, and 2 to act on it.
+pub(crate) fn set_approved(
+    tx: &mut Tx<'_>,
+    id: &Ulid,
+    approved: Approved,
+) -> Result<(), StoreError> {
+    let level = 1 + i64::from(approved == Approved::Act);
+    tx.execute("UPDATE inbox SET approved = ?2 WHERE id = ?1", params![id.as_str(), level])?;
+    set_provenance(tx, id, Approved::MEMBER, &serde_json::json!(approved))
 }
 
-/// Records where the person typed an item, in the provenance of the item and of the task that it
-/// requests.
+/// Records where the person typed an item.
 pub(crate) fn set_typed(tx: &mut Tx<'_>, id: &Ulid, place: TypedIn) -> Result<(), StoreError> {
-    let path = format!("$.metadata.\"{PROVENANCE}\".{}", TypedIn::MEMBER);
-    let place = serde_json::json!(place).to_string();
+    tx.execute("UPDATE inbox SET typed = 1 WHERE id = ?1", params![id.as_str()])?;
+    set_provenance(tx, id, TypedIn::MEMBER, &serde_json::json!(place))
+}
+
+/// Adds a member to the provenance of an item, and of the task that it requests.
+fn set_provenance(
+    tx: &mut Tx<'_>,
+    id: &Ulid,
+    member: &str,
+    value: &Value,
+) -> Result<(), StoreError> {
+    let path = format!("$.metadata.\"{PROVENANCE}\".{member}");
+    let value = value.to_string();
     for sql in [
         "UPDATE inbox SET message = json_set(message, ?2, json(?3)) WHERE id = ?1",
         "UPDATE tasks SET request = json_set(request, ?2, json(?3))
          WHERE id = (SELECT task_id FROM inbox WHERE id = ?1) AND role = 'executor' AND request_id = ?1",
     ] {
-        tx.execute(sql, params![id.as_str(), path, place])?;
+        tx.execute(sql, params![id.as_str(), path, value])?;
     }
     Ok(())
 }

@@ -8,9 +8,10 @@ use messaging_store::{StoreError, Tx, View, params};
 use super::columns::Columns;
 use super::inbox::{self, AUDIENCE, Audience, COLUMNS, InboxRow};
 use super::sessions::SessionId;
+use super::stalled::OPEN;
 
-/// Lists the oldest 20 items that the session was shown and has yet to answer: questions without a
-/// reply, and the newest message of each open task. A worker's own task is excluded, because it
+/// Lists the oldest 20 items that the session was shown and has yet to answer: questions and
+/// typed messages without a reply, and the newest message of each open task. A worker's own task is excluded, because it
 /// ends with the worker's process.
 pub(crate) fn owed(
     view: &View<'_>,
@@ -23,10 +24,11 @@ pub(crate) fn owed(
         "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND {AUDIENCE}
            AND (stage <> 'delivered' OR pointed) AND NOT reported AND exp > ?4
            AND CASE WHEN task_id IS NULL OR task_id IN (SELECT task FROM workers WHERE session_id = ?1)
-             THEN require_reply IS NOT NULL
-               AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND sent.reply_to = inbox.id)
-             ELSE EXISTS (SELECT 1 FROM tasks WHERE tasks.id = task_id AND role = 'executor' AND state NOT IN
-                 ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
+             THEN (require_reply IS NOT NULL OR typed)
+               AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND NOT automatic
+                 AND (sent.reply_to = inbox.id OR (require_reply IS NULL AND ts >= arrived_at
+                   AND to_device = from_device AND to_agent = from_agent)))
+             ELSE EXISTS (SELECT 1 FROM tasks WHERE tasks.id = task_id AND role = 'executor' AND {OPEN})
                AND seq = (SELECT max(seq) FROM inbox AS other WHERE other.session_id = ?1 AND other.task_id = inbox.task_id)
            END
          ORDER BY seq LIMIT 20"
@@ -64,14 +66,63 @@ pub(crate) fn waits(view: &View<'_>, session: SessionId, since: Ms) -> Result<bo
     Ok(row.is_some())
 }
 
-/// Returns how many times the model was reminded of an item, and what it said before each reminder.
-pub(crate) fn given(view: &View<'_>, id: &Ulid) -> Result<(u64, String), StoreError> {
-    let sql = "SELECT reminders, coalesce(said, '') FROM inbox WHERE id = ?1";
+/// What has happened about an item that is still owed an answer.
+#[derive(Debug, Default)]
+pub(crate) struct Record {
+    /// How many times the model was reminded.
+    pub(crate) reminders: u64,
+    /// What it said before each reminder.
+    pub(crate) said: String,
+    /// Whether the person typed the item.
+    pub(crate) is_typed: bool,
+    /// The delay that its sender was last told of.
+    pub(crate) told: Option<Delay>,
+}
+
+/// Why an answer has not come yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Delay {
+    Failure,
+    Background,
+}
+
+impl Delay {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Failure => "failure",
+            Self::Background => "background",
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        [Self::Failure, Self::Background].into_iter().find(|it| it.as_str() == text)
+    }
+}
+
+/// Reads an item's record.
+pub(crate) fn record(view: &View<'_>, id: &Ulid) -> Result<Record, StoreError> {
+    let sql = "SELECT reminders, coalesce(said, ''), typed, told FROM inbox WHERE id = ?1";
     let row = view.row(sql, params![id.as_str()], |row| {
-        let mut columns = Columns::of(row);
-        Ok((columns.count()?, columns.text()?))
+        let mut c = Columns::of(row);
+        Ok(Record {
+            reminders: c.count()?,
+            said: c.text()?,
+            is_typed: c.flag()?,
+            told: c.word_or_none(Delay::parse)?,
+        })
     })?;
     Ok(row.unwrap_or_default())
+}
+
+/// Records the delay that an item's sender was told of, or that it is over.
+pub(crate) fn set_told(tx: &mut Tx<'_>, id: &Ulid, delay: Option<Delay>) -> Result<(), StoreError> {
+    let sql = "UPDATE inbox SET told = ?2 WHERE id = ?1 AND told IS NOT ?2";
+    tx.execute(sql, params![id.as_str(), delay.map(Delay::as_str)]).map(drop)
+}
+
+/// Records that the daemon wrote a sent message, which therefore does not count as the agent's reply.
+pub(crate) fn set_automatic(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE sent SET automatic = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
 }
 
 /// Counts a reminder, and stores what the model has said so far.

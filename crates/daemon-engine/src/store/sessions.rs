@@ -10,6 +10,7 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
 use super::columns::{Columns, Read};
+use super::stalled::OPEN;
 
 /// A session's permanent row id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,6 +161,16 @@ pub(crate) fn open(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
         (),
         read,
     )
+}
+
+/// Lists the open sessions, without the ended ones that have no unread mail and no open task.
+pub(crate) fn unfinished(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND (kept_at IS NULL OR agent = 'cli'
+           OR id IN (SELECT session_id FROM inbox WHERE stage IN ('delivered', 'handed_to_agent'))
+           OR id IN (SELECT session_id FROM tasks WHERE {OPEN}))"
+    );
+    view.rows(&sql, (), read)
 }
 
 /// Returns the kept session that requested this name in this folder. If there are several, returns

@@ -91,20 +91,35 @@ pub enum Answer {
     Block,
 }
 
-/// The person's answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct AnswerRequest {
-    /// The request's id.
-    pub id: Ulid,
-    /// The answer.
-    pub answer: Answer,
-    /// Whether the answer applies to all requests of the same kind from that person.
-    #[serde(default)]
-    pub all: bool,
+crate::latest::grown_params! {
+    /// The person's answer.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[serde(deny_unknown_fields)]
+    pub struct AnswerRequest {
+        /// The request's id.
+        pub id: Ulid,
+        /// The answer.
+        pub answer: Answer,
+        /// Whether the answer applies to all requests of the same kind from that person.
+        #[serde(default)]
+        pub all: bool,
+    }
+
+    mod answer_request adds {
+        /// With `once`, also instructs the agent to carry out this request. It needs a caller whose
+        /// typed text counts as the person's, and excludes `all`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub act: bool,
+    }
 }
 
 impl Params for AnswerRequest {}
+
+impl Params for answer_request::AnswerRequest {
+    fn check(&self) -> Result<(), &'static str> {
+        if self.act && (self.all || self.answer != Answer::Once) { Err("act") } else { Ok(()) }
+    }
+}
 
 /// Reads the full text of a message or task that is waiting for approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

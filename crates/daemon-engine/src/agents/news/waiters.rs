@@ -1,4 +1,4 @@
-//! Answers `news.wait` when an idle session has an approved request, or news from its own person or
+//! Answers `news.wait` when an idle session has an approved request, an answer that it asked for, or news from its own person or
 //! a trusted person.
 //! Spec: §11 "Clients", "Peer turns"
 //!
@@ -20,7 +20,7 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::store::news::{self, Kind};
 use crate::store::sessions::{self, SessionId};
-use crate::store::{inbox, sent};
+use crate::store::{awaited, inbox, sent};
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::ConnId;
@@ -108,6 +108,11 @@ impl Waiters {
     pub(crate) fn reach(&self, session: SessionId) -> Reach {
         let waking = Reach { trusted: self.waking.contains_key(&session), guarded: false };
         self.by_session.get(&session).map_or(waking, |waiter| waiter.reach)
+    }
+
+    /// Whether the session's waiter is starting a turn.
+    pub(crate) fn is_waking(&self, session: SessionId) -> bool {
+        self.waking.contains_key(&session)
     }
 
     /// Notes that the session's waiter is starting a turn.
@@ -204,7 +209,7 @@ fn outcome(
         let has_peer_turns =
             engine.waiters.by_session.get(&session).is_some_and(|it| it.peer_turns);
         let mut causes = inbox::wakers(cx.tx, session, has_peer_turns.then_some(false))?;
-        causes.extend(trusted_causes(engine, cx, session)?);
+        causes.extend(other_causes(engine, cx, session)?);
         if first_unmuted(engine, cx, causes)?.is_some() {
             return Ok(Some(Waited::Wake { peer: None }));
         }
@@ -216,16 +221,21 @@ fn outcome(
     Ok(peer.map(|peer| Waited::Wake { peer: Some(peer) }))
 }
 
-/// Lists the unguarded persons who ended a task of the session or refused its mail.
-fn trusted_causes(
+/// Lists the persons who changed a task of the session or refused its mail. A guarded person counts
+/// only if the agent asked for that.
+fn other_causes(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
     session: SessionId,
 ) -> Result<Vec<PersonId>, StoreError> {
     let mut causes = Vec::new();
     for row in news::waiting(cx.tx, session)?.iter().filter(|row| row.kind != Kind::Line) {
-        let (person, class) = match super::entry(engine, cx.tx, row, cx.wall())? {
-            Some(NewsEntry::Task { task, consent, .. }) => (task.peer.person, consent),
+        let (person, class, is_awaited) = match super::entry(engine, cx.tx, row, cx.wall())? {
+            Some(NewsEntry::Task { task, consent, .. }) => {
+                let is_repeated = !task.status.state.is_terminal()
+                    && awaited::has_repeated_question(cx.tx, session, &task.id)?;
+                (task.peer.person, consent, row.kind == Kind::Requested && !is_repeated)
+            }
             _ => {
                 let Some(sent) =
                     sent::get(cx.tx, &row.id)?.filter(|_| row.kind == Kind::Undelivered)
@@ -233,10 +243,10 @@ fn trusted_causes(
                     continue;
                 };
                 let class = super::class_of(engine, cx.tx, &sent.to_person, cx.wall())?;
-                (sent.to_person, class)
+                (sent.to_person, class, awaited::expects_reply(cx.tx, &sent.id)?)
             }
         };
-        if class != ConsentClass::Guarded {
+        if is_awaited || class != ConsentClass::Guarded {
             causes.push(person);
         }
     }

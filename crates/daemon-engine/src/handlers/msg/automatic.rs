@@ -15,8 +15,8 @@ use crate::clients::{causal_budget, subscriptions};
 use crate::engine::DaemonEngine;
 use crate::realm::Recipient;
 use crate::store::inbox::InboxRow;
-use crate::store::news;
 use crate::store::sessions::SessionRow;
+use crate::store::{news, reminders};
 use crate::transport::outbound;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
@@ -55,6 +55,7 @@ pub(in crate::handlers) fn reply(
     let sent = outbound::send(engine, cx, prepared)?;
     // The agent did not write this reply, so it is not notified of a rejection.
     news::forget_sent(cx.tx, &sent)?;
+    reminders::set_automatic(cx.tx, &sent.id)?;
     subscriptions::agent(&engine.ipc, cx, &session.name);
     Ok(())
 }

@@ -16,6 +16,7 @@ use messaging_core::payload::MessagePayload;
 use messaging_core::receipt::Receipt;
 use messaging_core::time::Ms;
 use messaging_ipc::params::consent::Answer;
+use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, View};
 
 use super::{chain_persons, grants, judge, policy, requests};
@@ -87,6 +88,7 @@ pub(crate) fn answer(
     id: &Ulid,
     answer: Answer,
     all: bool,
+    approved: Approved,
 ) -> CallResult<Vec<Ulid>> {
     let now = cx.wall();
     let (person, rows) = match find(cx.tx, id, answer, all, now)? {
@@ -110,7 +112,7 @@ pub(crate) fn answer(
     }
     let mut answered = Vec::new();
     for row in rows {
-        settle(engine, cx, &row, answer)?;
+        settle(engine, cx, &row, answer, approved)?;
         answered.push(row.id);
     }
     Ok(answered)
@@ -144,6 +146,7 @@ fn settle(
     cx: &mut Ctx<'_, '_>,
     row: &HeldRow,
     answer: Answer,
+    approved: Approved,
 ) -> Result<(), StoreError> {
     // Load the contents only for delivery, so that a damaged request can still be declined.
     let contents = match answer {
@@ -167,8 +170,14 @@ fn settle(
             match class(engine, cx, row, &message, answer)? {
                 Ok(class) => {
                     let was_judged = row.shown.as_ref().is_some_and(|it| it.reason.is_some());
-                    let released =
-                        Released { envelope, payload, message, class, approved: true, was_judged };
+                    let released = Released {
+                        envelope,
+                        payload,
+                        message,
+                        class,
+                        approved: Some(approved),
+                        was_judged,
+                    };
                     inbound::release(engine, cx, released)?.err()
                 }
                 Err(code) => Some(code),

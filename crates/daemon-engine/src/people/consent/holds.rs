@@ -99,6 +99,7 @@ fn shown(asked: &Asked<'_>) -> Shown {
         preview: crate::clients::views::preview(&asked.payload["message"]),
         flags: crate::clients::views::warnings(&asked.payload["message"]),
         approved: false,
+        acts: false,
         reason: None,
         chain: chain
             .and_then(|chain| jcs::to_value(&chain).ok())

@@ -1,0 +1,79 @@
+//! The columns that track which answers an agent asked for. Those wake it, whoever gives them.
+//! Spec: §8.6
+//!
+//! `sent.wakes` counts the wakes that a message still earns: one for an automatic notice, and one
+//! for the real answer. `tasks.questions` counts the executor's questions since the last answer.
+
+use messaging_core::ids::{MachineId, Ulid};
+use messaging_store::{StoreError, Tx, View, params};
+
+use super::sessions::SessionId;
+
+/// Records that the answer to a sent message wakes its sender.
+pub(crate) fn expect_reply(tx: &mut Tx<'_>, sent: &Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE sent SET wakes = 2 WHERE id = ?1", params![sent.as_str()]).map(drop)
+}
+
+/// Whether a sent message still earns a wake.
+pub(crate) fn expects_reply(view: &View<'_>, sent: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM sent WHERE id = ?1 AND wakes > 0";
+    Ok(view.row(sql, params![sent.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Uses up the wake that a session's message to `from` earned. Returns whether there was one.
+pub(crate) fn take_reply(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    from: &MachineId,
+    sent: &Ulid,
+    is_automatic: bool,
+) -> Result<bool, StoreError> {
+    let sql = "UPDATE sent SET wakes = ?4 WHERE id = ?1 AND session_id = ?2 AND to_device = ?3 AND wakes > ?4";
+    Ok(tx.execute(sql, params![sent.as_str(), session.0, from.as_str(), is_automatic])? > 0)
+}
+
+/// Counts a question about a task of this session.
+pub(crate) fn add_question(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    task: &Ulid,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE tasks SET questions = questions + 1 WHERE id = ?1 AND session_id = ?2";
+    tx.execute(sql, params![task.as_str(), session.0]).map(drop)
+}
+
+/// Lets the requester's next follow-up wake the executor of a task that its person approved.
+pub(crate) fn expect_retry(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    task: &Ulid,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE tasks SET questions = 1 WHERE id = ?1 AND session_id = ?2
+                 AND EXISTS (SELECT 1 FROM inbox WHERE id = request_id AND approved)";
+    tx.execute(sql, params![task.as_str(), session.0]).map(drop)
+}
+
+/// Whether a task has had a second question while its first is unanswered.
+pub(crate) fn has_repeated_question(
+    view: &View<'_>,
+    session: SessionId,
+    task: &Ulid,
+) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM tasks WHERE id = ?1 AND session_id = ?2 AND questions > 1";
+    Ok(view.row(sql, params![task.as_str(), session.0], |_| Ok(()))?.is_some())
+}
+
+/// Records that a task's question was answered. Returns whether there was one.
+pub(crate) fn take_question(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    task: &Ulid,
+) -> Result<bool, StoreError> {
+    let sql = "UPDATE tasks SET questions = 0 WHERE id = ?1 AND session_id = ?2 AND questions > 0";
+    Ok(tx.execute(sql, params![task.as_str(), session.0])? > 0)
+}
+
+/// Marks an inbox item as an answer that its agent asked for.
+pub(crate) fn mark(tx: &mut Tx<'_>, item: &Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE inbox SET awaited = 1 WHERE id = ?1", params![item.as_str()]).map(drop)
+}

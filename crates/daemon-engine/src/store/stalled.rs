@@ -1,0 +1,76 @@
+//! Finds what has come to a halt until the person looks: last words, unseen requests and stuck mail.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::code::Code;
+use messaging_core::time::Ms;
+use messaging_ipc::shapes::{LastWords, StuckMail};
+use messaging_store::{StoreError, Tx, View, params};
+
+use super::columns::Columns;
+use super::inbox::{self, COLUMNS, InboxRow};
+use super::sessions::SessionId;
+
+/// How long mail may wait for the relay before it counts as stuck.
+const STUCK_MS: u64 = 60_000;
+
+/// Selects the tasks that have not ended.
+pub(super) const OPEN: &str = "state NOT IN
+  ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')";
+
+/// Stores or deletes how a session's last turn ended.
+pub(crate) fn set_last_words(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    words: Option<&LastWords>,
+) -> Result<(), StoreError> {
+    let text = words.map(|it| serde_json::json!(it).to_string());
+    let sql = "UPDATE sessions SET last_words = ?2 WHERE id = ?1 AND last_words IS NOT ?2";
+    tx.execute(sql, params![session.0, text]).map(drop)
+}
+
+/// Returns how a running session's last turn ended.
+pub(crate) fn last_words(
+    view: &View<'_>,
+    session: SessionId,
+) -> Result<Option<LastWords>, StoreError> {
+    let sql = "SELECT last_words FROM sessions WHERE id = ?1 AND kept_at IS NULL";
+    Ok(view.row(sql, params![session.0], |row| Columns::of(row).json_or_none())?.flatten())
+}
+
+/// Whether a session has begun another person's task, and does not wait for that person's answer.
+pub(crate) fn has_others_task(view: &View<'_>, session: SessionId) -> Result<bool, StoreError> {
+    let sql = format!(
+        "SELECT 1 FROM tasks WHERE session_id = ?1 AND role = 'executor' AND {OPEN} AND questions = 0
+           AND EXISTS (SELECT 1 FROM inbox WHERE id = request_id AND consent IS NOT 'self'
+             AND (stage <> 'delivered' OR pointed))"
+    );
+    Ok(view.row(&sql, params![session.0], |_| Ok(()))?.is_some())
+}
+
+/// Lists the oldest 50 requests of other people that an idle agent has not been shown.
+pub(crate) fn unseen_requests(view: &View<'_>, now: Ms) -> Result<Vec<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox
+         WHERE session_id IN (SELECT id FROM sessions
+             WHERE closed_at IS NULL AND state = 'idle' AND agent NOT IN ('cli', 'offer'))
+           AND stage = 'delivered' AND NOT pointed AND consent IS NOT 'self' AND exp > ?1
+           AND CASE WHEN task_id IS NULL THEN require_reply IS NOT NULL OR (wake_hint AND reply_to IS NULL)
+             ELSE task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}) END
+         ORDER BY seq LIMIT 50"
+    );
+    view.rows(&sql, params![now.as_i64()], inbox::read)
+}
+
+/// Sums up, by recipient, the messages and task updates that have waited long in the outbox.
+pub(crate) fn stuck_mail(view: &View<'_>, now: Ms) -> Result<Vec<StuckMail>, StoreError> {
+    view.rows(
+        "SELECT to_person, count(*), min(created_at), max(code) FROM outbox
+         WHERE created_at <= ?1 AND (id IN (SELECT id FROM sent) OR id IN (SELECT envelope_id FROM line_copies))
+         GROUP BY to_person ORDER BY min(created_at) LIMIT 50",
+        params![now.minus(STUCK_MS).as_i64()],
+        |row| {
+            let mut c = Columns::of(row);
+            Ok(StuckMail::new(c.value()?, c.count()?, c.ms()?, c.word_or_none(Code::parse)?))
+        },
+    )
+}

@@ -38,6 +38,7 @@ mod rotation;
 mod said;
 mod sent;
 mod snapshot;
+mod stalls;
 mod start;
 mod status;
 mod tasks;

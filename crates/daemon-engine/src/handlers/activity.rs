@@ -11,13 +11,14 @@ use messaging_store::View;
 
 use super::worker::{Reach, refuse_under_host};
 use super::{Answer, Call, Handled, collision, not_found};
+use crate::agents::wake;
 use crate::agents::workers::{shortened, view};
 use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
 use crate::config::Collisions;
 use crate::engine::DaemonEngine;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
-use crate::store::{edits, reminders, workers};
+use crate::store::{edits, reminders, stalled, workers};
 use crate::turn::ctx::{CallResult, Ctx};
 
 /// Finds the running agent that a hook belongs to.
@@ -113,7 +114,7 @@ pub(super) fn attention(
     refuse_under_host(engine)?;
     let mut found = Attention::default();
     engine.turns.prune(cx.tx)?;
-    for row in rows::open(cx.tx)? {
+    for row in rows::unfinished(cx.tx)? {
         found.activities.extend(activity(engine, row.id).map(|it| (row.name.clone(), it)));
         found.panes.extend(engine.activities.pane(row.id).map(|it| (row.name.clone(), it)));
         let mut turns = engine.turns.latest(row.id, 2);
@@ -125,6 +126,14 @@ pub(super) fn attention(
     found.overlaps = edits::shared(cx.tx)?;
     found.questions =
         reminders::asked_of_person(cx.tx, cx.wall())?.iter().map(views::item).collect();
+    for row in stalled::unseen_requests(cx.tx, cx.wall())? {
+        let is_guests = rows::get(cx.tx, row.session)?.is_some_and(|it| it.is_guest);
+        let is_quiet = is_guests || wake::is_muted(engine, cx, &row.from_person)?;
+        if !is_quiet && !engine.waiters.is_waking(row.session) {
+            found.unseen.push(views::item(&row));
+        }
+    }
+    found.stuck = stalled::stuck_mail(cx.tx, cx.wall())?;
     for row in workers::running_or_with_branch(cx.tx)? {
         found.workers.push(shortened(view(engine, cx.tx, row)?, 0));
     }

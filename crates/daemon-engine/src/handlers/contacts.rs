@@ -60,7 +60,8 @@ pub(super) fn list(
     for session in &known {
         entries.push(entry(&engine.realm, session, session.wakes(engine, cx, &[])?));
     }
-    if engine.ipc.tier(call.conn()) == Some(Socket::Admin) {
+    // A supervising host keeps its agents apart.
+    if engine.supervisor.is_none() || engine.ipc.tier(call.conn()) == Some(Socket::Admin) {
         add_folders(cx.tx, &mut entries)?;
     }
     let entries = fitting(entries.into_iter());
@@ -81,7 +82,7 @@ fn fitting(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry>
         .collect()
 }
 
-/// Adds the folder and branch to the entries for this device's sessions. The person sees these even
+/// Adds the folder and branch to the entries for this device's sessions. The person and their agents see these even
 /// if they are not shared with others.
 fn add_folders(view: &View<'_>, entries: &mut [DirectoryEntry]) -> Result<(), StoreError> {
     for entry in entries.iter_mut().filter(|entry| entry.own.is_some()) {

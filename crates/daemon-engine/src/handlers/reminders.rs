@@ -1,12 +1,14 @@
-//! `news.endTurn`: reminds an agent of unanswered items, and notifies the sender once the reminders
-//! are used up.
+//! `news.endTurn`: reminds an agent of unanswered items, and tells their senders and its person why
+//! no answer has come.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::consent::ConsentClass;
-use messaging_core::output;
 use messaging_core::task::TaskState;
+use messaging_core::{output, secrets};
 use messaging_ipc::params::news::EndTurn;
 use messaging_ipc::results::news::TurnEnded;
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::LastWords;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
@@ -15,14 +17,38 @@ use super::{Answer, Call, Handled};
 use crate::agents::tasks::executor::{self, DAEMON, Report};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::store::inbox::Audience;
-use crate::store::tasks::TaskRow;
-use crate::store::{reminders, workers};
-use crate::turn::ctx::Ctx;
-use crate::turn::ctx::split_refusal;
+use crate::store::inbox::{Audience, InboxRow};
+use crate::store::reminders::{self, Delay, Record};
+use crate::store::sessions::SessionRow;
+use crate::store::{awaited, kv, stalled, workers};
+use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::input::{Notification, NotificationKind, Out};
 
-/// Lists the items that are due a reminder. If an item's reminders are used up, tells its sender
-/// that the agent did not answer.
+/// How a turn ended.
+struct Ending<'a> {
+    session: &'a SessionRow,
+    key: &'a SessionKey,
+    /// The model's last text, or the error.
+    said: String,
+}
+
+/// What the end of a turn means for an item that is owed an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    /// The agent is still at it.
+    Wait,
+    /// The answer will be late, and the sender is told once.
+    Late(Delay),
+    /// The model's last text is the reply.
+    Reply,
+    /// The item needs nothing more.
+    Close,
+    Remind,
+    /// The sender is told that no answer came.
+    GiveUp,
+}
+
+/// Lists the items that are due a reminder, and answers for the agent where it has not.
 pub(super) fn end_turn(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -30,59 +56,153 @@ pub(super) fn end_turn(
     params: EndTurn,
 ) -> Handled<TurnEnded> {
     let session = call.session()?;
+    let said = params.error.as_deref().or(params.text.as_deref()).unwrap_or_default();
+    let said = secrets::redact(output::clean(said).trim());
+    let ending = Ending { session, key: &params.key, said };
     let audience = Audience::of(params.peer.as_ref(), params.peer_turns);
+
     let mut ended = TurnEnded::default();
-    for row in reminders::owed(cx.tx, session.id, audience, cx.wall())? {
-        if reminders::waits(cx.tx, session.id, row.arrived_at)? {
-            continue;
-        }
-        let item = views::item(&row);
-        let (count, before) = reminders::given(cx.tx, &row.id)?;
-        let is_required =
-            item.require_reply == Some(true) && item.consent != Some(ConsentClass::Guarded);
-        let is_due = count < if is_required { REQUIRED_REMINDERS } else { 1 };
-        // Check the consent class rather than the sender's person, because a guest's mail also
-        // counts as coming from this device's person.
-        let text = params.text.as_deref().filter(|_| item.consent == Some(ConsentClass::Own));
-        let said = joined(&before, &output::clean(text.unwrap_or_default()));
-        ended.remind.extend(is_due.then_some(item));
-        if params.dry_run {
-            continue;
-        }
-        if is_due {
-            reminders::add(cx.tx, &row.id, &said)?;
-            continue;
-        }
-        reminders::set_reported(cx.tx, &row.id)?;
-        let task = match &row.task_id {
-            Some(id) if workers::by_task(cx.tx, id)?.is_none() => executor::of(cx, id)?,
-            _ => None,
+    let mut answered = Vec::new();
+    let mut last_words = ending.said.clone();
+    // The newest comes first, so that it gets the one reply to several typed messages.
+    for row in reminders::owed(cx.tx, session.id, audience, cx.wall())?.iter().rev() {
+        let record = reminders::record(cx.tx, &row.id)?;
+        let sender = (row.from_device, row.from_agent.clone());
+        let step = match step(engine, cx, &params, &ending, row, &record)? {
+            Step::Reply if row.require_reply.is_none() && answered.contains(&sender) => Step::Close,
+            step => step,
         };
-        match task {
-            Some(task) => stall(engine, cx, task, parts(UNREPORTED, &said))?,
-            // Ignore a refusal, such as for a sender who has left: there is nobody to notify.
-            None => {
-                let reply = parts(UNANSWERED, &said);
-                split_refusal(automatic::reply(engine, cx, (session, &params.key), &row, reply))?
-                    .ok();
-            }
+        match step {
+            Step::Remind => ended.remind.insert(0, views::item(row)),
+            Step::Reply => answered.push(sender),
+            // What the agent asked its person came before the reminder.
+            Step::GiveUp => last_words = joined(&record.said, &ending.said),
+            _ => {}
+        }
+        if !params.dry_run {
+            take(engine, cx, step, &ending, row, &record)?;
+        }
+    }
+
+    if !params.dry_run && params.peer.is_none() && !session.tree.is_worker {
+        let has_failed = params.error.is_some();
+        let is_unheard = kv::get(cx.tx, kv::AWAY)?.is_some() && answered.is_empty();
+        let waits = has_failed || is_unheard || stalled::has_others_task(cx.tx, session.id)?;
+        let words = Some(LastWords::new(last_words.as_str().into(), has_failed, cx.wall()));
+        let words = words.filter(|_| waits && !last_words.is_empty());
+        stalled::set_last_words(cx.tx, session.id, words.as_ref())?;
+        if let Some(words) = words.filter(|_| ended.remind.is_empty()) {
+            notify(engine, cx, session, words);
         }
     }
     Ok(Answer::Now(ended))
 }
 
-/// Moves a task to `input_required`. Never completes it, because nothing confirms that the work was
-/// done.
-fn stall(
+fn step(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    params: &EndTurn,
+    ending: &Ending<'_>,
+    row: &InboxRow,
+    record: &Record,
+) -> Result<Step, StoreError> {
+    let session = ending.session;
+    let is_question = row.require_reply.is_some();
+    let is_mail = row.task_id.is_none() || session.tree.is_worker;
+    let is_remark = is_mail && !is_question;
+    let has_just_reported =
+        row.task_id.is_some() && row.task_id == engine.activities.progress(session.id);
+    let is_required = row.require_reply == Some(true) && row.consent.as_deref() != Some("guarded");
+
+    Ok(match () {
+        // A worker's last text is its result.
+        () if is_remark && session.tree.is_worker => Step::Close,
+        () if params.error.is_some() => Step::Late(Delay::Failure),
+        () if params.background_since >= Some(row.arrived_at) => Step::Late(Delay::Background),
+        () if !is_remark && reminders::waits(cx.tx, session.id, row.arrived_at)? => Step::Wait,
+        () if is_mail && record.is_typed && !ending.said.is_empty() => Step::Reply,
+        () if is_remark => Step::Close,
+        // The agent's person is shown its last text. Nobody would see a stalled task of their own.
+        () if has_just_reported && !is_own(row) => Step::Wait,
+        () if has_just_reported => Step::GiveUp,
+        () if record.reminders < if is_required { REQUIRED_REMINDERS } else { 1 } => Step::Remind,
+        () => Step::GiveUp,
+    })
+}
+
+fn take(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
-    mut task: TaskRow,
+    step: Step,
+    ending: &Ending<'_>,
+    row: &InboxRow,
+    record: &Record,
+) -> Result<(), StoreError> {
+    let all_said = joined(&record.said, &ending.said);
+    let (said, so_far) =
+        if is_own(row) { (ending.said.as_str(), all_said.as_str()) } else { ("", "") };
+    let delay = if let Step::Late(delay) = step { Some(delay) } else { None };
+    reminders::set_told(cx.tx, &row.id, delay)?;
+    if let Some(task) = &row.task_id {
+        let [had_failed, has_failed] = [record.told, delay].map(|it| it == Some(Delay::Failure));
+        match (had_failed, has_failed) {
+            (false, true) => awaited::expect_retry(cx.tx, ending.session.id, task)?,
+            (true, false) => _ = awaited::take_question(cx.tx, ending.session.id, task)?,
+            _ => {}
+        }
+    }
+
+    let (state, parts) = match step {
+        Step::Wait => return Ok(()),
+        Step::Late(_) if record.told == delay => return Ok(()),
+        Step::Remind => return reminders::add(cx.tx, &row.id, &all_said),
+        Step::Close => return reminders::set_reported(cx.tx, &row.id),
+        Step::Late(Delay::Failure) => (TaskState::InputRequired, parts(FAILED, "The error", said)),
+        Step::Late(Delay::Background) => (TaskState::Working, parts(BACKGROUND, "It said", said)),
+        // `messaging ask` takes a second part for the agent's own text.
+        Step::Reply if row.require_reply.is_some() => {
+            (TaskState::InputRequired, parts("[automatic]", "It said", said))
+        }
+        Step::Reply => (TaskState::InputRequired, json!([{"text": format!("[automatic] {said}")}])),
+        Step::GiveUp if row.task_id.is_some() && !ending.session.tree.is_worker => {
+            (TaskState::InputRequired, parts(UNREPORTED, "It said", so_far))
+        }
+        Step::GiveUp => (TaskState::InputRequired, parts(UNANSWERED, "It said", so_far)),
+    };
+    if delay.is_none() {
+        reminders::set_reported(cx.tx, &row.id)?;
+    }
+    tell(engine, cx, ending, row, state, parts)
+}
+
+/// Checks the consent class rather than the sender's person, because a guest's mail also counts as
+/// coming from this device's person.
+fn is_own(row: &InboxRow) -> bool {
+    row.consent.as_deref() == Some(ConsentClass::Own.as_str())
+}
+
+/// Moves an item's task to `state`, or else replies to the item. A task is never completed, because
+/// nothing confirms that the work was done. A refusal is ignored: then there is nobody to tell.
+fn tell(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    ending: &Ending<'_>,
+    row: &InboxRow,
+    state: TaskState,
     parts: Value,
 ) -> Result<(), StoreError> {
+    let task = match &row.task_id {
+        Some(id) if workers::by_task(cx.tx, id)?.is_none() => executor::of(cx, id)?,
+        _ => None,
+    };
+    let Some(mut task) = task else {
+        let replied = automatic::reply(engine, cx, (ending.session, ending.key), row, parts);
+        return split_refusal(replied).map(drop);
+    };
+
     // A task that is already `input_required` can re-enter that state only through `working`.
-    let resumed =
-        (!task.state.may_become(TaskState::InputRequired)).then_some((TaskState::Working, None));
-    for state in resumed.into_iter().chain([(TaskState::InputRequired, Some(parts))]) {
+    let resumed = (!task.state.may_become(state)).then_some((TaskState::Working, None));
+    for state in resumed.into_iter().chain([(state, Some(parts))]) {
         let report = Report { state: Some(state), ..Report::default() };
         let reported = split_refusal(executor::report(engine, cx, task.clone(), report, DAEMON))?;
         task = reported.unwrap_or(task);
@@ -90,11 +210,23 @@ fn stall(
     Ok(())
 }
 
-/// Returns the fixed notice, and the model's text if there is any.
-fn parts(notice: &str, said: &str) -> Value {
+fn notify(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, session: &SessionRow, words: LastWords) {
+    let name = &session.name;
+    let title = match words.has_failed {
+        true => format!("The turn of {name} failed"),
+        false => format!("{name} has ended its turn"),
+    };
+    let text = engine.config.notify.preview.then(|| words.text.one_line(140).into());
+    let id = format!("w_{name}");
+    let kind = NotificationKind::Agent;
+    cx.emit(Out::Notify(Notification { kind, id, from: None, title, text, at: words.at }));
+}
+
+/// Returns the fixed notice, and the agent's text if there is any.
+fn parts(notice: &str, label: &str, said: &str) -> Value {
     match said {
         "" => json!([{"text": notice}]),
-        _ => json!([{"text": format!("{notice} It said:")}, {"text": said}]),
+        _ => json!([{"text": format!("{notice} {label}:")}, {"text": said}]),
     }
 }
 
@@ -111,3 +243,5 @@ fn joined(before: &str, after: &str) -> String {
 const REQUIRED_REMINDERS: u64 = 3;
 const UNANSWERED: &str = "[automatic] The agent ended its turn without sending a reply.";
 const UNREPORTED: &str = "[automatic] The agent ended its turn without reporting a result.";
+const FAILED: &str = "[automatic] The agent's turn ended in an error, and it waits for its person or another message.";
+const BACKGROUND: &str = "[automatic] The agent is waiting for a background command.";

@@ -80,6 +80,9 @@ pub(super) fn register(
         workers::update(cx.tx, &worker)?;
     }
     if let Some(state) = state {
+        if state == SessionState::Busy && known.is_some_and(|it| it.state == Activity::Idle) {
+            crate::store::stalled::set_last_words(cx.tx, row.id, None)?;
+        }
         engine.activities.set_working(row.id, state == SessionState::Busy, cx.wall());
     } else if hooks == Some(false) {
         engine.activities.forget(row.id);

@@ -12,6 +12,7 @@ use clap_complete::CompletionCandidate;
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::ListConversations;
@@ -107,7 +108,7 @@ pub(crate) fn notices(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Completes the agents of this device.
 pub(crate) fn own_agents(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
-        let found = client.call::<call::AgentsList>(&Nothing {}).await.ok()?;
+        let found = client.call::<call::AgentsList>(&ListAgents::ALL).await.ok()?;
         Some(found.agents.iter().map(|agent| agent.agent.to_string()).collect())
     })
 }

@@ -6,8 +6,8 @@ mod add;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_harness::offer::{self, Offers, Requester, Unusable};
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
@@ -106,7 +106,7 @@ pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Resul
 async fn list(context: &Context) -> Result<Report, Fault> {
     let offers = Offers::read(&context.home()?)?;
     let link = context.connect().await?;
-    let sessions = link.call::<call::AgentsList>(&Nothing {}).await?.agents;
+    let sessions = link.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
     let none = "This device has no offers. Create one with `messaging offer add`.";
     let mut table = Table::new(&["NAME", "HARNESS", "RUNNING", "FROM", "FOLDER"], none);
     let mut listed = Vec::new();

@@ -37,7 +37,7 @@ pub(super) async fn allow(
     let params = AnswerRequest { id: held.id, answer, all: false };
     let preview = bob.call::<call::RequestAnswerPreview>(&params).await?;
     teller.fact("what it means", &preview.sentence);
-    bob.call::<call::RequestAnswer>(&params).await?;
+    bob.call::<call::RequestAnswer>(&params.into()).await?;
     let word = match answer {
         Answer::Always => "always",
         _ => "once",

@@ -7,13 +7,39 @@
 
 pub mod call;
 mod cause;
+mod question;
 mod results;
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub use crate::params::activity::answer_approval::AnswerApproval;
 pub use crate::params::activity::ask_approval::AskApproval;
+pub use crate::params::consent::answer_request::AnswerRequest;
 pub use cause::Cause;
+pub use question::{Choice, Question};
 pub use results::{
-    AgentView, Agents, Approval, Approvals, DaemonStatus, Notice, NoticeKind, Notices,
+    AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Notice, NoticeKind, Notices,
 };
+
+/// The parameters of `agents.list`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ListAgents {
+    /// Leaves out the ended agents that have no unread mail and no open task.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omit_finished: bool,
+}
+
+impl ListAgents {
+    /// Lists every agent.
+    pub const ALL: Self = Self { omit_finished: false };
+    /// Leaves out the finished agents.
+    pub const CURRENT: Self = Self { omit_finished: true };
+}
+
+impl crate::params::Params for ListAgents {}
 
 /// Defines a released parameter type, and in the module `$module` its successor with further
 /// optional members. The fields are repeated, because `serde(flatten)` would not refuse unknown ones.

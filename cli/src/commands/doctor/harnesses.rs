@@ -9,8 +9,8 @@ use messaging_harness::settings::{Places, Scope};
 use messaging_harness::setup::{Blocked, Installed};
 use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::{AgentState, AgentView};
 
 use super::Check;
@@ -226,7 +226,9 @@ impl Subject<'_> {
 /// waiting to wake it.
 async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Check> {
     // This call is refused in an agent's shell, so skip the check there.
-    let Ok(listed) = link.call::<call::AgentsList>(&Nothing {}).await else { return Vec::new() };
+    let Ok(listed) = link.call::<call::AgentsList>(&ListAgents::ALL).await else {
+        return Vec::new();
+    };
     let next = match (harness.row().wake, harness.row().hooks.wake_step) {
         (_, Some(step)) => step.to_owned(),
         (Some(Wake::Background), _) => {

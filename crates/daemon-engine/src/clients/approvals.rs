@@ -8,9 +8,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::{Mono, Ms};
-use messaging_ipc::latest::Approval;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::latest::{self, Approval};
 use messaging_ipc::params::activity::{Dialog, Digest};
 use messaging_ipc::results::activity::Decision;
+use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Activity, ActivityState, Sample};
 
 use super::activity::ToolCall;
@@ -78,10 +80,35 @@ pub(crate) fn notification(view: &Approval, notify: &Notify) -> Out {
     })
 }
 
+/// Builds what a hook is told of the person's answer.
+pub(crate) fn decision(
+    allow: bool,
+    reason: Option<Str<1, 2_000>>,
+    answers: &[Str<1, 2_000>],
+) -> latest::Decision {
+    if !allow {
+        return Decision::Deny { reason: reason.map(Str::into_string) }.into();
+    }
+    let mut decision = latest::Decision::from(Decision::Allow);
+    decision.answers = answers.iter().map(|it| it.as_str().to_owned()).collect();
+    decision
+}
+
+/// Checks that an allow has one answer for each of a prompt's questions.
+pub(crate) fn check_answers(view: &Approval, allow: bool, answers: usize) -> Result<(), Refusal> {
+    match view.questions().len() {
+        questions if allow && questions != answers => Err(Refusal::field(
+            "answers",
+            format!("this prompt has {questions} questions to answer"),
+        )),
+        _ => Ok(()),
+    }
+}
+
 impl Prompt {
     /// Answers the waiting hook. After that, the prompt can be listed but not answered through the
     /// daemon.
-    fn release(&mut self, cx: &mut Ctx<'_, '_>, decision: &Decision) {
+    fn release(&mut self, cx: &mut Ctx<'_, '_>, decision: &latest::Decision) {
         if let Some((reply, _)) = self.waiter.take() {
             reply.result(cx, decision);
         }
@@ -134,10 +161,10 @@ impl Approvals {
     }
 
     /// Gives a prompt's hook the person's decision.
-    pub(crate) fn answer(&mut self, cx: &mut Ctx<'_, '_>, id: Ulid, decision: &Decision) {
+    pub(crate) fn answer(&mut self, cx: &mut Ctx<'_, '_>, id: Ulid, decision: &latest::Decision) {
         for mut prompt in self.take(|prompt| prompt.view.id == id) {
             prompt.release(cx, decision);
-            if prompt.is_workers && *decision != Decision::Allow {
+            if prompt.is_workers && decision.released != Decision::Allow {
                 self.workers
                     .entry(prompt.session)
                     .or_default()
@@ -166,7 +193,7 @@ impl Approvals {
     /// Ends prompts without an answer.
     pub(crate) fn withdraw(&mut self, cx: &mut Ctx<'_, '_>, is_over: impl Fn(&Prompt) -> bool) {
         for mut prompt in self.take(is_over) {
-            prompt.release(cx, &Decision::None);
+            prompt.release(cx, &Decision::None.into());
         }
     }
 
@@ -197,7 +224,7 @@ impl Approvals {
         for prompt in
             self.open.iter_mut().filter(|prompt| prompt.waiter.is_some() && is_late(prompt))
         {
-            prompt.release(cx, &Decision::None);
+            prompt.release(cx, &Decision::None.into());
             self.version += 1;
             if prompt.is_workers {
                 let history = self.workers.entry(prompt.session).or_default();

@@ -28,12 +28,22 @@ pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     _: &Call,
-    _: Nothing,
+    params: latest::ListAgents,
 ) -> Handled<Agents> {
     let mut found = Agents::default();
-    for row in sessions::open(cx.tx)?.into_iter().filter(|row| !row.is_guest) {
+    let rows = match params.omit_finished {
+        true => sessions::unfinished(cx.tx)?,
+        false => sessions::open(cx.tx)?,
+    };
+    if params.omit_finished {
+        let listed = rows.iter().filter(|row| !row.is_guest).count() as u64;
+        found.omitted = Some(sessions::count_open(cx.tx, false)?.saturating_sub(listed));
+    }
+
+    for row in rows.into_iter().filter(|row| !row.is_guest) {
         let mut agent = latest::AgentView::from(view(cx.tx, &row, engine.waiters.has(row.id))?);
         agent.activity = super::activity::activity(engine, row.id);
+        agent.last_words = crate::store::stalled::last_words(cx.tx, row.id)?;
         found.agents.push(agent);
     }
     found.agents.sort_by_cached_key(|it| (Reverse(it.last_at), it.agent.clone()));

@@ -2,11 +2,10 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::code::Code;
+use messaging_ipc::latest::{self, AnswerApproval};
 use messaging_ipc::latest::{Approval, Approvals, AskApproval};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::activity::{
-    AnswerApproval, Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway,
-};
+use messaging_ipc::params::activity::{Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::activity::Decision;
 use messaging_store::{StoreError, View};
@@ -32,12 +31,12 @@ pub(super) fn ask(
     cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: AskApproval,
-) -> Handled<Decision> {
+) -> Handled<latest::Decision> {
     let agent = agent_of(engine, cx.tx, &params.key)?;
     if engine.approvals.open().iter().filter(|prompt| prompt.session == agent.id).count()
         >= PER_AGENT
     {
-        return Ok(Answer::Now(Decision::None));
+        return Ok(Answer::Now(Decision::None.into()));
     }
     let is_workers = agent.tree.is_worker;
     let dialog = if is_workers { Dialog::Never } else { params.dialog };
@@ -84,7 +83,7 @@ pub(super) fn ask(
         waiter: waits.then(|| (call.reply.clone(), cx.mono().plus(wait_ms))),
         notify_at: Some(cx.mono().plus(NOTIFY_MS)),
     });
-    Ok(if waits { Answer::Later } else { Answer::Now(Decision::None) })
+    Ok(if waits { Answer::Later } else { Answer::Now(Decision::None.into()) })
 }
 
 /// Whether a worker's permission prompts may wait for an answer. After one times out they may not,
@@ -153,10 +152,12 @@ pub(super) fn answer(
                 "the input is too long to show, or was not reported, so it can only be denied",
             );
         }
-        Some(prompt) => prompt.session,
+        Some(prompt) => {
+            approvals::check_answers(&prompt.view, allow, params.answers.len())?;
+            prompt.session
+        }
     };
-    let denial = Decision::Deny { reason: params.reason.map(|reason| reason.into_string()) };
-    engine.approvals.answer(cx, id, &if allow { Decision::Allow } else { denial });
+    engine.approvals.answer(cx, id, &approvals::decision(allow, params.reason, &params.answers));
     engine.activities.resumed(session, cx.wall());
     Ok(Answer::Now(Done::OK))
 }

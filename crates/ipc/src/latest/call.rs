@@ -9,11 +9,13 @@ use crate::results;
 /// The methods that have a successor.
 #[rustfmt::skip]
 macro_rules! latest {
-    (AgentsList) => { successor!(AgentsList: Nothing => super::Agents); };
-    (ApprovalAsk) => { successor!(ApprovalAsk: super::AskApproval => results::activity::Decision); };
+    (AgentsList) => { successor!(AgentsList: super::ListAgents => super::Agents); };
+    (ApprovalAnswer) => { successor!(ApprovalAnswer: super::AnswerApproval => results::Done); };
+    (ApprovalAsk) => { successor!(ApprovalAsk: super::AskApproval => super::Decision); };
     (ApprovalList) => { successor!(ApprovalList: Nothing => super::Approvals); };
     (DaemonStatus) => { successor!(DaemonStatus: Nothing => super::DaemonStatus); };
     (NoticeList) => { successor!(NoticeList: params::notice::ListNotices => super::Notices); };
+    (RequestAnswer) => { successor!(RequestAnswer: super::AnswerRequest => results::request::Answered); };
     ($released:ident) => { pub use crate::call::$released; };
 }
 
@@ -104,7 +106,9 @@ mod tests {
             Some("array") => json!([of_schema(root, &schema["items"], is_full)]),
             Some("integer") => json!(1),
             Some("boolean") => json!(true),
-            _ => json!("a".repeat(schema["minLength"].as_u64().unwrap_or(1).max(1) as usize)),
+            _ => json!(String::from_iter(
+                (0..schema["minLength"].as_u64().unwrap_or(1).max(1)).map(|_| 'a')
+            )),
         }
     }
 

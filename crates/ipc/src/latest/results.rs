@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Cause;
 use crate::results::notice::Counts;
-use crate::results::people;
+use crate::results::{activity, people};
 use crate::scalars::or_null;
-use crate::shapes::{self, Activity};
+use crate::shapes::{self, Activity, LastWords};
 
 macro_rules! grown {
     ($($(#[$meta:meta])* $name:ident($released:ty) adds { $($(#[$new_meta:meta])* $new:ident: $type:ty,)* })*) => {$(
@@ -56,6 +56,9 @@ grown! {
         /// What it is doing, if one of its hooks has run since the daemon started.
         #[serde(deserialize_with = "or_null")]
         activity: Option<Activity>,
+        /// How its last turn ended, if that waits for the person.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        last_words: Option<LastWords>,
     }
 
     /// A pending permission prompt.
@@ -70,6 +73,13 @@ grown! {
         /// The cause of `relay.lastError`, if waiting does not fix it.
         #[serde(skip_serializing_if = "Option::is_none")]
         relay_cause: Option<Cause>,
+    }
+
+    /// The result of `approval.ask`.
+    Decision(activity::Decision) adds {
+        /// The person's answer to each of the prompt's questions.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        answers: Vec<String>,
     }
 
     /// One notification.
@@ -100,6 +110,9 @@ pub enum NoticeKind {
 pub struct Agents {
     /// The agents.
     pub agents: Vec<AgentView>,
+    /// How many agents `omitFinished` left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<u64>,
 }
 
 /// The result of `approval.list`.

@@ -162,17 +162,25 @@ pub enum Dialog {
     Never,
 }
 
-/// Allows or denies a permission prompt.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct AnswerApproval {
-    /// The prompt.
-    pub id: Ulid,
-    /// Whether the tool may run.
-    pub allow: bool,
-    /// The reason for a denial, which the model is sent.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub reason: Option<Str<1, 2_000>>,
+crate::latest::grown_params! {
+    /// Allows or denies a permission prompt.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[serde(deny_unknown_fields)]
+    pub struct AnswerApproval {
+        /// The prompt.
+        pub id: Ulid,
+        /// Whether the tool may run.
+        pub allow: bool,
+        /// The reason for a denial, which the model is sent.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub reason: Option<Str<1, 2_000>>,
+    }
+
+    mod answer_approval adds {
+        /// The answer to each of the prompt's questions, in their order.
+        #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+        pub answers: List<Str<1, 2_000>, 0, 16>,
+    }
 }
 
 /// Turns away mode on or off. In away mode, every hook that can forward the person's answer to a
@@ -201,4 +209,5 @@ impl Params for ListEdits {}
 impl Params for AskApproval {}
 impl Params for ask_approval::AskApproval {}
 impl Params for AnswerApproval {}
+impl Params for answer_approval::AnswerApproval {}
 impl Params for SetAway {}

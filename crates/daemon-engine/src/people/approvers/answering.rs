@@ -9,8 +9,9 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::secrets;
 use messaging_core::time::Mono;
 use messaging_ipc::error::{ALREADY_ANSWERED, Refusal};
+use messaging_ipc::latest::AnswerApproval;
 use messaging_ipc::latest::Approval;
-use messaging_ipc::params::activity::{AnswerApproval, INPUT_BYTES, MOST_WAIT_SECONDS};
+use messaging_ipc::params::activity::{INPUT_BYTES, MOST_WAIT_SECONDS};
 use messaging_ipc::results::Done;
 use messaging_ipc::scalars::Str;
 
@@ -177,7 +178,7 @@ pub(crate) fn answer(
     reply: &Reply,
     params: AnswerApproval,
 ) -> CallResult<()> {
-    let AnswerApproval { id, allow, reason } = params;
+    let AnswerApproval { id, allow, reason, answers, .. } = params;
     let unknown = || Halt::refused(Code::NotFound, "no permission prompt has that id");
     let remote = &engine.approvers.remote;
     if let Some((_, reason)) = remote.ended().find(|(ended, _)| *ended == id) {
@@ -190,6 +191,7 @@ pub(crate) fn answer(
             "the input has a credential or is too large, so it can be allowed only on the agent's device",
         ));
     }
+    crate::clients::approvals::check_answers(&prompt.view, allow, answers.len())?;
     if prompt.caller.is_some() {
         return Err(Halt::refused(Code::InvalidState, "an answer to this prompt is being sent"));
     }
@@ -202,8 +204,11 @@ pub(crate) fn answer(
     let device = sibling(engine, &prompt.device).cloned().ok_or_else(unknown)?;
     let digest = signal::digest(&prompt.view).ok_or_else(unknown)?;
     let deadline = prompt.view.exp.min(cx.wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000));
-    let reason = reason.and_then(|reason| Str::cut(&secrets::redact(reason.as_str())));
-    Signal::Answer(Answer { id, digest, allow, reason }).send(engine, cx, &device, deadline)?;
+    let redacted = |text: &Str<1, 2_000>| Str::cut(&secrets::redact(text.as_str()));
+    let reason = reason.as_ref().and_then(redacted);
+    let answers = answers.iter().filter_map(redacted).collect();
+    Signal::Answer(Answer { id, digest, allow, reason, answers })
+        .send(engine, cx, &device, deadline)?;
     for prompt in engine.approvers.remote.open.iter_mut().filter(|prompt| prompt.view.id == id) {
         prompt.caller = Some((reply.clone(), cx.mono().plus(CONFIRM_MS)));
     }

@@ -8,13 +8,12 @@ use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::secrets;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::Approval;
-use messaging_ipc::results::activity::Decision;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
 use super::signal::{self, Answer, Outcome, Signal};
 use super::{is_approver, is_supported, listed, sibling};
-use crate::clients::approvals::{Approvals, Prompt};
+use crate::clients::approvals::{self, Approvals, Prompt};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::identity::OwnKeys;
@@ -111,7 +110,7 @@ pub(super) fn answered(
     sender: &Device,
     answer: Answer,
 ) -> Result<(), StoreError> {
-    let Answer { id, digest, allow, reason } = answer;
+    let Answer { id, digest, allow, reason, answers } = answer;
     let device = sender.machine;
     // This input is handled before timers run, so a prompt may be past its deadline and still listed.
     let is_in_time =
@@ -124,7 +123,9 @@ pub(super) fn answered(
         _ if !is_approver(engine, cx.tx, &device)? => Err((Outcome::NotListed, Code::Forbidden)),
         None => Err((Outcome::Over, Code::Expired)),
         Some((_, shown))
-            if signal::digest(&shown) != Some(digest) || (allow && !shown.can_allow) =>
+            if signal::digest(&shown) != Some(digest)
+                || (allow && !shown.can_allow)
+                || approvals::check_answers(&shown, allow, answers.len()).is_err() =>
         {
             Err((Outcome::OtherInput, Code::InvalidRequest))
         }
@@ -132,8 +133,7 @@ pub(super) fn answered(
     };
     let outcome = match checked {
         Ok(session) => {
-            let denial = Decision::Deny { reason: reason.map(|reason| reason.into_string()) };
-            engine.approvals.answer(cx, id, &if allow { Decision::Allow } else { denial });
+            engine.approvals.answer(cx, id, &approvals::decision(allow, reason, &answers));
             engine.activities.resumed(session, cx.wall());
             engine.approvers.forwarded.0.remove(&(id, device));
             cx.log(LogEvent::ApproverAnswered {

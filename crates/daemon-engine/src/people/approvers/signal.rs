@@ -35,6 +35,8 @@ pub(super) struct Answer {
     pub(super) allow: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) reason: Option<Str<1, 2_000>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) answers: Vec<Str<1, 2_000>>,
 }
 
 /// Why the recipient can no longer answer a prompt.

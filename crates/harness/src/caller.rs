@@ -60,7 +60,8 @@ impl Caller {
         let mut seats = place.map(|place| seat::above(place, family)).unwrap_or_default();
         if seats.is_empty() {
             let marks = inherited(family);
-            seats = place.map(|place| seat::of_conversations(place, &marks)).unwrap_or_default();
+            let found = place.map(|place| seat::of_conversations(place, &marks));
+            seats = found.into_iter().flatten().map(|seat| seat.record).collect();
         }
         match seats.pop() {
             Some(record) if seats.is_empty() => Self::Agent(Box::new(record)),

@@ -12,6 +12,8 @@ use std::path::Path;
 use messaging_runtime::family::{self, Process};
 use serde::Deserialize;
 
+use crate::turn::{SilentEnd, Turn};
+
 /// The most bytes of a transcript that one hook reads.
 const SCAN_BYTES: u64 = 8 << 20;
 
@@ -26,6 +28,7 @@ struct Line {
 struct Payload {
     r#type: Option<String>,
     source: Option<serde_json::Value>,
+    error: Option<serde_json::Value>,
 }
 
 fn lines(transcript: &Path, from: u64) -> Option<impl Iterator<Item = Line>> {
@@ -43,6 +46,19 @@ pub(crate) fn answered_since(transcript: &Path, length: u64) -> bool {
     let mut kinds =
         items.filter(|line| line.r#type == "response_item").filter_map(|line| line.payload.r#type);
     kinds.any(|kind| kind.ends_with("_call_output")) && kinds.any(|kind| kind.ends_with("_call"))
+}
+
+/// Returns the error that has ended the running turn. Codex runs no hook for it.
+pub(crate) fn failure(turn: &Turn) -> Option<SilentEnd> {
+    /// The most bytes that follow the end of a turn.
+    const TAIL_BYTES: u64 = 65_536;
+    let (transcript, began) = turn.transcript()?;
+    let from = began.max(transcript.metadata().ok()?.len().saturating_sub(TAIL_BYTES));
+
+    let ends =
+        lines(transcript, from)?.filter(|it| it.payload.r#type.as_deref() == Some("task_complete"));
+    let error = ends.last()?.payload.error?;
+    Some(SilentEnd::Failed(error["message"].as_str().unwrap_or("unknown error").to_owned()))
 }
 
 /// Whether the conversation is a run of `codex exec`.

@@ -66,11 +66,44 @@ impl Harness {
             cwd: raw.cwd,
             transcript: raw.transcript_path,
             peer: raw.guarded_peer,
+            failure: (known.kind == Kind::Interrupt).then(|| failure(input)).flatten(),
+            background: if known.kind == Kind::Stop { background(input) } else { Vec::new() },
             answer: raw.last_assistant_message.or(raw.prompt_response),
             ..event
         };
         (hooks.refine)(event, input)
     }
+}
+
+/// Returns the error of a turn that has failed, in the most detailed form that the input has.
+fn failure(input: &[u8]) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Failure {
+        error: String,
+        error_details: Option<String>,
+        last_assistant_message: Option<String>,
+    }
+
+    let Failure { error, error_details, last_assistant_message } =
+        serde_json::from_slice(input).ok()?;
+    let texts = [error_details, last_assistant_message, Some(error)];
+    texts.into_iter().flatten().find(|text| !text.trim().is_empty())
+}
+
+/// Lists the ids of the background commands that run at the end of a turn.
+fn background(input: &[u8]) -> Vec<String> {
+    #[derive(Default, Deserialize)]
+    struct Stop {
+        background_tasks: Vec<Task>,
+    }
+    #[derive(Deserialize)]
+    struct Task {
+        id: String,
+        status: String,
+    }
+
+    let Stop { background_tasks } = serde_json::from_slice(input).unwrap_or_default();
+    background_tasks.into_iter().filter(|it| it.status == "running").map(|it| it.id).collect()
 }
 
 /// The input members that the hook uses. All others are skipped.
@@ -162,6 +195,10 @@ pub struct Event {
     pub peer: Option<PersonId>,
     /// The model's last answer, at the end of a turn.
     pub answer: Option<String>,
+    /// The error that ended the turn.
+    pub failure: Option<String>,
+    /// The harness's ids of the background commands that still run at the end of a turn.
+    pub background: Vec<String>,
     /// The hash of the summary that a compaction left in the model's request.
     pub summary: Option<String>,
     /// The tool call that the event is about.
@@ -189,6 +226,8 @@ impl Event {
             transcript: None,
             peer: None,
             answer: None,
+            failure: None,
+            background: Vec::new(),
             summary: None,
             call: None,
             names_call: true,

@@ -237,6 +237,12 @@ impl Seat {
         &self.record.key
     }
 
+    /// Whether the session's hooks have found that mail can wake its agent.
+    #[must_use]
+    pub fn can_wake(&self) -> bool {
+        look(&self.found().shown).can_wake
+    }
+
     /// Whether the session is a worker's.
     #[must_use]
     pub const fn is_worker(&self) -> bool {
@@ -358,13 +364,13 @@ pub fn above(place: &Place, family: &Family) -> Vec<Record> {
     folder::of(place).map_or_else(Vec::new, |folder| above_in(&folder, place, family, &named))
 }
 
-/// Lists the sessions of these conversations, whichever process runs them.
-pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<Record> {
+/// Lists the seats of these conversations, whichever process runs them.
+pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<Found> {
     let folder = folder::of(place).filter(|folder| !ids.is_empty() && folder::is_usable(folder));
     let Some((folder, scope)) = folder.zip(scope(place)) else { return Vec::new() };
     let seats =
         names(&folder, &scope).into_iter().filter_map(|(_, name)| Found::at(&folder.join(name)));
-    seats.filter(|seat| ids.iter().any(|id| seat.is_of(id))).map(|seat| seat.record).collect()
+    seats.filter(|seat| ids.iter().any(|id| seat.is_of(id))).collect()
 }
 
 /// The variables in which OpenCode's plugin and Codex pass the conversation ID to a shell.

@@ -46,6 +46,10 @@ pub struct Shown {
     pub stops: Stops,
     /// The start time of the latest worker permission prompt that the agent was told about.
     pub stuck_since: Option<Ms>,
+    /// When each running background command was first seen, by the harness's id.
+    pub background: BTreeMap<String, Ms>,
+    /// Whether mail can start a turn once this one has ended.
+    pub can_wake: bool,
     /// The lines about collisions that the next note shows.
     pub collisions: Vec<String>,
     /// Unused: the daemon counts reminders.
@@ -114,6 +118,14 @@ impl Shown {
         }
         self.introduced &= !is_compacted && !matches!(event.moment, Moment::Start { .. });
         self.explained &= !is_compacted && proof != Proof::Lost;
+    }
+
+    /// Records which background commands run at the end of a turn.
+    pub(crate) fn set_background(&mut self, running: &[String], now: Ms) {
+        self.background.retain(|id, _| running.contains(id));
+        for id in running {
+            self.background.entry(id.clone()).or_insert(now);
+        }
     }
 
     /// Takes the offered items, unless they were printed after `started`.

@@ -15,7 +15,7 @@ use crate::note;
 use crate::seat::Found;
 use crate::settings::{Places, Scope, Target};
 use crate::tool_input::ToolCall;
-use crate::turn::Turn;
+use crate::turn::{SilentEnd, Turn};
 use crate::worker::transcript::EventReader;
 
 macro_rules! harnesses {
@@ -45,7 +45,7 @@ macro_rules! harnesses {
 }
 
 mod acp;
-mod claude_code;
+pub(crate) mod claude_code;
 mod codex;
 mod copilot;
 mod cursor;
@@ -226,8 +226,8 @@ pub struct Hooks {
     /// Checks whether a harness process exits after one prompt. A waiter must not delay such a
     /// process.
     pub(crate) is_headless: fn(Process) -> bool,
-    /// Detects that Esc ended the running turn, for harnesses that raise no event for it.
-    pub(crate) was_interrupted: Option<fn(&Found, &Turn) -> bool>,
+    /// Detects that Esc or an error ended the running turn, for harnesses that raise no event for it.
+    pub(crate) silent_end: Option<fn(&Found, &Turn) -> Option<SilentEnd>>,
 }
 
 impl Hooks {
@@ -267,7 +267,7 @@ impl Hooks {
         runs_scripts: false,
         start_joins_prompt: false,
         is_headless: |_| false,
-        was_interrupted: None,
+        silent_end: None,
     };
 }
 

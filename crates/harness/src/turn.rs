@@ -22,6 +22,8 @@ pub struct Turn {
     open: bool,
     /// That turn was stopped or failed.
     interrupted: bool,
+    /// It failed, so its person did not stop it.
+    failed: bool,
     /// Its stop hook waits for workers.
     waiting: bool,
     /// The harness's id of the running turn.
@@ -36,6 +38,14 @@ pub struct Turn {
     confirmed: u64,
     /// Running subagents whose events look like the agent's own.
     subagents: u32,
+}
+
+/// An end of a turn for which the harness runs no hook.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum SilentEnd {
+    Interrupted,
+    /// The turn failed with this error.
+    Failed(String),
 }
 
 /// What an event proves.
@@ -72,9 +82,9 @@ impl Turn {
         (self.open || self.waiting) && !self.interrupted
     }
 
-    /// Whether Esc or a failure ended the last turn.
+    /// Whether Esc ended the last turn.
     pub(crate) const fn is_interrupted(&self) -> bool {
-        self.interrupted
+        self.interrupted && !self.failed
     }
 
     /// Returns the conversation's transcript, and its length at this turn's prompt.
@@ -102,7 +112,7 @@ impl Turn {
                 } else {
                     Proof::Lost
                 };
-                let path = event.transcript.clone().filter(|_| hooks.was_interrupted.is_some());
+                let path = event.transcript.clone().filter(|_| hooks.silent_end.is_some());
                 let length =
                     path.as_ref().and_then(|path| path.metadata().ok()).map_or(0, |it| it.len());
                 let transcript = path.map(|path| (path, length));
@@ -151,6 +161,7 @@ impl Turn {
             // the agent right after its person stopped it.
             Moment::Interrupt => {
                 self.interrupted = true;
+                self.failed |= event.failure.is_some();
                 self.id = None;
                 self.sealed = None;
                 self.subagents = 0;

@@ -1,4 +1,4 @@
-//! Notices, in the MCP server, what no hook reports: Esc, and a Codex window that opens or closes.
+//! Notices, in the MCP server, what no hook reports: Esc, a failed turn, and a Codex window that opens or closes.
 //! Spec: §11 "Clients"
 
 use std::thread::JoinHandle;
@@ -11,9 +11,9 @@ use messaging_runtime::family::{self, Process};
 use crate::codex;
 use crate::hook::direct;
 use crate::seat::{Found, Seat};
-use crate::shown::look;
+use crate::shown::{Shown, look};
 use crate::table::{Harness, Wake};
-use crate::turn::Turn;
+use crate::turn::{SilentEnd, Turn};
 
 /// The polling interval.
 const TICK: Duration = Duration::from_millis(400);
@@ -37,36 +37,53 @@ pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Se
     else {
         return;
     };
-    if let Some(Wake::Server { inbox, conversation }) = harness.row().wake {
-        if wake && std::env::var_os(inbox).is_some() {
-            std::thread::spawn(move || {
-                crate::wake::serve(harness, &place, &seat, std::env::var(conversation).ok())
-            });
-        }
-    } else if let Some(was_interrupted) = harness.row().hooks.was_interrupted {
-        std::thread::spawn(move || interrupts(harness, &place, &seat, was_interrupted));
-    } else if harness.row().wake == Some(Wake::Queue)
+    if let Some(Wake::Server { inbox, conversation }) = harness.row().wake
+        && wake
+        && std::env::var_os(inbox).is_some()
+    {
+        let place = place.clone();
+        let seat = seat.clone();
+        std::thread::spawn(move || {
+            crate::wake::serve(harness, &place, &seat, std::env::var(conversation).ok())
+        });
+    }
+    if let Some(silent_end) = harness.row().hooks.silent_end {
+        let place = place.clone();
+        let seat = seat.clone();
+        std::thread::spawn(move || silent_ends(harness, &place, &seat, wake, silent_end));
+    }
+    if harness.row().wake == Some(Wake::Queue)
         && seat.host().is_some_and(|it| it.has_argument(&["app-server"]))
     {
         std::thread::spawn(move || windows(harness, &place, &seat, wake, is_open));
     }
 }
 
-fn interrupts(
+fn silent_ends(
     harness: Harness,
     place: &Place,
-    seat: &Found,
-    was_interrupted: fn(&Found, &Turn) -> bool,
+    own: &Found,
+    wake: bool,
+    silent_end: fn(&Found, &Turn) -> Option<SilentEnd>,
 ) -> ! {
     loop {
-        let shown = look(&seat.shown);
-        if let Some(conversation) = &shown.conversation
-            && shown.turn.is_running()
-            && was_interrupted(seat, &shown.turn)
-        {
-            direct::interrupt(harness, place, seat, conversation, shown.turn.clone());
+        let mut is_running = false;
+        let shares = harness.row().hooks.shares_server;
+        for seat in if shares { own.siblings() } else { vec![own.clone()] } {
+            let Shown { conversation, turn, .. } = look(&seat.shown);
+            let Some(conversation) = conversation.filter(|_| turn.is_running()) else { continue };
+            is_running = true;
+            let Some(end) = silent_end(&seat, &turn) else { continue };
+
+            let has_window = turn.transcript().is_some_and(|(path, _)| !codex::is_headless(path));
+            direct::end_turn(harness, place, &seat, &conversation, turn, end);
+            // Otherwise the stop hook starts this waiter.
+            if wake && has_window && harness.row().wake == Some(Wake::Queue) {
+                let place = place.clone();
+                std::thread::spawn(move || codex::waiter::wait(&place, &seat.shown));
+            }
         }
-        std::thread::sleep(if shown.turn.is_running() { TICK } else { IDLE_TICK });
+        std::thread::sleep(if is_running { TICK } else { IDLE_TICK });
     }
 }
 

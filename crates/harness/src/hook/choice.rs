@@ -13,6 +13,11 @@ use crate::table::Wake;
 pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Found> {
     let mut servers = seat::around(place);
     servers.retain(|seat| !seat.is_keepers());
+    if servers.is_empty() && event.failure.is_some() {
+        // Qwen Code runs the hook for a failure below a process of its own.
+        servers = seat::of_conversations(place, std::slice::from_ref(&event.conversation));
+    }
+
     let chosen = choose(harness, servers, event);
     let found =
         chosen.filter(|seat| !seat.record.is_worker).or_else(|| seat::worker::of_hook(place));

@@ -18,7 +18,7 @@ use super::{CALLS, Hook, Options, state_of};
 use crate::input::{Event, Harness, Moment};
 use crate::seat::{Found, conversations};
 use crate::shown::look;
-use crate::turn::Turn;
+use crate::turn::{SilentEnd, Turn};
 
 /// How long the end of a turn waits for the agent's workers.
 const STOP_WAIT: Duration = Duration::from_secs(600);
@@ -53,16 +53,21 @@ pub(crate) fn prompt(
     Some(output.pointer("/hookSpecificOutput/additionalContext")?.as_str()?.to_owned())
 }
 
-/// Reports that the person ended the turn `since` by pressing Esc, unless the conversation has
+/// Reports that Esc or an error ended the turn `since`, unless the conversation has
 /// moved on.
-pub(crate) fn interrupt(
+pub(crate) fn end_turn(
     harness: Harness,
     place: &Place,
     seat: &Found,
     conversation: &str,
     since: Turn,
+    end: SilentEnd,
 ) {
-    let event = Event::new(conversation, "Interrupt", Moment::Interrupt);
+    let failure = match end {
+        SilentEnd::Interrupted => None,
+        SilentEnd::Failed(error) => Some(error),
+    };
+    let event = Event { failure, ..Event::new(conversation, "Interrupt", Moment::Interrupt) };
     let hook = Hook { harness, place, options: &Options::default(), event };
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS);
     let wait = Wait { until: Instant::now(), since: Some(since) };

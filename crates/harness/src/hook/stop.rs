@@ -104,7 +104,7 @@ impl Hook<'_> {
         wait: &Wait,
     ) -> Verdict {
         if self.event.peer.is_some() {
-            return self.reminders(session).map_or(Verdict::Pass, Verdict::Remind);
+            return self.end_turn(session, shown).map_or(Verdict::Pass, Verdict::Remind);
         }
         if let Some(steers) = select(shown.stops.steers < STEERS, &page.entries, long::is_steer) {
             return Verdict::Steers(steers);
@@ -131,7 +131,7 @@ impl Hook<'_> {
         if let Some((names, since)) = waits.then(|| session.stuck_workers(shown)).flatten() {
             return Verdict::Stuck(names, since);
         }
-        match self.reminders(session) {
+        match self.end_turn(session, shown) {
             Some(items) => Verdict::Remind(items),
             None if waits => Verdict::Wait,
             None => Verdict::Pass,
@@ -151,11 +151,17 @@ impl Hook<'_> {
     }
 
     /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
-    fn reminders(&self, session: &mut Session<'_>) -> Option<Vec<InboxItem>> {
+    pub(super) fn end_turn(
+        &self,
+        session: &mut Session<'_>,
+        shown: &Shown,
+    ) -> Option<Vec<InboxItem>> {
         let mut end = EndTurn::new(session.key());
         // Redact before truncating, because a truncated credential would not be recognised.
         let text = self.event.answer.as_deref().map(secrets::redact);
         end.text = text.and_then(|text| Str::new(utf16_cut(&text, LAST_TEXT_UNITS)).ok());
+        end.error = self.event.failure.as_deref().and_then(|it| Str::cut(&secrets::redact(it)));
+        end.background_since = shown.background.values().max().copied();
         end.peer_turns = self.waiter(Wake::Plugin).is_some();
         end.peer.clone_from(&self.event.peer);
         end.dry_run = self.event.moment == Moment::BeforeStop;

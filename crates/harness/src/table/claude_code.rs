@@ -6,9 +6,10 @@ pub(super) mod events;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use messaging_ipc::latest::Question;
 use messaging_runtime::family::Process;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake,
@@ -18,7 +19,8 @@ use crate::input::{Event, Moment};
 use crate::seat::Found;
 use crate::settings::{Form, Places, Scope, Shape, Target};
 use crate::setup::hidden_home;
-use crate::turn::Turn;
+use crate::tool_input::ToolCall;
+use crate::turn::{SilentEnd, Turn};
 
 const FOLDER: &str = "CLAUDE_CONFIG_DIR";
 
@@ -60,7 +62,7 @@ pub(super) const ROW: Row = Row {
         shows_dialog: Some(|seat| Some(Status::of(seat)?.status == "waiting")),
         keeps_interrupted_text: true,
         is_headless,
-        was_interrupted: Some(was_interrupted),
+        silent_end: Some(was_interrupted),
         ..Hooks::NONE
     },
     wake: Some(Wake::Rewake),
@@ -116,10 +118,9 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     struct Notification {
         notification_type: String,
     }
-    if let (Moment::Permission { can_answer }, Some(call)) = (&mut event.moment, &event.call) {
-        *can_answer = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
+    if let (Moment::Permission { .. }, Some(call)) = (&event.moment, &event.call) {
         // The person's answer becomes part of such a call's input.
-        event.names_call = *can_answer;
+        event.names_call = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
     }
     event.has_failed = event.name == "PostToolUseFailure";
     let is_idle =
@@ -151,12 +152,24 @@ impl Status {
 }
 
 /// Whether Claude Code became idle after our last hook.
-fn was_interrupted(seat: &Found, _: &Turn) -> bool {
-    let look = || {
-        let found = Status::of(seat)?;
-        // The file still says `idle` for a moment after a prompt.
-        let since = UNIX_EPOCH + Duration::from_millis(found.status_updated_at);
-        Some(found.status == "idle" && seat.shown.metadata().ok()?.modified().ok()? < since)
-    };
-    look().unwrap_or(false)
+fn was_interrupted(seat: &Found, _: &Turn) -> Option<SilentEnd> {
+    let found = Status::of(seat)?;
+    // The file still says `idle` for a moment after a prompt.
+    let since = UNIX_EPOCH + Duration::from_millis(found.status_updated_at);
+    let is_idle = found.status == "idle" && seat.shown.metadata().ok()?.modified().ok()? < since;
+    is_idle.then_some(SilentEnd::Interrupted)
+}
+
+/// Returns the input that allows a question or a plan, which Claude Code ignores a plain yes for.
+/// Returns `None` for a question without its answers.
+pub(crate) fn answered_input(call: &ToolCall, answers: Vec<String>) -> Option<Value> {
+    let questions = Question::of(call.tool.as_str(), &call.input);
+    (questions.len() == answers.len()).then_some(())?;
+
+    let mut input = call.input.clone();
+    if !answers.is_empty() {
+        let pairs = questions.into_iter().map(|it| it.question).zip(answers);
+        input.as_object_mut()?.insert("answers".to_owned(), pairs.collect());
+    }
+    Some(input)
 }

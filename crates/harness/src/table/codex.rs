@@ -49,6 +49,7 @@ pub(super) const ROW: Row = Row {
         shares_server: true,
         keeps_interrupted_text: true,
         runs_scripts: true,
+        silent_end: Some(|_, turn| crate::codex::failure(turn)),
         ..Hooks::NONE
     },
     wake: Some(Wake::Queue),

@@ -64,7 +64,7 @@ pub(super) const ROW: Row = Row {
         conversation_variable: Some(SESSION),
         follows_prompts: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
-        was_interrupted: Some(events::was_interrupted),
+        silent_end: Some(events::silent_end),
         ..Hooks::NONE
     },
     wake: Some(Wake::Extension { is_forked: true }),

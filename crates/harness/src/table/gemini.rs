@@ -6,7 +6,7 @@ mod policy;
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use messaging_core::b64;
 use messaging_ipc::scalars::Str;
@@ -20,7 +20,7 @@ use crate::input::{Event, Moment};
 use crate::seat::Found;
 use crate::settings::{Form, Generated, Places, Scope, Target};
 use crate::tool_input::ToolCall;
-use crate::turn::Turn;
+use crate::turn::{SilentEnd, Turn};
 
 /// The variable that replaces the user's home folder, in which Gemini CLI looks for `.gemini`.
 const HOME: &str = "GEMINI_CLI_HOME";
@@ -55,7 +55,7 @@ pub(super) const ROW: Row = Row {
         shell_tools: &["run_shell_command"],
         start_joins_prompt: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
-        was_interrupted: Some(was_interrupted),
+        silent_end: Some(was_interrupted),
         ..Hooks::NONE
     },
     wake: Some(Wake::Background),
@@ -119,6 +119,12 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     let details = || serde_json::from_slice::<Details>(input).unwrap_or_default();
     match event.moment {
         Moment::Start { .. } => event.takes_text = details().source.as_deref() != Some("clear"),
+        Moment::Stop { .. } => {
+            event.failure = event.transcript.as_deref().and_then(failure);
+            if event.failure.is_some() {
+                event.moment = Moment::Interrupt;
+            }
+        }
         Moment::BeforeModel => event.summary = summary(input),
         Moment::BeforeTool { .. } if details().tool_name.as_deref() == Some(SUBAGENT) => {
             event.moment = Moment::SubagentStart;
@@ -153,17 +159,38 @@ fn summary(input: &[u8]) -> Option<String> {
 }
 
 /// Whether the end of the transcript says that the running turn was cancelled.
-fn was_interrupted(_: &Found, turn: &Turn) -> bool {
+fn was_interrupted(_: &Found, turn: &Turn) -> Option<SilentEnd> {
     const CANCELLED: &str = r#""type":"info","content":"Request cancelled."}"#;
-    const TAIL_BYTES: u64 = 65_536;
-    let look = || {
-        let (path, began) = turn.transcript()?;
-        let mut file = path.is_file().then(|| File::open(path).ok())??;
-        let from = began.max(file.metadata().ok()?.len().saturating_sub(TAIL_BYTES));
-        file.seek(SeekFrom::Start(from)).ok()?;
-        let mut tail = Vec::new();
-        file.take(TAIL_BYTES).read_to_end(&mut tail).ok()?;
-        Some(String::from_utf8_lossy(&tail).lines().any(|line| line.ends_with(CANCELLED)))
-    };
-    look().unwrap_or(false)
+    let (path, began) = turn.transcript()?;
+    tail(path, began)?
+        .lines()
+        .any(|line| line.ends_with(CANCELLED))
+        .then_some(SilentEnd::Interrupted)
+}
+
+/// Returns the error that is the transcript's last message. A failed turn ends with an ordinary `AfterAgent`.
+fn failure(transcript: &Path) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Message {
+        r#type: String,
+        content: Value,
+    }
+
+    let tail = tail(transcript, 0)?;
+    let mut messages =
+        tail.lines().rev().filter_map(|line| serde_json::from_str::<Message>(line).ok());
+    let last = messages.find(|it| ["user", "gemini", "error"].contains(&it.r#type.as_str()))?;
+    Some(last.content.as_str().filter(|_| last.r#type == "error")?.to_owned())
+}
+
+/// Reads the end of a transcript, but nothing before `from`.
+fn tail(path: &Path, from: u64) -> Option<String> {
+    const BYTES: u64 = 65_536;
+    let mut file = path.is_file().then(|| File::open(path).ok())??;
+    let from = from.max(file.metadata().ok()?.len().saturating_sub(BYTES));
+    file.seek(SeekFrom::Start(from)).ok()?;
+
+    let mut tail = Vec::new();
+    file.take(BYTES).read_to_end(&mut tail).ok()?;
+    Some(String::from_utf8_lossy(&tail).into_owned())
 }

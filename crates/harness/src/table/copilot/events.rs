@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::seat::Found;
 use crate::tool_input::ToolInput;
-use crate::turn::Turn;
+use crate::turn::{SilentEnd, Turn};
 use crate::worker::processes;
 use crate::worker::transcript::{CallEnd, Transcript};
 
@@ -117,18 +117,21 @@ pub(super) fn answer(path: &Path, time: &str) -> Option<String> {
     })
 }
 
-/// Whether the transcript has come to rest after our last hook, with the end of a turn.
-pub(super) fn was_interrupted(seat: &Found, turn: &Turn) -> bool {
-    let look = || {
-        let (path, _) = turn.transcript()?;
-        let changed = path.metadata().ok()?.modified().ok()?;
-        let is_newer = seat.shown.metadata().ok()?.modified().ok()? < changed;
-        (is_newer && changed.elapsed().ok()? > FLUSH).then_some(())?;
-        newest(path).into_iter().find_map(|event| match event {
-            Event::Idle {} | Event::Error { .. } => Some(true),
-            Event::Request {} | Event::HookStart { .. } => Some(false),
-            _ => None,
-        })
-    };
-    look().unwrap_or(false)
+/// Says how a turn ended, once the transcript has come to rest after our last hook.
+pub(super) fn silent_end(seat: &Found, turn: &Turn) -> Option<SilentEnd> {
+    let (path, _) = turn.transcript()?;
+    let changed = path.metadata().ok()?.modified().ok()?;
+    let is_newer = seat.shown.metadata().ok()?.modified().ok()? < changed;
+    (is_newer && changed.elapsed().ok()? > FLUSH).then_some(())?;
+
+    let mut end = None;
+    for event in newest(path) {
+        match event {
+            Event::Error { message } => return Some(SilentEnd::Failed(message)),
+            Event::Idle {} => end = Some(SilentEnd::Interrupted),
+            Event::Request {} | Event::HookStart { .. } => break,
+            _ => {}
+        }
+    }
+    end
 }

@@ -82,7 +82,9 @@ export const Messaging = async ({ client, directory, worktree }) => {
 
     // `args` cannot have optional members without zod, so the server's schema is put in here.
     "tool.definition": async ({ toolID }, output) => {
-      if (schemas.has(toolID)) Object.assign(output, { jsonSchema: schemas.get(toolID) })
+      // The user's rules name a send's recipient, so a reply needs one too.
+      const required = toolID === "messaging_send" ? { required: ["to", "text"] } : {}
+      if (schemas.has(toolID)) Object.assign(output, { jsonSchema: { ...schemas.get(toolID), ...required } })
     },
 
     config: async (config) => {
@@ -333,7 +335,7 @@ class Conversations {
     if (event.type === "session.status") {
       this.own(event.properties.sessionID)?.changed(event.properties.status.type)
     } else if (event.type === "session.error") {
-      this.own(event.properties.sessionID)?.failed()
+      this.own(event.properties.sessionID)?.failed(event.properties.error)
     } else if (event.type === "session.compacted") {
       void this.own(event.properties.sessionID)?.report("SessionStart", { source: "compact" })
     } else if (event.type === "session.deleted") {
@@ -496,6 +498,8 @@ class Conversation {
   #requested = false
   /** Whether the last request failed or was aborted. */
   #failed = false
+  /** Why the turn failed, unless the user stopped it. @type {string | undefined} */
+  #error
   /** Whether the next request repeats the last. */
   #retrying = false
   /** Whether a failed turn may still be cleaning up. A prompt sent then would join that turn and never run. */
@@ -710,8 +714,11 @@ class Conversation {
     await this.report("BeforeModel")
   }
 
-  failed() {
+  /** @param {{ name: string, data?: object }} [error] */
+  failed(error) {
     this.#failed = true
+    const message = error?.data && "message" in error.data ? String(error.data.message) : undefined
+    if (error?.name !== "MessageAbortedError") this.#error = message || error?.name
     this.#onPrompt?.()
   }
 
@@ -725,7 +732,7 @@ class Conversation {
     this.#onStatus?.()
     if (!ended) return
     // A rejected permission ends a turn without an error, and without a request for the last tool results.
-    if (this.#failed || this.#unsent.length > 0) void this.report("Interrupt")
+    if (this.#failed || this.#unsent.length > 0) void this.report("Interrupt", { error: this.#error })
     else if (this.#requested && !HEADLESS) void this.#stopOrContinue()
     else if (this.#requested) void this.report("Stop", { last_assistant_message: this.#answer })
     this.#answer = undefined
@@ -753,6 +760,7 @@ class Conversation {
 
   #reset() {
     this.#unsent = []
+    this.#error = undefined
     this.#dropped = this.#failed = this.#retrying = this.#requested = false
   }
 }

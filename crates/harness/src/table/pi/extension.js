@@ -29,6 +29,8 @@ export default function messaging(pi) {
   /** @type {ChildProcess | undefined} */
   let waiter
   let answer = ""
+  /** @type {string | undefined} */
+  let error
   let isHeld = false
   let hasStopped = false
   let nudge = ""
@@ -82,7 +84,9 @@ export default function messaging(pi) {
     await report(ctx, "BeforeModel")
   })
   pi.on("message_end", ({ message }) => {
-    if (message.role === "assistant") answer = message.content.map((block) => (block.type === "text" ? block.text : "")).join("")
+    if (message.role !== "assistant") return
+    answer = message.content.map((block) => (block.type === "text" ? block.text : "")).join("")
+    error = message.stopReason === "error" ? message.errorMessage || "unknown error" : undefined
   })
 
   pi.on("tool_call", async ({ toolName, input }, ctx) => {
@@ -110,7 +114,7 @@ export default function messaging(pi) {
     return { entries: [...entries, { type: "custom_message", customType: "messaging", content: output.reason, display: false }], continue: true }
   })
   pi.on("agent_settled", async ({ aborted }, ctx) => {
-    if (aborted || !hasStopped) await report(ctx, "Interrupt")
+    if (aborted || !hasStopped) await report(ctx, "Interrupt", { error: aborted ? undefined : error })
     watch(ctx)
     if (nudge) setTimeout(wake, 0, ctx)
   })

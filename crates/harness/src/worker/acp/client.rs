@@ -57,6 +57,20 @@ pub(super) struct Client<'a, H> {
     unknown_requests: usize,
     /// False before the first prompt, when updates only replay a resumed conversation.
     is_prompted: bool,
+    /// The agent's name, in lower case.
+    agent: String,
+    last: Last,
+}
+
+/// The last thing that happened in a turn.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Last {
+    /// The model was sent a prompt or a tool's result.
+    Request,
+    Refusal,
+    Text,
+    /// A piece of text that starts like an error message.
+    Error,
 }
 
 #[derive(Deserialize)]
@@ -118,6 +132,8 @@ impl<'a, H: Host> Client<'a, H> {
             last_id: 0,
             unknown_requests: 0,
             is_prompted: false,
+            agent: String::new(),
+            last: Last::Request,
         }
     }
 
@@ -128,15 +144,30 @@ impl<'a, H: Host> Client<'a, H> {
         self.is_prompted = true;
         while let Some(text) = prompt {
             lock(self.transcript).answer("");
+            self.last = Last::Request;
             let params = json!({"sessionId": session, "prompt": [{"type": "text", "text": text}]});
             let Stopped { stop_reason } = self.call("session/prompt", params, None)?;
             if stop_reason != "end_turn" {
                 return Err(format!("ended its turn with \"{}\"", excerpt(&stop_reason)));
             }
             let answer = lock(self.transcript).end_answer();
+            self.check_model()?;
             prompt = self.host.next_prompt(&answer);
         }
         Ok(())
+    }
+
+    /// Fails if the turn's model call failed, for the agents that report that as a normal end.
+    fn check_model(&self) -> Result<(), Failure> {
+        match self.last {
+            Last::Request if self.agent.starts_with("kimi") => {
+                Err("ended its turn without an answer, as it does when its model fails".to_owned())
+            }
+            Last::Error if self.agent.contains("copilot") => {
+                Err("ended its turn with an error".to_owned())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Creates or loads the conversation, and returns its id.
@@ -156,7 +187,8 @@ impl<'a, H: Host> Client<'a, H> {
                 agent.protocol_version
             ));
         }
-        self.calls.titles_are_commands = agent.agent_info["name"] == "gemini-cli";
+        self.agent = agent.agent_info["name"].as_str().unwrap_or_default().to_lowercase();
+        self.calls.titles_are_commands = self.agent == "gemini-cli";
         let mut params = json!({"cwd": cwd, "mcpServers": servers});
         let Some(session) = resume else {
             let created: Created = self.call("session/new", params, Some(patience))?;
@@ -246,6 +278,7 @@ impl<'a, H: Host> Client<'a, H> {
         let update = params.get_mut("update").map(Value::take).unwrap_or_default();
         if let Some(text) = update["content"]["text"].as_str() {
             if update["sessionUpdate"] == "agent_message_chunk" {
+                self.last = if text.starts_with("Error: ") { Last::Error } else { Last::Text };
                 lock(self.transcript).say_more(text);
             }
         } else if let Some(update) = parse::<Update>(update) {
@@ -275,6 +308,7 @@ impl<'a, H: Host> Client<'a, H> {
     }
 
     fn end_call(&mut self, update: &Update, end: CallEnd) {
+        self.last = if end == CallEnd::Refused { Last::Refusal } else { Last::Request };
         let id = update.tool_call_id.as_str();
         let Some(known) = self.calls.remove(id) else { return };
         match (known.begun.as_ref().and_then(|it| it.tool_call()), known.tool_call()) {

@@ -110,6 +110,24 @@ fn only_a_shown_input_is_allowed_and_only_once_and_the_last_turn_is_the_result()
 }
 
 #[test]
+fn a_failed_model_call_is_no_success_in_agents_that_end_the_turn_normally() {
+    for (name, text, has_failed) in [
+        ("Kimi Code CLI", None, true),
+        ("Kimi Code CLI", Some("Error: none"), false),
+        ("Copilot", Some("Error: 400"), true),
+        ("Copilot", Some("Done."), false),
+        ("other", None, false),
+    ] {
+        let mut lines = opened();
+        lines[0]["result"]["agentInfo"] = json!({"name": name});
+        for id in [3, 4] {
+            lines.extend(text.map(say).into_iter().chain([end_turn(id)]));
+        }
+        assert_eq!(play(&lines, None).outcome.is_err(), has_failed, "{name} {text:?}");
+    }
+}
+
+#[test]
 fn a_folder_that_the_permission_request_omits_is_still_shown() {
     let shown = json!({"command": "ls", "workdir": "sub"});
     for (earlier, expected) in [

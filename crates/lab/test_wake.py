@@ -54,7 +54,7 @@ def test_an_idle_agent_is_woken_again_and_again(lab, agent):
 
     own = bob.mail("me/mcp", "own-words")
     woken = agent.model.next()
-    assert "own-words" in woken.new and "you have mail" in woken.new
+    assert "own-words" in woken.new and "you have news" in woken.new
     finish(agent, woken, agent.use(woken, "send", to="alice/cli", text="within the budget"))
     assert bob.reaches(own, "read") and until(lambda: alice.got("within the budget"))
 

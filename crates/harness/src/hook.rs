@@ -287,6 +287,12 @@ impl Hook<'_> {
         self.waiter(Wake::Queue).filter(|_| !seat.record.is_worker && !is_headless())
     }
 
+    /// Whether a waiter will run once this turn has ended, without the model's help.
+    fn will_wait(&self, seat: &Found) -> bool {
+        self.queue_waiter(seat).is_some()
+            || (self.waiter(Wake::Rewake).is_some() && !self.is_unattended(seat))
+    }
+
     /// Returns the waiter's command line, if waking is enabled and the harness uses this wake
     /// method.
     fn waiter(&self, way: Wake) -> Option<&[String]> {
@@ -340,6 +346,9 @@ impl Hook<'_> {
             shown.follow(event, step.proof);
             approval::expire_tickets(&mut shown.tickets, &event.moment);
         }
+        if matches!(event.moment, Moment::Stop { .. }) {
+            shown.set_background(&event.background, clock::wall());
+        }
         let may_hold = step.shows && matches!(event.moment, Moment::Stop { .. });
         let state = match event.moment {
             // A start event in the middle of a turn comes from a context compaction.
@@ -357,6 +366,9 @@ impl Hook<'_> {
             self.report(&mut session, shown, rng);
             if wait.since.is_none() {
                 self.post_turn(&mut session);
+            }
+            if event.failure.is_some() {
+                self.end_turn(&mut session, shown);
             }
             if event.moment == Moment::BeforeStop {
                 return self.foretell(&mut session, shown, wait, print);
@@ -474,11 +486,16 @@ impl Hook<'_> {
             }
             Moment::Start { .. } => {
                 shown.introduced = true;
-                texts.push(note::introduction(address.as_ref(), unread));
+                texts.push(
+                    note::introduction(address.as_ref(), unread)
+                        + &note::about_key(key(shown, rng)),
+                );
                 entries.clear();
             }
             _ if event.peer.is_none() && !std::mem::replace(&mut shown.introduced, true) => {
-                texts.push(note::introduction(address.as_ref(), 0));
+                texts.push(
+                    note::introduction(address.as_ref(), 0) + &note::about_key(key(shown, rng)),
+                );
             }
             _ => {}
         }
@@ -498,6 +515,7 @@ impl Hook<'_> {
         }
         if event.peer.is_none() {
             texts.append(&mut shown.collisions);
+            shown.can_wake = has_waiter || self.will_wait(session.seat);
         }
         let waits = items.saturating_sub(u64::try_from(pushed.len()).ok()?);
         let mut budget = self.options.budget;
@@ -528,7 +546,8 @@ impl Hook<'_> {
     ) -> Option<Note> {
         entries.first()?;
         let bodies = session.bodies(entries.iter().take(budget.items));
-        let key = shown.key.get_or_insert_with(|| b64::encode(&random::bytes::<4>(rng)));
+        let is_explained = shown.explained;
+        let key = key(shown, rng);
         // A turn run for a peer has its own context, which may show a guarded sender's text but
         // must not learn the conversation's key.
         let is_own = self.event.peer.is_none();
@@ -536,7 +555,7 @@ impl Hook<'_> {
             pointers: self.options.pointers && is_own,
             budget,
             alone: long::BYTES,
-            explains: !shown.explained || !is_own,
+            explains: !is_explained || !is_own,
             key: is_own.then_some(key),
         };
         note::with_bodies(entries, &bodies, waits, style, rng)
@@ -554,6 +573,11 @@ impl Hook<'_> {
         (seat.host().is_some() && !self.is_unattended(seat))
             .then(|| note::start_waiter(&crate::shell::Shell::of(false).line(command)))
     }
+}
+
+/// Returns the key that marks the person's own words in this conversation.
+fn key<'s>(shown: &'s mut Shown, rng: &mut impl Random) -> &'s str {
+    shown.key.get_or_insert_with(|| b64::encode(&random::bytes::<4>(rng)))
 }
 
 const fn state_of(is_busy: bool) -> SessionState {

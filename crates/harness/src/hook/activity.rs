@@ -30,6 +30,7 @@ use crate::collision::{self, Inspector, Intent, text};
 use crate::input::Moment;
 use crate::seat::{Found, worker};
 use crate::shown::Shown;
+use crate::table::claude_code;
 use crate::tool_input::ToolCall;
 
 /// The longest wait for an answer.
@@ -47,8 +48,13 @@ const TICK: Duration = Duration::from_millis(100);
 #[derive(Serialize)]
 #[serde(tag = "behavior", rename_all = "lowercase")]
 pub(super) enum Verdict {
-    Allow,
-    Deny { message: String },
+    Allow {
+        #[serde(rename = "updatedInput", skip_serializing_if = "Option::is_none")]
+        input: Option<Value>,
+    },
+    Deny {
+        message: String,
+    },
 }
 
 impl Hook<'_> {
@@ -219,8 +225,12 @@ impl Hook<'_> {
                 std::process::exit(0);
             });
         }
-        match self.decision(&ask)? {
-            Decision::Allow => Some(Verdict::Allow),
+        let latest::Decision { released, answers, .. } = self.decision(&ask)?;
+        match released {
+            Decision::Allow if self.event.names_call => Some(Verdict::Allow { input: None }),
+            Decision::Allow => {
+                Some(Verdict::Allow { input: Some(claude_code::answered_input(call, answers)?) })
+            }
             Decision::Deny { reason } => {
                 let reason =
                     reason.map(|reason| format!(" Their reason: {reason}")).unwrap_or_default();
@@ -231,7 +241,7 @@ impl Hook<'_> {
     }
 
     /// Waits for the person's answer, and registers the prompt again if the daemon restarts.
-    fn decision(&self, ask: &latest::AskApproval) -> Option<Decision> {
+    fn decision(&self, ask: &latest::AskApproval) -> Option<latest::Decision> {
         let until = Instant::now() + MOST_WAIT + CALLS;
         let connect = || Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok();
         let mut daemon = connect()?;

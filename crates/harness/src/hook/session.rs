@@ -55,12 +55,18 @@ impl<'a> Session<'a> {
         if let NewsEntry::Task { worker: Some(_), .. } = entry {
             let get = GetObserved { key: self.key(), task: entry.id() };
             let observed = self.daemon.call::<WorkerObserved>(&get).ok()?;
-            return Some(Body { text: observed.describe(5), typed_in: None });
+            return Some(Body { text: observed.describe(5), typed_in: None, approved: None });
         }
-        long::needs_body(entry).then_some(())?;
+        let is_guarded = long::may_be_approved(entry);
+        (is_guarded || long::needs_body(entry)).then_some(())?;
         let get = GetItem { key: self.key(), id: entry.id(), message: true };
         let message = self.daemon.call::<InboxGet>(&get).ok()?.message?;
-        Some(Body { text: message.text(), typed_in: message.typed_in() })
+        Some(match is_guarded {
+            true => {
+                Body { text: String::new(), typed_in: None, approved: Some(message.approved()?) }
+            }
+            false => Body { text: message.text(), typed_in: message.typed_in(), approved: None },
+        })
     }
 
     /// Tells the daemon that the entries of a printed note, and those in `also`, were offered to

@@ -10,7 +10,7 @@ use messaging_core::peer_text::{FenceKind, Lineage, fence, fence_with, neutral};
 use messaging_core::random::Random;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::shapes::{
-    EndReason, InboxItem, Kinship, TaskListItem, TaskOrMessage, TypedIn, WorkerResult,
+    Approved, EndReason, InboxItem, Kinship, TaskListItem, TaskOrMessage, TypedIn, WorkerResult,
 };
 
 use super::{
@@ -33,6 +33,8 @@ pub(crate) struct Body {
     pub(crate) text: String,
     /// Where the agent's person typed it, if they did.
     pub(crate) typed_in: Option<TypedIn>,
+    /// How the agent's person approved it, if it is a guarded sender's request.
+    pub(crate) approved: Option<Approved>,
 }
 
 /// Whether an entry needs its full message, because the preview is not enough.
@@ -44,6 +46,11 @@ pub(crate) fn needs_body(entry: &NewsEntry) -> bool {
         ConsentClass::Guarded => false,
     };
     is_shown_whole && (is_cut(item) || *from_terminal || item.relation.is_some())
+}
+
+/// Whether an entry is a guarded sender's request that is still open, which the person may have approved.
+pub(crate) fn may_be_approved(entry: &NewsEntry) -> bool {
+    matches!(entry, NewsEntry::Item { item, .. } if class_of(item) == ConsentClass::Guarded && item.task_ended.is_none())
 }
 
 fn is_request(item: &InboxItem) -> bool {
@@ -174,7 +181,8 @@ fn mail(
                 TypedIn::Browser => "your person's paired browser",
                 _ => "your person's terminal",
             };
-            format!("- from {place}, id {}: {text}{rest} {}", item.id, expected(item, true))
+            let id = item.task_id.filter(|_| item.kind == TaskOrMessage::Task).unwrap_or(item.id);
+            format!("- from {place}, id {id}: {text}{rest} {}", expected(item, true))
         }
         _ => format!(
             "{}: {}",

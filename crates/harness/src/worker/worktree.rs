@@ -119,6 +119,33 @@ impl Worktree {
         found.filter(|it| it.origin_file().exists()).collect()
     }
 
+    /// Returns the checkout that holds the worktree of a worker's folder.
+    #[must_use]
+    pub fn checkout_of(folder: &Path) -> Option<&Path> {
+        folder.ancestors().filter(|it| it.ends_with(FOLDER)).last()?.parent()
+    }
+
+    /// Says of each branch that we named whether it has commits that are in none of the person's
+    /// branches. It starts git once, however many workers there are.
+    ///
+    /// Errors: git's message.
+    pub fn unmerged_branches(checkout: &Path) -> io::Result<impl Fn(&str) -> Option<bool> + use<>> {
+        let ours = format!("--branches={BRANCH_PREFIX}*");
+        let not_ours = format!("--exclude={BRANCH_PREFIX}*");
+        let log = [
+            "log",
+            "--no-show-signature",
+            "--format=%D",
+            "--decorate-refs=refs/heads",
+            "--decorate=short",
+        ];
+        let range = [&ours, "--not", "HEAD", &not_ours, "--branches", "--"];
+        let names = Git::at(checkout).run(log.into_iter().chain(range))?;
+
+        let names = BTreeSet::from_iter(names.split([',', '\n']).map(|it| it.trim().to_owned()));
+        Ok(move |branch: &str| branch.starts_with(BRANCH_PREFIX).then(|| names.contains(branch)))
+    }
+
     /// Returns its folder.
     #[must_use]
     pub fn path(&self) -> &Path {

@@ -12,6 +12,7 @@ use messaging_core::file::StoredFile;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
 use messaging_harness::attach::Attachable;
 use messaging_harness::seat::{self, Record, Seat};
+use messaging_harness::table::{Harness, Wake};
 use messaging_ipc::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
 use messaging_ipc::hello::Mismatch;
@@ -367,6 +368,15 @@ impl AgentLink for DaemonLink {
             self.waiting.wait(daemon).await;
         }
         opened.map(|open| open.session).map_err(|error| link_error(&error))
+    }
+
+    fn can_be_woken(&self) -> bool {
+        self.with_seat(Seat::can_wake).unwrap_or(false)
+    }
+
+    fn may_omit_recipient(&self) -> bool {
+        Harness::parse(self.wish.agent.as_str())
+            .is_none_or(|it| it.row().wake != Some(Wake::Plugin))
     }
 
     fn now(&self) -> u64 {

@@ -219,9 +219,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
         }
         shown.insert("can".into(), can);
-        for (member, text) in
-            [("repo", &entry.repo), ("branch", &entry.branch), ("doing", &entry.doing)]
-        {
+        for (member, text) in [
+            ("repo", &entry.repo),
+            ("folder", &entry.folder),
+            ("branch", &entry.branch),
+            ("doing", &entry.doing),
+        ] {
             let text = text.as_ref().filter(|text| !text.is_empty());
             put(&mut shown, member, text.map(|text| self.short(text, from, FenceKind::Presence)));
         }

@@ -200,7 +200,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         match tool.name {
             "messaging_contacts" => self.contacts(session, decode(tool, &arguments)?).await,
             "messaging_send" => {
-                self.send(session, decode(tool, &arguments)?, call, &arguments).await
+                let addressed = self.addressed(session, tool, &arguments).await?;
+                self.send(session, decode(tool, &addressed)?, call, &arguments).await
             }
             "messaging_spawn" => {
                 self.spawn(session, decode(tool, &arguments)?, (call, &arguments)).await

@@ -99,6 +99,16 @@ pub trait AgentLink: Send + Sync {
     /// early.
     fn quiet(&self, until: u64) -> impl Future<Output = ()> + Send;
 
+    /// Whether mail can start a turn once the agent has ended this one.
+    fn can_be_woken(&self) -> bool {
+        false
+    }
+
+    /// Whether a reply may omit `to`. It may not if the host's permission rules read that argument.
+    fn may_omit_recipient(&self) -> bool {
+        false
+    }
+
     /// Reads a file that the agent attaches by its path. By default every path is refused.
     ///
     /// Errors: why the file may not or cannot be read.

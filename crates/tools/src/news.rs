@@ -2,7 +2,7 @@
 //! tool result.
 //! Spec: §11 "MCP server"
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use messaging_core::ids::Ulid;
 use messaging_core::random::Random;
@@ -13,7 +13,7 @@ use messaging_ipc::event::{Event, Origin};
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::params::news::{AckNews, ListNews};
 use messaging_ipc::results::news::NewsEntry;
-use messaging_ipc::scalars::{Count, List};
+use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::TaskRole;
 use serde_json::{Value, json};
 
@@ -44,7 +44,8 @@ impl News {
 pub(crate) struct Changes {
     /// Whether something arrived since the last report, or there has been no report yet.
     fresh: bool,
-    tasks: BTreeSet<Ulid>,
+    /// The changed tasks, each with whether it is still under way.
+    tasks: BTreeMap<Ulid, bool>,
     /// Changed tasks that a tool result has already shown, so that the harness's hooks need not
     /// show them again.
     shown: Vec<Ulid>,
@@ -52,12 +53,16 @@ pub(crate) struct Changes {
 
 impl Default for Changes {
     fn default() -> Self {
-        Self { fresh: true, tasks: BTreeSet::new(), shown: Vec::new() }
+        Self { fresh: true, tasks: BTreeMap::new(), shown: Vec::new() }
     }
 }
 
 /// The maximum number of changed tasks to track.
 const TASKS: usize = 1_000;
+
+fn list(key: SessionKey, limit: u64) -> ListNews {
+    ListNews { key, limit: Count::clamped(limit), peer_turns: false, peer: None, at_stop: false }
+}
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Records an event for the session.
@@ -72,7 +77,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 let is_request =
                     task.role == TaskRole::Executor && task.status.state == TaskState::Submitted;
                 if !is_request && state.changes.tasks.len() < TASKS {
-                    state.changes.tasks.insert(task.id);
+                    let is_under_way =
+                        matches!(task.status.state, TaskState::Submitted | TaskState::Working);
+                    state.changes.tasks.insert(task.id, is_under_way);
                 }
             }
             _ => {}
@@ -95,7 +102,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Records that a task was shown, so that its change is no longer news.
     pub(crate) fn looked_at(&self, task: &Ulid) {
         let changes = &mut self.state().changes;
-        if changes.tasks.remove(task) && changes.shown.len() < TASKS {
+        if changes.tasks.remove(task).is_some() && changes.shown.len() < TASKS {
             changes.shown.push(*task);
         }
     }
@@ -105,15 +112,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// report it again.
     pub async fn add_undelivered(&self, result: &mut Value) {
         let Ok(Session { key, .. }) = self.link().session().await else { return };
-        let list = ListNews {
-            key: key.clone(),
-            limit: Count::clamped(20),
-            peer_turns: false,
-            peer: None,
-            at_stop: false,
-        };
         // On failure, return the result without news.
-        let Ok(page) = self.ask::<NewsList>(&list).await else { return };
+        let Ok(page) = self.ask::<NewsList>(&list(key.clone(), 20)).await else { return };
         let mut ids = std::mem::take(&mut self.state().changes.shown);
         let mut failed = Vec::new();
         for entry in page.entries {
@@ -135,6 +135,18 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
+    /// Forgets the ended and asking tasks that a hook has shown meanwhile.
+    async fn forget_shown_tasks(&self, session: &Session) {
+        if self.state().changes.tasks.values().all(|is_under_way| *is_under_way) {
+            return;
+        }
+        let Ok(page) = self.ask::<NewsList>(&list(session.key.clone(), u64::MAX)).await else {
+            return;
+        };
+        let is_unseen = |task: &Ulid| page.entries.iter().any(|entry| entry.id() == *task);
+        self.state().changes.tasks.retain(|task, is_under_way| *is_under_way || is_unseen(task));
+    }
+
     /// Returns the news since the last report.
     pub(crate) async fn news(&self, session: &Session) -> Option<News> {
         if !self.state().changes.fresh {
@@ -148,9 +160,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         };
         // On failure, return the result without news.
         let unread = self.ask::<InboxList>(&params).await.ok()?.unread;
+        self.forget_shown_tasks(session).await;
+
         let mut state = self.state();
         state.changes.fresh = false;
         let news = News { unread, tasks: state.changes.tasks.len() };
+        // Progress needs no action, so it is counted once.
+        state.changes.tasks.retain(|_, is_under_way| !*is_under_way);
         (news.unread > 0 || news.tasks > 0).then_some(news)
     }
 }

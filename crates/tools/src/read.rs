@@ -9,6 +9,7 @@ use messaging_ipc::call::{InboxGet, ItemRead, TaskGet};
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::results::inbox::{InboxEntry, ItemRead as Item};
+use messaging_ipc::shapes::TaskRole;
 use messaging_ipc::shapes::{A2aObject, Content, InboxStage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -122,7 +123,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             Ok(found) => {
                 let task = &found.task;
                 let decided = self.decided(session, task.role, task.request_id).await?;
-                return Ok(self.task(session, task, decided, start));
+                let shown = self.task(session, task, decided, start);
+                // A note names a request by its task, so reading the whole task reads the request.
+                let is_whole = start == Spot::default() && shown.get("cursor").is_none();
+                if is_whole && task.role == TaskRole::Executor {
+                    self.dealt_with(session, task.request_id).await;
+                }
+                return Ok(shown);
             }
             Err(error) if error.code == Code::NotFound => {}
             Err(error) => return Err(error),
@@ -181,6 +188,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if message.typed_in().is_some() && item.task_ended.is_none() {
             shown.insert("note".into(), notes::TYPED.into());
         }
+        let approved = message.approved().filter(|_| item.task_ended.is_none());
+        put(&mut shown, "note", approved.map(notes::approved));
         // Move the item's kind to `type`, because `kind` names the kind of result here.
         let kind = shown.insert("kind".into(), "message".into());
         shown.insert("type".into(), kind.unwrap_or_default());

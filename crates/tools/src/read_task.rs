@@ -185,6 +185,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         put(&mut shown, "chain", self.chain(record.chain.as_ref(), &from));
         put(&mut shown, "followUps", self.follow_ups(record, &from));
         put(&mut shown, "note", reached(record.status.state, record.delivery.as_ref()));
+        let is_asked = record.role == TaskRole::Executor && !record.status.state.is_terminal();
+        put(
+            &mut shown,
+            "note",
+            record.request.approved().filter(|_| is_asked).map(notes::approved),
+        );
         let unread = unread(record);
         if record.status.state.is_terminal() && unread > 0 {
             shown.insert("note".into(), notes::unread_follow_ups(unread).into());

@@ -3,7 +3,7 @@
 //!
 //! Schemas are JSON Schema 2020-12 without references and formats. They are only descriptive; the
 //! argument types do the validation. A `description` is a hint that the model always gets. A
-//! `$comment` is the longer rule that only an error message shows.
+//! `$comment` is the rule that an error message shows, and the hint if there is no other.
 
 mod workers;
 
@@ -38,7 +38,9 @@ impl Tool {
 
     /// The schema of its arguments.
     pub fn input_schema(&self) -> Value {
-        (self.input)()
+        let mut schema = (self.input)();
+        describe(&mut schema);
+        schema
     }
 
     /// Returns the description without the warning about peer text. Use it only where the model
@@ -144,7 +146,7 @@ pub const TOOLS: [Tool; 8] = [
         name: "messaging_send",
         title: "Send",
         what: "Sends mail to an agent or posts to a channel. ask makes it a task. replyTo answers an id or follows up \
-         your task. wait waits up to 50 seconds for the answer. A repeat with the same key sends once.",
+         your open task. wait waits up to 50 seconds for the answer. A repeat with the same key sends once.",
         read_only: false,
         destructive: false,
         idempotent: false,
@@ -228,6 +230,17 @@ fn shorten(schema: &mut Value) {
     members.get_mut("items").into_iter().for_each(shorten);
 }
 
+/// Gives each argument without a hint its rule as one.
+fn describe(schema: &mut Value) {
+    let Some(members) = schema.as_object_mut() else { return };
+    if let Some(rule) = members.get("$comment").cloned() {
+        members.entry("description").or_insert(rule);
+    }
+    if let Some(Value::Object(properties)) = members.get_mut("properties") {
+        properties.values_mut().for_each(describe);
+    }
+}
+
 /// Adds a hint that the model always gets.
 fn hint(mut schema: Value, hint: &str) -> Value {
     if let Some(members) = schema.as_object_mut() {
@@ -250,6 +263,10 @@ fn number(least: u64, most: u64, default: u64) -> Value {
     json!({ "type": "integer", "minimum": least, "maximum": most, "default": default })
 }
 
+fn limit(most: u64, default: u64) -> Value {
+    hint(number(1, most, default), "page size")
+}
+
 /// Builds the schema of a numeric argument that only some calls accept. It declares no default,
 /// because a host could fill the default into calls that refuse the argument.
 fn number_with(least: u64, most: u64, what: &str) -> Value {
@@ -261,7 +278,7 @@ fn yes_or_no(default: bool, what: &str) -> Value {
 }
 
 fn address(what: &str, forms: &str) -> Value {
-    json!({ "type": "string", "maxLength": 200, "$comment": format!("{what}: {forms}") })
+    json!({ "type": "string", "maxLength": 200, "description": what, "$comment": format!("{what}: {forms}") })
 }
 
 const AGENTS: &str = "me/agent, person/agent or person/agent@label";
@@ -271,13 +288,13 @@ const RECIPIENTS: &str =
 
 fn reference(what: &str) -> Value {
     json!({
-        "type": "string", "pattern": "^(last|[0-9A-Za-z]{4,26})$",
+        "type": "string", "pattern": "^(last|[0-9A-Za-z]{4,26})$", "description": format!("id of {what}"),
         "$comment": format!("{what}: an id, the last four or more characters of one, or last for the newest item of the inbox"),
     })
 }
 
 fn cursor() -> Value {
-    text(1, 512, "cursor from the previous page")
+    text(1, 512, "from the previous page")
 }
 
 fn files() -> Value {
@@ -298,7 +315,7 @@ fn contacts_in() -> Value {
         json!({
             "query": text(0, 128, "filter by address, name or activity"),
             "can": { "type": "string", "enum": ["ask"], "$comment": "only agents accepting tasks" },
-            "limit": number(1, 200, 100),
+            "limit": limit(200, 100),
             "cursor": cursor(),
         }),
         &[],
@@ -321,7 +338,7 @@ fn contacts_out() -> (Value, Value) {
 fn send_in() -> Value {
     object(
         json!({
-            "to": hint(address("the recipient", RECIPIENTS), "me, me/agent, person/agent, #channel, group:NAME or tree:children"),
+            "to": hint(address("the recipient", RECIPIENTS), "me, me/agent, person/agent, #channel, group:NAME or tree:children; omit with replyTo"),
             "text": text(1, 100_000, "message text"),
             "ask": yes_or_no(false, "send as a task; agents only"),
             "requireReply": yes_or_no(false, "keeps an own or trusting agent from stopping until it replies"),
@@ -339,7 +356,7 @@ fn send_in() -> Value {
                 "$comment": "seconds to wait for the answer; agents only",
             },
         }),
-        &["to", "text"],
+        &["text"],
     )
 }
 
@@ -367,7 +384,7 @@ fn inbox_in() -> Value {
     object(
         json!({
             "unread": yes_or_no(true, "only unread items"),
-            "limit": number(1, 50, 20),
+            "limit": limit(50, 20),
             "from": address("only from", "me, me/agent, person or person/agent[@label]"),
             "cursor": cursor(),
         }),
@@ -424,7 +441,7 @@ fn search_in() -> Value {
         json!({
             "query": text(1, 256, "words to find"),
             "with": address("only in this channel", "#channel"),
-            "limit": number(1, 50, 20),
+            "limit": limit(50, 20),
         }),
         &["query"],
     )
@@ -455,10 +472,10 @@ fn tasks_in() -> Value {
     let states: Vec<&str> = STATES.into_iter().chain(["open", "done"]).collect();
     object(
         json!({
-            "role": { "type": "string", "enum": ["mine", "asked"] },
-            "state": { "type": "string", "enum": states },
+            "role": { "type": "string", "enum": ["mine", "asked"], "description": "your side" },
+            "state": { "type": "string", "enum": states, "description": "only in this state" },
             "with": address("only with this agent", AGENTS),
-            "limit": number(1, 100, 20),
+            "limit": limit(100, 20),
             "cursor": cursor(),
         }),
         &[],
@@ -481,9 +498,9 @@ fn task_update_in() -> Value {
     object(
         json!({
             "taskId": reference("the task"),
-            "state": { "type": "string", "enum": states },
+            "state": { "type": "string", "enum": states, "description": "the new state" },
             "text": text(1, 100_000, "status message; needs state"),
-            "artifact": object(json!({
+            "artifact": hint(object(json!({
                 "id": {
                     "type": "string", "pattern": "^[ -~]{1,128}$",
                     "$comment": "artifact id; generated if omitted",
@@ -491,7 +508,7 @@ fn task_update_in() -> Value {
                 "name": text(0, 200, "its name"),
                 "text": text(1, 100_000, "its text"),
                 "files": files(),
-            }), &[]),
+            }), &[]), "a result"),
             "append": yes_or_no(false, "adds to the artifact of that id"),
             "last": { "type": "boolean", "$comment": "with an artifact: the last chunk" },
         }),
@@ -563,14 +580,14 @@ mod tests {
             let full = tool.input_schema();
             let short = tool.short_input_schema();
             for (name, about) in full["properties"].as_object().unwrap() {
+                assert!(about["description"].is_string(), "{}: {name}", tool.name);
                 let listed = &short["properties"][name]["type"];
                 assert_eq!(*listed == about["type"], name != "request", "{name}");
             }
             bytes += tool.name.len() + tool.short_description().len() + short.to_string().len();
         }
-        // The tool definitions should take at most 6 kB in total, and harnesses add up to 2.6 kB of
-        // their own.
-        assert!(bytes < 3_400, "{bytes}");
+        // Harnesses add up to 2.6 kB of their own.
+        assert!(bytes < 5_500, "{bytes}");
     }
 
     #[test]

@@ -4,18 +4,20 @@
 use messaging_core::asked::Outcome;
 use messaging_core::b64;
 use messaging_core::code::Code;
+use messaging_core::ids::Reference;
 use messaging_core::ids::{Address, Ulid};
 use messaging_core::jcs;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
-use messaging_ipc::call::{MsgSend, OutboxStatus, TaskGet};
-use messaging_ipc::params::inbox::OneSent;
+use messaging_ipc::call::{InboxGet, MsgSend, OutboxStatus, TaskGet};
+use messaging_ipc::params::inbox::{GetItem, OneSent};
 use messaging_ipc::params::msg::{ContactWish, FileRoute, OnBehalfOf, Send as SendParams};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::{Metadata, Printable, Target};
 use messaging_ipc::shapes::{
     Expect, Part, REPLY_EXTENSION, SendResult, TaskOrMessage, TaskRecord, TaskRole, Waiting,
 };
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::Tools;
@@ -25,6 +27,7 @@ use crate::fault::ToolError;
 use crate::files::text_only;
 use crate::link::{AgentLink, Session};
 use crate::notes;
+use crate::schema::Tool;
 use crate::shown::put;
 
 /// How long a send waits for the relay's answer, ms.
@@ -32,6 +35,44 @@ const RELAY_ANSWER_MS: u64 = 1_000;
 const POLL_MS: u64 = 10;
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+    /// Adds the recipient to the arguments of a reply that names none.
+    pub(crate) async fn addressed(
+        &self,
+        session: &Session,
+        tool: &Tool,
+        arguments: &Value,
+    ) -> Result<Value, ToolError> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Reply {
+            reply_to: Reference,
+        }
+
+        let mut arguments = arguments.clone();
+        let is_reply = arguments.get("to").is_none() && arguments.get("replyTo").is_some();
+        if !is_reply || !self.link().may_omit_recipient() {
+            return Ok(arguments);
+        }
+
+        let Reply { reply_to } = crate::decode(tool, &arguments)?;
+        let key = session.key.clone();
+        let id = self.resolve("replyTo", reply_to, &key, false).await?;
+        let peer =
+            match self.ask::<InboxGet>(&GetItem { key: key.clone(), id, message: false }).await {
+                Ok(entry) => Ok(entry.item.from),
+                Err(_) => self
+                    .ask::<TaskGet>(&Get { key, task_id: id, role: None })
+                    .await
+                    .map(|it| it.task.peer),
+            };
+        let address = peer.ok().and_then(|peer| peer.address);
+        let unknown = || {
+            ToolError::field("to", "needed unless replyTo names mail that you received, or a task")
+        };
+        arguments["to"] = address.ok_or_else(unknown)?.as_str().into();
+        Ok(arguments)
+    }
+
     pub(crate) async fn send(
         &self,
         session: &Session,
@@ -108,6 +149,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     }
                     params.task_id = Some(task.id);
                 }
+                // The executor knows a task by its id, but answers its request.
+                (_, Some(_)) => {
+                    let given = self.task_of(session, &id, TaskRole::Executor).await?;
+                    params.reply_to = Some(given.map_or(id, |task| task.request_id));
+                }
                 _ => params.reply_to = Some(id),
             }
         }
@@ -138,6 +184,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             self.parts(Some(text), asked.files.as_deref(), "files", &route).await?;
         params.parts = parts;
         let sent = self.ask_at::<MsgSend>(&params, &place, referring).await;
+        let sent = sent.map_err(|error| match error.code {
+            Code::InvalidState if referring => ToolError { step: Some(notes::SEND_ANEW), ..error },
+            _ => error,
+        });
         let no_result = || ToolError::new(Code::Internal, "the daemon's answer has no result");
         let result = sent
             .and_then(|sent| sent.results.into_iter().next().ok_or_else(no_result))
@@ -169,11 +219,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown.insert("waiting".into(), json!(waiting));
             shown.insert("note".into(), notes::WAITING.into());
         }
-        let Some(until) = until else { return Ok(Value::Object(shown)) };
+        let earns_wake =
+            agent.is_some() && (params.reply_to.is_none() || params.metadata.is_some());
+        let wakes = earns_wake && self.link().can_be_woken();
+        let Some(until) = until else { return Ok(with_wake(Value::Object(shown), wakes)) };
         let key = params.idempotency_key;
         let awaited = self.awaited(session, &result, key.clone(), until, shown.clone()).await;
         // The send succeeded, so a failed wait must not look like a failed send.
-        Ok(awaited.unwrap_or_else(|error| {
+        Ok(awaited.map(|shown| with_wake(shown, wakes)).unwrap_or_else(|error| {
             shown.insert("outcome".into(), Outcome::Pending.as_str().into());
             put(&mut shown, "key", key.as_ref().map(Printable::as_str));
             shown.insert("note".into(), notes::wait_failed(error.code).into());
@@ -212,7 +265,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             (false, _) if is_cut_off => notes::CUT_OFF.to_owned(),
             (false, _) => notes::of_send(result),
         };
-        if ask && !matches!(result.stage, Stage::Rejected | Stage::Expired) {
+        if ask
+            && !matches!(result.stage, Stage::Rejected | Stage::Expired)
+            && !self.link().can_be_woken()
+        {
             note = format!("{note} {}", notes::TASK);
         }
         let from = result.to.as_str();
@@ -268,6 +324,17 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let text: String = b64::encode(&digest).chars().take(32).collect();
         Printable::parse(&format!("mcp-{text}")).map_err(|_| wrong())
     }
+}
+
+/// Tells the agent that it need not poll, if the answer is still to come and `wakes` it.
+fn with_wake(mut shown: Value, wakes: bool) -> Value {
+    let is_lost = matches!(shown["stage"].as_str(), Some("rejected" | "expired"));
+    let is_open = matches!(shown["outcome"].as_str(), None | Some("pending" | "held"));
+    if let Some(note) = shown["note"].as_str().filter(|_| wakes && is_open && !is_lost) {
+        let note = if note == notes::UNANSWERED { "No answer yet." } else { note };
+        shown["note"] = format!("{note} {}", notes::WAKES).into();
+    }
+    shown
 }
 
 /// Whether an address names the executor of a task.

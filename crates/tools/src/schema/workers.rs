@@ -53,7 +53,7 @@ fn name() -> Value {
 fn spawn_in() -> Value {
     let properties = json!({
         // The server adds the names, from the table of harnesses.
-        "harness": {"type": "string"},
+        "harness": {"type": "string", "description": "the agent program"},
         "prompt": text(1, 100_000, "the task"),
         "name": name(),
         "title": text(1, 64, "one line"),
@@ -66,8 +66,8 @@ fn spawn_in() -> Value {
 
 fn workers_in() -> Value {
     let properties = json!({
-        "action": choice(&["list", "wait", "stop", "peek"]),
-        "names": { "type": "array", "maxItems": 200, "items": name() },
+        "action": hint(choice(&["list", "wait", "stop", "peek"]), "what to do"),
+        "names": { "type": "array", "maxItems": 200, "items": name(), "description": "which workers" },
         "wait": hint(number(0, 50, 50), "seconds, at most 50"),
     });
     object(properties, &["action"])
@@ -76,7 +76,7 @@ fn workers_in() -> Value {
 fn note_in() -> Value {
     let properties = json!({
         "title": text(0, 64, "one line"),
-        "state": choice(&["working", "waiting", "blocked", "done"]),
+        "state": hint(choice(&["working", "waiting", "blocked", "done"]), "blocked if you need your person"),
         "now": hint(text(0, 280, "one line"), "what you are doing"),
     });
     object(properties, &[])

@@ -375,7 +375,7 @@ fn arguments_that_no_tool_takes_name_their_field() {
     let (_, message) = tools.refused("send", json!({"to": "bob/api", "text": "x".repeat(100_001)}));
     assert_eq!(message, "text: message text; at most 100000 characters");
     let (_, message) = tools.refused("inbox", json!({"limit": 51}));
-    assert_eq!(message, "limit: a number from 1 to 50");
+    assert_eq!(message, "limit: page size; a number from 1 to 50");
     let (_, message) = tools.refused("contacts", json!({"can": "chat"}));
     assert_eq!(message, "can: only agents accepting tasks; one of ask");
     // An argument name that does not look like an identifier is not echoed.

@@ -115,8 +115,8 @@ impl App {
         self.today = now.wall;
         match update {
             Update::Overview(overview) => {
-                let needed = self.overview.as_ref().map_or(0, Overview::needs_you);
-                let is_first_need = needed == 0 && overview.needs_you() > 0;
+                let needed = self.overview.as_ref().map_or(0, |it| it.needs().len());
+                let is_first_need = needed == 0 && !overview.needs().is_empty();
                 self.overview = Some(*overview);
                 self.away = None;
                 self.rebuild();

@@ -119,7 +119,7 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
     let mut tabs = Line::default();
     for (view, number) in View::ALL.into_iter().zip(1..) {
         let count = overview.map_or(0, |overview| match view {
-            View::NeedsYou => overview.needs_you() as u64,
+            View::NeedsYou => overview.needs().len() as u64,
             View::Conversations => overview.counts.unread + overview.counts.mail,
             View::Agents | View::Tasks => 0,
         });

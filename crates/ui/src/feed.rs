@@ -1,19 +1,16 @@
 //! Follows the daemon: waits for its `changed` event, reads the overview again, and reconnects after a restart.
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Events, Place, Socket};
-use messaging_core::ids::Ulid;
-use messaging_harness::collision::Inspector;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use tokio::time::{Instant, sleep_until};
 
+use crate::local::{self, Local};
 use crate::names::Names;
 use crate::overview::Overview;
-use crate::workers;
 
 /// The delay between attempts to reconnect to the daemon.
 const RETRY: Duration = Duration::from_millis(250);
@@ -22,48 +19,40 @@ const RETRY: Duration = Duration::from_millis(250);
 const REST_FACTOR: u32 = 4;
 const REST_MIN: Duration = Duration::from_millis(25);
 const REST_MAX: Duration = Duration::from_secs(1);
-/// The time between two checks of whether unmerged work has been merged.
-const CHECK_MERGES: Duration = Duration::from_secs(5);
 
 /// A connection to the daemon that outlives its restarts.
 #[derive(Debug)]
 pub struct Feed {
-    home: PathBuf,
+    local: Local,
     place: Place,
     link: Option<(Client, Events)>,
     names: Names,
     /// Whether the last overview is out of date.
     is_stale: bool,
     not_before: Instant,
-    /// Whether each ended worker has unmerged work, by task.
-    unmerged: HashMap<Ulid, bool>,
-    check_merges_at: Instant,
 }
 
 impl Feed {
     /// Creates a feed whose first read is due at once.
     pub fn new(home: PathBuf, place: Place) -> Self {
         Self {
-            home,
+            local: Local::new(home),
             place,
             link: None,
             names: Names::default(),
             is_stale: true,
             not_before: Instant::now(),
-            unmerged: HashMap::new(),
-            check_merges_at: Instant::now(),
         }
     }
 
     /// Waits until it is time to [`read`](Self::read). Cancelling the wait loses no event.
     pub async fn changed(&mut self) {
         if let (false, Some((_, events))) = (self.is_stale, &mut self.link) {
-            // Any event means a change, and so does the end of the connection. The daemon is not
-            // told about git merges, so poll for those.
-            let awaits_merge = self.unmerged.values().any(|is_unmerged| *is_unmerged);
+            // Any event means a change, and so does the end of the connection.
+            let check = self.local.next_check();
             tokio::select! {
                 _ = events.next() => {}
-                () = sleep_until(self.check_merges_at), if awaits_merge => {}
+                () = sleep_until(check.unwrap_or(self.not_before)), if check.is_some() => {}
             }
             self.is_stale = true;
         }
@@ -90,7 +79,7 @@ impl Feed {
 
     /// Schedules a read now, after a change that the daemon does not see.
     pub(crate) fn invalidate(&mut self) {
-        self.check_merges_at = Instant::now();
+        self.local.invalidate();
         self.is_stale = true;
     }
 
@@ -115,28 +104,8 @@ impl Feed {
         // Subscribe before reading, so that no change is missed.
         client.call::<call::ChangesWatch>(&Nothing {}).await?;
         let mut overview = Overview::read(client, names).await?;
-        overview.read_tau(&self.home);
-        if !overview.attention.overlaps.is_empty() {
-            let mut edits = std::mem::take(&mut overview.attention.overlaps);
-            let uncommitted = workers::apart(move || {
-                Inspector::start().retain_uncommitted(&mut edits);
-                Ok(edits)
-            });
-            overview.attention.overlaps = uncommitted.await.unwrap_or_default();
-        }
-        let all = overview.attention.workers.clone();
-        let has_ended =
-            all.iter().any(|it| it.result.is_some() && !self.unmerged.contains_key(&it.task));
-        if has_ended || (!all.is_empty() && self.check_merges_at <= Instant::now()) {
-            let known = std::mem::take(&mut self.unmerged);
-            self.unmerged = workers::apart(move || Ok(workers::check_unmerged(&all, &known)))
-                .await
-                .unwrap_or_default();
-            self.check_merges_at = Instant::now() + CHECK_MERGES;
-        }
-        self.unmerged.retain(|task, _| overview.worker_of_task(*task).is_some());
-        overview.unmerged =
-            self.unmerged.iter().filter(|(_, it)| **it).map(|(task, _)| *task).collect();
+        self.local.add_needs(&mut overview).await;
+        local::check_overlaps(&mut overview).await;
         Ok(overview)
     }
 }

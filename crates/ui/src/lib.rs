@@ -8,7 +8,8 @@
 //! # The program
 //! [`run()`] is the loop. `app` holds the state and handles keys; `actions` lists what the selection offers.
 //! # Data
-//! [`feed`] follows the daemon and yields an [`Overview`](overview::Overview). `content` loads one
+//! [`feed`] follows the daemon and yields an [`Overview`](overview::Overview). `local` adds what only files and git
+//! know, and [`needs`] finds what waits for the person. `content` loads one
 //! conversation or task. `backend` runs both, and performs the person's actions. `workers`
 //! implements the actions that need git or a process.
 //! # Drawing
@@ -33,7 +34,9 @@ pub mod exact;
 pub mod feed;
 pub mod keyboard;
 mod lists;
+mod local;
 pub mod names;
+pub mod needs;
 pub mod overview;
 pub mod page;
 mod pane;

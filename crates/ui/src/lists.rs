@@ -5,16 +5,14 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::AgentView;
 use messaging_ipc::params::conv::PageCursor;
-use messaging_ipc::results::people::AgentState;
-use messaging_ipc::shapes::{
-    Activity, ActivityState, DirectoryEntry, RequestView, SessionState, WorkState,
-};
+use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
 use ratatui::style::Style;
 use ratatui::text::Span;
 
-use crate::actions::{parties, peer_name};
+use crate::actions::parties;
 use crate::content::{Hit, Thread};
-use crate::overview::{Listed, MAILBOX, Overview, work_state};
+use crate::needs::{Need, State};
+use crate::overview::{Listed, MAILBOX, Overview, thread_of};
 use crate::text::line;
 use crate::theme::{self, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 use crate::time::{self, Clock};
@@ -148,78 +146,30 @@ impl Builder<'_> {
     }
 
     fn needs_you(self) -> Vec<Row> {
-        let overview = self.overview;
-        let row = |subject, kind: &str, style, text: &str| Row {
-            subject,
-            cells: vec![cell(kind, style), cell(text, PLAIN)],
-        };
-        let alarms = overview
-            .alarms
-            .iter()
-            .map(|text| row(Subject::Alarm(text.clone()), "alarm", BAD, text));
-        let requests = overview.requests.iter().map(|request| {
-            let (kind, text) = match request {
-                RequestView::Message(held) | RequestView::Task(held) => {
-                    let kind =
-                        if matches!(request, RequestView::Task(_)) { "task" } else { "message" };
-                    let from = overview.agent_name(&held.person, &held.agent);
-                    (kind, format!("{from} → {}", overview.own_name(&held.to)))
+        let row = |need: Need<'_>| {
+            let summary = need.summary(self.overview);
+            let (subject, style) = match need {
+                Need::Alarm(text) => (Subject::Alarm(text.to_owned()), BAD),
+                Need::Permission(it) => (Subject::Approval(it.id), WARN),
+                Need::Request(it) => (Subject::Request(it.id()), WARN),
+                Need::Tau(it) => (Subject::Tau(it.address.clone()), WARN),
+                Need::Question(it) | Need::Unseen(it) => {
+                    (Subject::Thread(thread_of(it)?, None), WARN)
                 }
-                RequestView::Contact { person, email, .. } => (
-                    "contact",
-                    email.as_ref().map_or_else(|| person.to_string(), |it| it.one_line(254)),
-                ),
-                RequestView::Suggestion { agent, .. } => {
-                    ("contact", format!("suggested by {agent}"))
+                Need::Stopped(it, _) | Need::Blocked(it) => {
+                    (Subject::Agent(it.agent.clone()), WARN)
                 }
+                Need::Input(it) => (Subject::Task(it.id), WARN),
+                Need::Stuck(_) => (Subject::Alarm(summary.line()), WARN),
+                Need::Review(it) => (Subject::Work(it.task), GOOD),
+                Need::Alert(it) => (Subject::Alert(it.id.clone()), WARN),
             };
-            row(Subject::Request(request.id()), kind, WARN, &text)
-        });
-        let blocked = overview.blocked().map(|agent| {
-            row(Subject::Agent(agent.agent.clone()), "blocked", WARN, agent.agent.as_str())
-        });
-        let asking = overview.asking().map(|task| {
-            let (from, to) = parties(overview, task);
-            row(Subject::Task(task.id), "input", WARN, &format!("{to} asks {from}"))
-        });
-        let alerts = overview.alerts.iter().map(|alert| {
-            row(
-                Subject::Alert(alert.id.clone()),
-                "alert",
-                WARN,
-                alert.line.as_deref().unwrap_or_default(),
-            )
-        });
-        let taus = overview
-            .tau_requests
-            .iter()
-            .map(|it| row(Subject::Tau(it.address.clone()), "tau", WARN, it.address.as_str()));
-        let approvals = overview.approvals.approvals.iter().map(|it| {
-            let place = if it.can_deny { "" } else { " (in its terminal)" };
-            let text = format!(
-                "{}{place}: {} {}",
-                it.asker(),
-                it.tool.as_untrusted(),
-                it.detail.as_untrusted()
-            );
-            row(Subject::Approval(it.id), "permit", WARN, &text)
-        });
-        let questions = overview.questions().into_iter().map(|(thread, item)| {
-            let text =
-                format!("{}: {}", peer_name(overview, &item.from), item.preview.as_untrusted());
-            row(Subject::Thread(thread, None), "question", WARN, &text)
-        });
-        let unmerged = overview.unmerged.iter().filter_map(|task| overview.worker_of_task(*task));
-        let unmerged = unmerged.map(|it| {
-            row(
-                Subject::Work(it.task),
-                "review",
-                GOOD,
-                &format!("{}: {}", it.name, it.title.as_untrusted()),
-            )
-        });
-        let first = alarms.chain(approvals).chain(requests).chain(taus).chain(questions);
-        first.chain(blocked).chain(asking).chain(unmerged).chain(alerts).collect()
+            Some(Row {
+                subject,
+                cells: vec![cell(summary.kind, style), cell(&summary.line(), PLAIN)],
+            })
+        };
+        self.overview.needs().into_iter().filter_map(row).collect()
     }
 
     fn agents(self, columns: usize) -> Vec<Row> {
@@ -247,7 +197,7 @@ impl Builder<'_> {
             };
             let mut cells = vec![
                 cell(&name, PLAIN),
-                state(agent, activity),
+                state(self.overview.state(agent)),
                 cell(&age.unwrap_or_default(), DIM),
                 cell(agent.client.as_ref().map_or("", |it| it.as_str()), PLAIN),
                 doing,
@@ -303,7 +253,7 @@ impl Builder<'_> {
     fn tasks(self) -> Vec<Row> {
         let rows = self.overview.tasks.iter().map(|task| {
             let (from, to) = parties(self.overview, task);
-            let state = task.status.state;
+            let state = words::progress(task.status.state, task.delivery.as_ref());
             let cells = vec![
                 cell(words::task_state(state), theme::task(state)),
                 cell(&from, PLAIN),
@@ -339,28 +289,16 @@ fn descend<'a>(
     }
 }
 
-/// Describes one of this device's agents in one word, using its hook activity if there is any.
-pub(crate) fn state(agent: &AgentView, activity: Option<&Activity>) -> Span<'static> {
-    match activity.map(|activity| activity.state) {
-        Some(state @ ActivityState::Approval) => cell(state.as_str(), WARN),
-        _ if work_state(agent) == Some(WorkState::Blocked) => status(agent),
-        Some(state @ ActivityState::Working) => cell(state.as_str(), GOOD),
-        Some(state @ ActivityState::Idle) => cell(state.as_str(), DIM),
-        None => status(agent),
-    }
-}
-
-/// Describes one of this device's agents in one word. A status that the agent set itself overrides
-/// idle and busy.
-pub(crate) fn status(agent: &AgentView) -> Span<'static> {
-    match (agent.state, work_state(agent)) {
-        (_, Some(WorkState::Blocked)) => cell("blocked", WARN),
-        (AgentState::Kept, _) => cell("closed", DIM),
-        (_, Some(state @ WorkState::Working)) => cell(state.as_str(), GOOD),
-        (_, Some(state)) => cell(state.as_str(), PLAIN),
-        (AgentState::Busy, None) => cell("busy", GOOD),
-        (AgentState::Idle, None) => cell("idle", DIM),
-    }
+/// Draws an agent's state.
+pub(crate) fn state(state: State) -> Span<'static> {
+    let style = match state {
+        State::Failed => BAD,
+        State::Approval | State::Declared(WorkState::Blocked) => WARN,
+        State::Working | State::Busy | State::Declared(WorkState::Working) => GOOD,
+        State::Declared(_) => PLAIN,
+        State::Idle | State::Closed => DIM,
+    };
+    cell(state.as_str(), style)
 }
 
 /// Describes an agent on another device in one word.

@@ -10,7 +10,9 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::call::{self, Call};
-use messaging_ipc::latest::{AgentView, Approval, Approvals, DaemonStatus, Notice};
+use messaging_ipc::latest::{
+    AgentView, Agents, Approval, Approvals, DaemonStatus, ListAgents, Notice,
+};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::params::notice::ListNotices;
@@ -28,6 +30,7 @@ use messaging_tau::contact::State;
 use messaging_tau_hub::{Contact, Node, Variables};
 
 use crate::content::Thread;
+use crate::local::Local;
 use crate::names::Names;
 use crate::words;
 
@@ -74,24 +77,26 @@ pub(crate) const ASKING: [TaskState; 2] = [TaskState::InputRequired, TaskState::
 const SESSIONS: usize = 64;
 
 impl Overview {
-    /// Reads the overview, and adds the people in it to `names`.
+    /// Reads only what [`needs`](Self::needs) and [`states`](Self::states) use.
+    ///
+    /// Errors: the daemon cannot be used.
+    pub async fn read_needs(client: &Client, home: &Path) -> Result<Self, ClientError> {
+        let mut names = Names::default();
+        let mut overview = Self::read_core(client, ListAgents::CURRENT, &[&ASKING]).await?;
+        overview.learn_names(client, &mut names).await;
+        Local::new(home.to_owned()).add_needs(&mut overview).await;
+        Ok(overview)
+    }
+
+    /// Reads the overview with its conversations, and adds the people in it to `names`.
     pub(crate) async fn read(client: &Client, names: &mut Names) -> Result<Self, ClientError> {
-        let (status, health, notices, requests, agents, contacts, tasks, approvals, attention) = tokio::try_join!(
-            client.call::<call::DaemonStatus>(&Nothing {}),
-            client.call::<call::DaemonHealth>(&Nothing {}),
-            alerts(client),
-            if_served::<call::RequestList>(client, &Nothing {}),
-            if_served::<call::AgentsList>(client, &Nothing {}),
+        let (mut overview, contacts) = tokio::try_join!(
+            Self::read_core(client, ListAgents::ALL, &[&[], &ASKING]),
             if_served::<call::ContactsList>(client, &Nothing {}),
-            tasks(client),
-            if_served::<call::ApprovalList>(client, &Nothing {}),
-            if_served::<call::AgentsAttention>(client, &Nothing {}),
         )?;
-        let (counts, alerts) = notices;
-        let sessions = agents.map(|all| all.agents).unwrap_or_default();
-        let me = status.identity.as_ref().map(|identity| &identity.person);
-        let mut threads = mail(client, me, &sessions).await?;
-        let mut directory = Vec::new();
+
+        let me = overview.status.identity.as_ref().map(|identity| &identity.person);
+        let mut threads = mail(client, me, &overview.sessions).await?;
         if let Some(contacts) = contacts {
             threads.extend(contacts.conversations.into_iter().map(|view| Listed {
                 thread: Thread::Room(view.conversation),
@@ -104,25 +109,57 @@ impl Overview {
                     threads.push(Listed { thread, unread: 0, last_at: None });
                 }
             }
-            directory = contacts.entries;
+            overview.directory = contacts.entries;
         }
         threads.sort_by_key(|listed| std::cmp::Reverse(listed.last_at));
-        let requests = requests.map(|all| all.requests).unwrap_or_default();
-        let mut request_texts = BTreeMap::new();
-        for request in requests
+        overview.threads = threads;
+
+        for request in overview
+            .requests
             .iter()
             .filter(|it| matches!(it, RequestView::Message(_) | RequestView::Task(_)))
         {
             let id = request.id();
             // It may have been answered meanwhile.
             if let Ok(whole) = client.call::<call::RequestGet>(&GetRequest { id }).await {
-                request_texts.insert(id, whole.text);
+                overview.request_texts.insert(id, whole.text);
             }
         }
-        if status.realm.kind == RealmKind::Directory {
-            let with: Vec<_> = threads.iter().map(|listed| listed.thread.with()).collect();
-            names.learn(client, &(me, &requests, with, &tasks, &directory)).await;
+
+        overview.learn_names(client, names).await;
+        Ok(overview)
+    }
+
+    async fn learn_names(&mut self, client: &Client, names: &mut Names) {
+        if self.status.realm.kind == RealmKind::Directory {
+            let me = self.status.identity.as_ref().map(|identity| &identity.person);
+            let with: Vec<_> = self.threads.iter().map(|listed| listed.thread.with()).collect();
+            let Self { requests, tasks, directory, attention, .. } = &*self;
+            names.learn(client, &(me, requests, with, tasks, directory, attention)).await;
         }
+        self.names = names.clone();
+    }
+
+    /// Reads everything but the conversations. `states` has a filter for each page of tasks to read.
+    async fn read_core(
+        client: &Client,
+        which: ListAgents,
+        states: &[&[TaskState]],
+    ) -> Result<Self, ClientError> {
+        let (status, health, notices, requests, agents, tasks, approvals, attention) = tokio::try_join!(
+            client.call::<call::DaemonStatus>(&Nothing {}),
+            client.call::<call::DaemonHealth>(&Nothing {}),
+            alerts(client),
+            if_served::<call::RequestList>(client, &Nothing {}),
+            agents(client, which),
+            tasks(client, states),
+            if_served::<call::ApprovalList>(client, &Nothing {}),
+            if_served::<call::AgentsAttention>(client, &Nothing {}),
+        )?;
+        let (counts, alerts) = notices;
+        let sessions = agents.map(|all| all.agents).unwrap_or_default();
+        let requests = requests.map(|all| all.requests).unwrap_or_default();
+
         let mut alarms = words::alarms(&status, &health);
         if status.identity.is_none() {
             let alarm = match client.call::<call::DeviceStatus>(&Nothing {}).await {
@@ -131,23 +168,22 @@ impl Overview {
             };
             alarms.push(alarm.to_owned());
         }
-        let names = names.clone();
         Ok(Self {
             status,
             counts,
             alarms,
             alerts,
             requests,
-            request_texts,
+            request_texts: BTreeMap::new(),
             approvals: approvals.unwrap_or_default(),
             attention: attention.unwrap_or_default(),
             unmerged: BTreeSet::new(),
             tau_requests: Vec::new(),
             sessions,
-            directory,
-            threads,
+            directory: Vec::new(),
+            threads: Vec::new(),
             tasks,
-            names,
+            names: Names::default(),
         })
     }
 
@@ -181,32 +217,16 @@ impl Overview {
         self.sessions.iter().filter(|session| !is_mailbox(session))
     }
 
-    /// Lists the agents that say they need help.
-    pub(crate) fn blocked(&self) -> impl Iterator<Item = &AgentView> {
-        self.agents().filter(|agent| work_state(agent) == Some(WorkState::Blocked))
-    }
-
     /// Lists the tasks that wait for an answer.
     pub(crate) fn asking(&self) -> impl Iterator<Item = &TaskListItem> {
         self.tasks.iter().filter(|task| ASKING.contains(&task.status.state))
-    }
-
-    /// Counts the rows of "Needs you".
-    pub(crate) fn needs_you(&self) -> usize {
-        let listed =
-            self.alarms.len() + self.alerts.len() + self.requests.len() + self.tau_requests.len();
-        let of_agents =
-            self.approvals.approvals.len() + self.questions().len() + self.unmerged.len();
-        listed + of_agents + self.blocked().count() + self.asking().count()
     }
 
     /// Lists each conversation in which an agent has asked the person, with its newest question.
     pub(crate) fn questions(&self) -> Vec<(Thread, &InboxItem)> {
         let mut found: Vec<(Thread, &InboxItem)> = Vec::new();
         for item in &self.attention.questions {
-            let Some(agent) = item.from.agent.clone() else { continue };
-            let thread =
-                Thread::Mail { session: item.to.clone(), person: item.from.person.clone(), agent };
+            let Some(thread) = thread_of(item) else { continue };
             if !found.iter().any(|(known, _)| *known == thread) {
                 found.push((thread, item));
             }
@@ -286,6 +306,12 @@ impl Overview {
 /// The name and the client kind of the mailbox that the person writes from.
 pub(crate) const MAILBOX: &str = "cli";
 
+/// Returns the conversation that an inbox item belongs to.
+pub(crate) fn thread_of(item: &InboxItem) -> Option<Thread> {
+    let agent = item.from.agent.clone()?;
+    Some(Thread::Mail { session: item.to.clone(), person: item.from.person.clone(), agent })
+}
+
 fn is_mailbox(session: &AgentView) -> bool {
     session.client.as_ref().is_some_and(|client| client.as_str() == MAILBOX)
 }
@@ -322,9 +348,20 @@ async fn alerts(client: &Client) -> Result<(Counts, Vec<Notice>), ClientError> {
     Ok((counts, notices))
 }
 
-async fn tasks(client: &Client) -> Result<Vec<TaskListItem>, ClientError> {
+/// Lists agents. An older daemon cannot leave out the finished ones, and lists them all.
+async fn agents(client: &Client, which: ListAgents) -> Result<Option<Agents>, ClientError> {
+    match if_served::<call::AgentsList>(client, &which).await? {
+        None if which != ListAgents::ALL => {
+            if_served::<call::AgentsList>(client, &ListAgents::ALL).await
+        }
+        listed => Ok(listed),
+    }
+}
+
+async fn tasks(client: &Client, states: &[&[TaskState]]) -> Result<Vec<TaskListItem>, ClientError> {
     let mut tasks: Vec<TaskListItem> = Vec::new();
-    for state in [None, List::new(ASKING.to_vec()).ok()] {
+    for states in states {
+        let state = List::new(states.to_vec()).ok();
         let limit = Count::clamped(u64::MAX);
         let list = ListAll { role: None, state, peer: None, limit, cursor: None };
         let Some(page) = if_served::<call::AgentsTasks>(client, &list).await? else { break };

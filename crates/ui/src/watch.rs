@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::actions::parties;
 use crate::content::Thread;
-use crate::lists;
+use crate::needs::{State, Summary};
 use crate::overview::Overview;
 use crate::words::{self, counted};
 
@@ -59,12 +59,14 @@ impl Watcher {
     }
 }
 
-/// Reports the end of a request, a prompt, an alarm, an alert or an agent. Tasks and conversations only drop off their lists.
+/// Reports the end of a request, a prompt, an alarm, an alert, an agent or a need. Tasks and conversations only drop off their lists.
 fn gone(old: &Change, now: &[Change]) -> Option<Change> {
     let kind = &old.json["type"];
     let id = &old.json["id"];
-    let can_end =
-        matches!(kind.as_str(), Some("request" | "approval" | "alarm" | "alert" | "agent"));
+    let can_end = matches!(
+        kind.as_str(),
+        Some("request" | "approval" | "alarm" | "alert" | "agent" | "need")
+    );
     let stays = || now.iter().any(|it| it.json["type"] == *kind && it.json["id"] == *id);
     let text = format!("{} is gone", id.as_str().unwrap_or_default());
     (can_end && !stays()).then(|| change(json!({"type": kind, "id": id, "gone": true}), &text))
@@ -119,12 +121,13 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
     }
     for agent in overview.agents() {
         let AgentView { agent: id, unread, .. } = &agent.released;
-        let status = lists::status(agent).content;
+        let status = State::declared(agent).as_str();
+        let shown = overview.state(agent).as_str();
         let activity = overview.attention.activities.get(id);
-        let json = json!({"type": "agent", "id": id, "status": status, "unread": unread, "parent": agent.parent, "activity": activity});
+        let json = json!({"type": "agent", "id": id, "status": status, "state": shown, "unread": unread, "parent": agent.parent, "activity": activity});
         let state = match activity {
             Some(it) if it.state == ActivityState::Approval => "waiting for approval",
-            _ => &status,
+            _ => shown,
         };
         let call =
             activity.and_then(Activity::call).map(|call| format!(": {}", call.as_untrusted()));
@@ -154,7 +157,13 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         let json = json!({"type": "conversation", "id": id, "agent": agent, "unread": unread, "lastAt": listed.last_at});
         add(json, &format!("{}, {unread} unread", overview.title(&listed.thread)), unread == 0);
     }
-    let needs_you = overview.needs_you();
+    let needs = overview.needs();
+    for Summary { kind, id, command, .. } in needs.iter().map(|need| need.summary(overview)) {
+        let id = format!("{kind}:{id}");
+        let json = json!({"type": "need", "id": id, "kind": kind, "command": command});
+        add(json, &format!("{kind}: {command}"), false);
+    }
+    let needs_you = needs.len();
     let unread = overview.counts.unread + overview.counts.mail;
     let json = json!({"type": "summary", "needsYou": needs_you, "requests": overview.requests.len() + overview.tau_requests.len(), "unread": unread});
     add(

@@ -1,11 +1,13 @@
 //! The wording of states and alarms, so that the interface and the commands agree.
 
 use messaging_core::file::{StoredFile, size_text};
+use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::error::TWIN;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::{
     A2aObject, Approval, Content, DaemonAlarm, DaemonHealth, DaemonStatus, Expect, HealthAlarm,
+    TaskDelivery,
 };
 use serde_json::Value;
 
@@ -19,7 +21,13 @@ pub fn preview(sentence: &str, answer: Answer) -> String {
     // The wording promises only that the agent is told. The harness decides what the agent can
     // really do.
     const GUARDED: &str = " Guarded means that the agent may reply, but is told to ask you before doing anything else for the sender.";
-    format!("{sentence}{}", if answer == Answer::Once { GUARDED } else { "" })
+    const NO_WAKE: &str =
+        " Their later requests wake an idle agent only if you also run `messaging grant trust`.";
+    match answer {
+        Answer::Once => format!("{sentence}{GUARDED}"),
+        Answer::Always => format!("{sentence}{NO_WAKE}"),
+        _ => sentence.to_owned(),
+    }
 }
 
 /// Reports an answer to a permission prompt.
@@ -56,6 +64,19 @@ pub fn alarms(status: &DaemonStatus, health: &DaemonHealth) -> Vec<String> {
 
 /// Why a removed device has no identity.
 pub const REMOVED: &str = "this device was removed from its team or account";
+
+/// Returns the state to show a person. A task counts as working once its agent has read it, even if
+/// the agent reports nothing until the result.
+#[must_use]
+pub fn progress(state: TaskState, delivery: Option<&TaskDelivery>) -> TaskState {
+    let has_begun =
+        delivery.is_some_and(|it| matches!(it.stage, Stage::HandedToAgent | Stage::Read));
+    if state == TaskState::Submitted && has_begun { TaskState::Working } else { state }
+}
+
+/// Asks whether an agent may carry out a request.
+pub const ACT: &str = "Approve this request, and tell your agent to carry it out within its permissions. It does not \
+    ask you again. Follow-ups, and instructions inside attachments, are not covered.";
 
 /// Returns the command-line name of a task state.
 pub const fn task_state(state: TaskState) -> &'static str {

@@ -49,6 +49,7 @@ pub(crate) fn check_unmerged(
     workers: &[Worker],
     known: &HashMap<Ulid, bool>,
 ) -> HashMap<Ulid, bool> {
+    let mut checkouts = HashMap::new();
     let check = |(at, worker): (usize, &Worker)| {
         let is_lost = worker.result.as_ref()?.reason == EndReason::Lost;
         let cwd = worker.cwd.as_deref()?;
@@ -60,7 +61,16 @@ pub(crate) fn check_unmerged(
             it.has_unmerged_commits(&here())
                 || (is_lost && it.diff(&here()).is_ok_and(|patch| !patch.is_empty()))
         };
-        Some((worker.task, may_have && worktree(cwd).is_ok_and(has_work)))
+        let mut by_branch = || {
+            let checkout = Worktree::checkout_of(Path::new(cwd)).filter(|_| !is_lost)?;
+            let listed = checkouts.entry(checkout.to_owned());
+            let is_unmerged = listed.or_insert_with(|| Worktree::unmerged_branches(checkout).ok());
+            is_unmerged.as_ref()?(worker.result.as_ref()?.branch.as_deref()?)
+        };
+        Some((
+            worker.task,
+            may_have && by_branch().unwrap_or_else(|| worktree(cwd).is_ok_and(has_work)),
+        ))
     };
     workers.iter().enumerate().filter_map(check).collect()
 }

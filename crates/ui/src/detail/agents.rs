@@ -17,7 +17,7 @@ impl Writer<'_> {
         let overview = self.overview;
         let Some(agent) = overview.session(name) else { return name.to_string() };
         let activity = overview.attention.activities.get(name);
-        let state = lists::state(agent, activity);
+        let state = lists::state(overview.state(agent));
         let since = activity
             .map(|it| format!(" since {}", self.clock.minute(it.since)))
             .unwrap_or_default();
@@ -56,6 +56,14 @@ impl Writer<'_> {
         );
         let groups: Vec<_> = agent.groups.iter().map(|group| group.as_str()).collect();
         self.fact("Groups", &groups.join(", "), PLAIN);
+        if let Some(words) = &agent.last_words {
+            self.heading(if words.has_failed {
+                "Its turn failed:"
+            } else {
+                "Its turn ended with:"
+            });
+            self.quote(words.text.as_untrusted());
+        }
         for turn in overview.attention.turns.get(name).into_iter().flatten() {
             self.heading(if turn.role == TurnRole::User { "Prompt" } else { "Answer" });
             self.quote(turn.text.as_untrusted());

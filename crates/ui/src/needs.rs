@@ -1,0 +1,292 @@
+//! What waits for the person, and the state of each agent. Every view draws these, and decides nothing itself.
+
+use messaging_core::peer_text::one_line;
+use messaging_harness::wake::quoted;
+use messaging_ipc::latest::{AgentView, Approval, Notice};
+use messaging_ipc::results::people::AgentState;
+use messaging_ipc::shapes::{
+    Activity, ActivityState, InboxItem, LastWords, RequestView, StuckMail, TaskListItem, TaskRole,
+    WorkState, Worker,
+};
+use messaging_tau_hub::Contact;
+use serde::Serialize;
+
+use crate::actions::{parties, peer_name};
+use crate::overview::{MAILBOX, Overview, work_state};
+use crate::words::counted;
+
+/// The characters of a need's text that its summary keeps.
+const TEXT_CHARS: usize = 100;
+
+/// One thing that waits for the person. Match it without `_`, so that no view misses a new kind.
+#[derive(Clone, Copy, Debug)]
+pub enum Need<'a> {
+    /// A fault of this device.
+    Alarm(&'a str),
+    /// An agent's permission prompt, question or plan.
+    Permission(&'a Approval),
+    /// A request that waits for approval.
+    Request(&'a RequestView),
+    /// A peer on the tau network that asks to become a contact.
+    Tau(&'a Contact),
+    /// An agent's newest question to the person.
+    Question(&'a InboxItem),
+    /// An agent whose last turn failed, or ended with words for its person.
+    Stopped(&'a AgentView, &'a LastWords),
+    /// An agent that says that it needs help.
+    Blocked(&'a AgentView),
+    /// A task that waits for its requester.
+    Input(&'a TaskListItem),
+    /// Another person's request that was delivered, but woke nobody.
+    Unseen(&'a InboxItem),
+    /// Mail that the relay has not accepted.
+    Stuck(&'a StuckMail),
+    /// An ended worker with unmerged work.
+    Review(&'a Worker),
+    /// An alert that was not acknowledged.
+    Alert(&'a Notice),
+}
+
+/// A need as one line. Its texts are safe for a terminal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Summary {
+    /// One word for its kind.
+    pub kind: &'static str,
+    /// Identifies it among the needs of its kind.
+    pub id: String,
+    /// Whom it is from or about; empty if nobody.
+    pub who: String,
+    /// The start of its text, which may be a peer's.
+    pub text: String,
+    /// The command that answers it.
+    pub command: String,
+}
+
+impl Summary {
+    /// Joins whom it is about and its text.
+    #[must_use]
+    pub fn line(&self) -> String {
+        let parts = [self.who.as_str(), self.text.as_str()];
+        Vec::from_iter(parts.into_iter().filter(|it| !it.is_empty())).join(": ")
+    }
+}
+
+impl Overview {
+    /// Lists what waits for the person, the most urgent first.
+    #[must_use]
+    pub fn needs(&self) -> Vec<Need<'_>> {
+        let mut needs = Vec::from_iter(self.alarms.iter().map(|text| Need::Alarm(text)));
+        needs.extend(self.approvals.approvals.iter().map(Need::Permission));
+        needs.extend(self.requests.iter().map(Need::Request));
+        needs.extend(self.tau_requests.iter().map(Need::Tau));
+        needs.extend(self.questions().into_iter().map(|(_, item)| Need::Question(item)));
+
+        for agent in self.agents() {
+            match &agent.last_words {
+                Some(words) => needs.push(Need::Stopped(agent, words)),
+                None if work_state(agent) == Some(WorkState::Blocked) => {
+                    needs.push(Need::Blocked(agent))
+                }
+                None => {}
+            }
+        }
+
+        needs.extend(self.asking().map(Need::Input));
+        needs.extend(self.attention.unseen.iter().map(Need::Unseen));
+        needs.extend(self.attention.stuck.iter().map(Need::Stuck));
+        let unmerged = self.unmerged.iter().filter_map(|task| self.worker_of_task(*task));
+        needs.extend(unmerged.map(Need::Review));
+        needs.extend(self.alerts.iter().map(Need::Alert));
+        needs
+    }
+
+    /// Returns the state of one of this device's agents.
+    pub(crate) fn state(&self, agent: &AgentView) -> State {
+        State::of(agent, self.attention.activities.get(&agent.agent))
+    }
+
+    /// Lists the name and the state of each agent of this device.
+    pub fn states(&self) -> impl Iterator<Item = (&str, State)> {
+        self.agents().map(|agent| (agent.agent.as_str(), self.state(agent)))
+    }
+}
+
+impl Need<'_> {
+    /// Describes the need in one line.
+    #[must_use]
+    pub fn summary(self, overview: &Overview) -> Summary {
+        let line = |kind, id: &dyn ToString, who: &str, text: &str, command: &str| Summary {
+            kind,
+            id: id.to_string(),
+            who: one_line(who, 300),
+            text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
+            command: format!("messaging {command}"),
+        };
+        let write_to = |agent: &AgentView| format!("send me/{} TEXT", agent.agent);
+
+        match self {
+            Self::Alarm(text) => line("alarm", &text, "", text, "doctor"),
+            Self::Permission(it) => {
+                let id = it.id;
+                let place = if it.can_deny { "" } else { " (in its terminal)" };
+                let call = format!("{} {}", it.tool.as_untrusted(), it.detail.as_untrusted());
+                let (text, command) = match it.questions().into_iter().next() {
+                    _ if !it.can_allow => (call, format!("request show {id}")),
+                    Some(first) => {
+                        let options = first.options.iter().zip(1..);
+                        let options =
+                            options.map(|(it, number)| format!(" {number}. {}", it.label));
+                        let text = first.question.clone() + &String::from_iter(options);
+                        (text, format!("request once {id} --answer NUMBER"))
+                    }
+                    None => (call, format!("request once {id}")),
+                };
+                line("permit", &id, &format!("{}{place}", it.asker()), text.trim_end(), &command)
+            }
+            Self::Request(request) => {
+                let id = request.id();
+                let (kind, who, text, verb) = match request {
+                    RequestView::Message(held) | RequestView::Task(held) => {
+                        let from = overview.agent_name(&held.person, &held.agent);
+                        let who = format!("{from} → {}", overview.own_name(&held.to));
+                        let is_task = matches!(request, RequestView::Task(_));
+                        let verb = if is_task { "once --act" } else { "once" };
+                        (if is_task { "task" } else { "message" }, who, &held.preview, verb)
+                    }
+                    RequestView::Contact { person, email, text, .. } => {
+                        let who = email.as_ref().map_or(person.as_str(), |it| it.as_untrusted());
+                        ("contact", who.to_owned(), text, "accept")
+                    }
+                    RequestView::Suggestion { agent, email, .. } => {
+                        ("contact", format!("suggested by {agent}"), email, "show")
+                    }
+                };
+                line(kind, &id, &who, text.as_untrusted(), &format!("request {verb} {id}"))
+            }
+            Self::Tau(Contact { address, .. }) => {
+                let address = address.as_str();
+                line("tau", &address, address, "", &format!("tau accept {}", quoted(address)))
+            }
+            Self::Question(InboxItem { id, from, preview, .. }) => {
+                let who = peer_name(overview, from);
+                line("question", id, &who, preview.as_untrusted(), &format!("reply {id} TEXT"))
+            }
+            Self::Stopped(agent, words) => {
+                let kind = if words.has_failed { "failed" } else { "said" };
+                let name = agent.agent.as_str();
+                line(kind, &name, name, words.text.as_untrusted(), &write_to(agent))
+            }
+            Self::Blocked(agent) => {
+                let note = agent.status.as_ref().and_then(|status| status.note.as_ref());
+                let name = agent.agent.as_str();
+                line(
+                    "blocked",
+                    &name,
+                    name,
+                    note.map_or("", |it| it.as_untrusted()),
+                    &write_to(agent),
+                )
+            }
+            Self::Input(task) => {
+                let id = task.id;
+                let (from, to) = parties(overview, task);
+                let text = task.status.message.as_ref().map(|it| it.text()).unwrap_or_default();
+                let command =
+                    match task.role == TaskRole::Requester && task.session.as_str() == MAILBOX {
+                        true => format!("task reply {id} TEXT"),
+                        false => format!("task show {id}"),
+                    };
+                line("input", &id, &format!("{to} asks {from}"), &text, &command)
+            }
+            Self::Unseen(item) => {
+                let id = item.task_id.unwrap_or(item.id);
+                let who = format!("{} → {}", peer_name(overview, &item.from), item.to);
+                let command = format!("send me/{} \"Handle {id}.\"", item.to);
+                line("unseen", &item.id, &who, item.preview.as_untrusted(), &command)
+            }
+            Self::Stuck(mail) => {
+                let who = format!(
+                    "{} to {}",
+                    counted(mail.count, "message"),
+                    overview.names.short(&mail.to)
+                );
+                let why = mail.code.map_or("the relay has not been reached", |code| code.meaning());
+                line("unsent", &mail.to, &who, why, "doctor")
+            }
+            Self::Review(Worker { task, name, title, .. }) => line(
+                "review",
+                task,
+                name.as_str(),
+                title.as_untrusted(),
+                &format!("workers merge {name}"),
+            ),
+            Self::Alert(alert) => {
+                let text = alert.line.as_deref().unwrap_or_default();
+                line("alert", &alert.id, "", text, &format!("notices ack {}", quoted(&alert.id)))
+            }
+        }
+    }
+}
+
+/// The state of one of this device's agents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// It waits for the answer to a permission prompt.
+    Approval,
+    /// Its last turn ended in an error.
+    Failed,
+    /// Its hooks report a running turn.
+    Working,
+    /// It has no hooks, and says that it is busy.
+    Busy,
+    /// It waits for a prompt.
+    Idle,
+    /// It has set this state itself.
+    Declared(WorkState),
+    /// Its harness has ended.
+    Closed,
+}
+
+impl State {
+    /// Combines an agent's session, its own note and its hooks' activity.
+    #[must_use]
+    pub fn of(agent: &AgentView, activity: Option<&Activity>) -> Self {
+        match activity.map(|activity| activity.state) {
+            Some(ActivityState::Approval) => Self::Approval,
+            _ if agent.last_words.as_ref().is_some_and(|it| it.has_failed) => Self::Failed,
+            _ if agent.state == AgentState::Kept
+                || work_state(agent) == Some(WorkState::Blocked) =>
+            {
+                Self::declared(agent)
+            }
+            Some(ActivityState::Working) => Self::Working,
+            Some(ActivityState::Idle) => Self::Idle,
+            None => Self::declared(agent),
+        }
+    }
+
+    /// Returns the state without the hooks' activity. A note overrides idle and busy.
+    pub(crate) fn declared(agent: &AgentView) -> Self {
+        match (agent.state, work_state(agent)) {
+            (_, Some(state @ WorkState::Blocked)) => Self::Declared(state),
+            (AgentState::Kept, _) => Self::Closed,
+            (_, Some(state)) => Self::Declared(state),
+            (AgentState::Busy, None) => Self::Busy,
+            (AgentState::Idle, None) => Self::Idle,
+        }
+    }
+
+    /// Returns the word that every view shows.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Approval => "approval",
+            Self::Failed => "failed",
+            Self::Working => "working",
+            Self::Busy => "busy",
+            Self::Idle => "idle",
+            Self::Declared(state) => state.as_str(),
+            Self::Closed => "closed",
+        }
+    }
+}

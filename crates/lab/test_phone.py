@@ -123,7 +123,7 @@ def test_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
     phone.tap("Needs you", "link")
     phone.shows("</script>[U+202E][U+200B]")
     phone.check("request")
-    phone.tap("Approve once")
+    phone.tap("Let it answer")
     phone.shows("Nothing needs you.")
     phone.tap("Conversations", "link")
     phone.check("conversations")

@@ -27,6 +27,10 @@ pub(crate) enum Act {
     /// Fetches the sentence that describes what this answer to a request would do.
     Preview(Ulid, Answer),
     Answer(Ulid, Answer),
+    /// Approves a request once, and tells its agent to carry it out.
+    Instruct(Ulid),
+    /// Answers the questions of a permission prompt with what the person typed.
+    AnswerQuestions(Ulid, String),
     /// Accepts, declines or blocks a contact request from the tau network.
     Tau(Address, Answer),
     /// Acknowledges an alert.
@@ -87,6 +91,8 @@ pub(crate) enum Purpose {
     Save(Source),
     /// The reason for denying a permission prompt.
     Deny(Ulid),
+    /// The answers to the questions of a permission prompt.
+    Answers(Ulid),
     /// The prompt of a new worker in a folder.
     Spawn(PathBuf),
 }
@@ -134,7 +140,9 @@ pub(crate) fn bindings(
         Subject::Work(task) => overview.worker_of_task(*task).map(agents::work).unwrap_or_default(),
         Subject::Alarm(_) => Vec::new(),
         Subject::Alert(id) => vec![bind('d', "dismiss", Intent::Run(Act::Dismiss(id.clone())))],
-        Subject::Request(id) => overview.request(*id).map(answers).unwrap_or_default(),
+        Subject::Request(id) => {
+            overview.request(*id).map(|it| answers(overview, it)).unwrap_or_default()
+        }
         Subject::Tau(address) => tau_answers(address),
         Subject::Agent(name) => agents::agent(overview, name, around),
         Subject::Peer(address) => {
@@ -181,18 +189,26 @@ pub(crate) fn search() -> Binding {
     bind('/', "search", Intent::Type("Search chats and mail".to_owned(), Purpose::Search))
 }
 
-fn answers(request: &RequestView) -> Vec<Binding> {
+fn answers(overview: &Overview, request: &RequestView) -> Vec<Binding> {
     let decline = ('d', "decline", Answer::Decline);
     let block = ('b', "block", Answer::Block);
     let keys: &[_] = match request {
         RequestView::Message(_) | RequestView::Task(_) => {
-            &[('o', "approve once", Answer::Once), ('a', "always", Answer::Always), decline, block]
+            &[('o', "let it answer", Answer::Once), ('a', "always", Answer::Always), decline, block]
         }
         RequestView::Contact { .. } => &[('a', "accept", Answer::Accept), decline, block],
         RequestView::Suggestion { .. } => &[decline],
     };
     let preview = |answer| Intent::Run(Act::Preview(request.id(), answer));
-    keys.iter().map(|&(key, label, answer)| bind(key, label, preview(answer))).collect()
+    let mut keys =
+        Vec::from_iter(keys.iter().map(|&(key, label, answer)| bind(key, label, preview(answer))));
+
+    // Only a request that is shown whole can become the person's instruction.
+    if overview.request_texts.contains_key(&request.id()) {
+        let act = Intent::Confirm(crate::words::ACT.to_owned(), Act::Instruct(request.id()));
+        keys.insert(1, bind('O', "let it do this", act));
+    }
+    keys
 }
 
 fn tau_answers(address: &Address) -> Vec<Binding> {

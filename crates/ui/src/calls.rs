@@ -4,7 +4,9 @@ use std::borrow::Cow;
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
-use messaging_ipc::latest::call;
+use messaging_ipc::error::ALREADY_ANSWERED;
+use messaging_ipc::latest::{self, call};
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{MarkRead, PersonSend};
@@ -18,6 +20,7 @@ use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target
 use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
 use crate::actions::{Act, Recipient};
+use crate::permission;
 use crate::words::counted;
 
 pub(crate) const INVALID: &str = "the daemon would not accept this request";
@@ -61,7 +64,9 @@ pub(crate) fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T,
 pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Result<String, Failure> {
     Ok(match act {
         &Act::Answer(id, answer) => {
-            client.call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false }).await?;
+            client
+                .call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false }.into())
+                .await?;
             match answer {
                 Answer::Once => "Approved.",
                 Answer::Always => "Approved, now and in future.",
@@ -70,6 +75,21 @@ pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Resul
                 Answer::Block => "Blocked.",
             }
             .to_owned()
+        }
+        &Act::Instruct(id) => {
+            let mut answer =
+                latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
+            answer.act = true;
+            client.call::<call::RequestAnswer>(&answer).await?;
+            "Approved. Your agent is told to do it.".to_owned()
+        }
+        Act::AnswerQuestions(id, text) => {
+            let all = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
+            let approval =
+                all.iter().find(|it| it.id == *id).ok_or(Failure::new(ALREADY_ANSWERED))?;
+            let answer = permission::answer(approval, &permission::split_answers(approval, text));
+            client.call::<call::ApprovalAnswer>(&answer.map_err(Failure::new)?).await?;
+            format!("Answered {}.", approval.asker())
         }
         Act::ReadRoom(room, up_to) => {
             let mark = MarkRead { conversation: room.clone(), up_to: *up_to };
@@ -87,12 +107,12 @@ pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Resul
         }
         Act::Allow(id, done) => {
             let answer = AnswerApproval { id: *id, allow: true, reason: None };
-            client.call::<call::ApprovalAnswer>(&answer).await?;
+            client.call::<call::ApprovalAnswer>(&answer.into()).await?;
             done.clone()
         }
         Act::Deny(id, reason, done) => {
             let answer = AnswerApproval { id: *id, allow: false, reason: Str::cut(reason) };
-            client.call::<call::ApprovalAnswer>(&answer).await?;
+            client.call::<call::ApprovalAnswer>(&answer.into()).await?;
             done.clone()
         }
         Act::Stop(name) => {

@@ -8,6 +8,8 @@ mod cards;
 mod detail;
 mod rows;
 
+use std::path::PathBuf;
+
 use messaging_client::Client;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::terminal_safe;
@@ -23,6 +25,7 @@ use serde_json::{Value, json};
 use crate::actions::{Act, Recipient};
 use crate::calls::{self, Failure};
 use crate::content::Bodies;
+use crate::local::Local;
 use crate::names::Names;
 use crate::overview::Overview;
 use crate::words;
@@ -49,8 +52,14 @@ pub enum Action {
     Allow(Ulid),
     /// Denies a permission prompt. The text is the reason.
     Deny(Ulid),
-    /// Approves a request once.
+    /// Answers the questions of a permission prompt with the text.
+    Answer(Ulid),
+    /// Answers the only question of a permission prompt with an option's number.
+    Choose(Ulid, String),
+    /// Approves a request once, for an answer.
     Once(Ulid),
+    /// Approves a request once, and tells its agent to carry it out.
+    Act(Ulid),
     /// Declines a request.
     Decline(Ulid),
     /// Writes to a chat.
@@ -104,6 +113,9 @@ impl Command {
             Action::Task(to) => return send(Recipient::Task(to.to_string())).await,
             Action::Allow(id) => Act::Allow(id, answered(client, id, true).await?),
             Action::Deny(id) => Act::Deny(id, text.clone(), answered(client, id, false).await?),
+            Action::Answer(id) => Act::AnswerQuestions(id, text.clone()),
+            Action::Choose(id, number) => Act::AnswerQuestions(id, number),
+            Action::Act(id) => Act::Instruct(id),
             Action::Once(id) => Act::Answer(id, Answer::Once),
             Action::Decline(id) => Act::Answer(id, Answer::Decline),
             Action::Cancel(id) => Act::Cancel(id),
@@ -124,11 +136,18 @@ async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Fail
 /// Reads the page's state repeatedly, with caches that last as long as one connection.
 #[derive(Debug, Default)]
 pub struct Reader {
+    local: Option<Local>,
     names: Names,
     bodies: Bodies,
 }
 
 impl Reader {
+    /// Creates a reader that also looks at a home's files and worktrees.
+    #[must_use]
+    pub fn of_home(home: PathBuf) -> Self {
+        Self { local: Some(Local::new(home)), ..Self::default() }
+    }
+
     /// Reads the lists, and the last `pages` pages of what is open, for a browser that was paired
     /// at `paired_at`.
     ///
@@ -140,21 +159,18 @@ impl Reader {
         pages: usize,
         paired_at: Ms,
     ) -> Result<Value, Failure> {
-        let overview = Overview::read(client, &mut self.names).await?;
+        let mut overview = Overview::read(client, &mut self.names).await?;
+        if let Some(local) = &mut self.local {
+            local.add_needs(&mut overview).await;
+        }
+
         let detail = match open {
             Some(open) => {
                 Some(detail::load(client, &overview, open, pages, &mut self.bodies).await?)
             }
             None => None,
         };
-        let mut state = json!(State {
-            device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
-            needs: cards::needs_you(&overview, paired_at),
-            unread: overview.threads.iter().filter(|it| it.unread > 0).count(),
-            agents: rows::agents(&overview),
-            conversations: rows::conversations(&overview),
-            detail,
-        });
+        let mut state = json!(State { detail, ..State::of(&overview, paired_at) });
         escape(&mut state);
         Ok(state)
     }
@@ -171,7 +187,7 @@ fn escape(value: &mut Value) {
 }
 
 #[derive(Serialize)]
-struct State {
+pub(crate) struct State {
     device: Option<String>,
     needs: Vec<Card>,
     /// How many conversations have unread messages.
@@ -179,6 +195,19 @@ struct State {
     agents: Vec<Section>,
     conversations: Vec<Section>,
     detail: Option<Detail>,
+}
+
+impl State {
+    pub(crate) fn of(overview: &Overview, paired_at: Ms) -> Self {
+        Self {
+            device: overview.status.identity.as_ref().map(|me| me.label.to_string()),
+            needs: cards::needs_you(overview, paired_at),
+            unread: overview.threads.iter().filter(|it| it.unread > 0).count(),
+            agents: rows::agents(overview),
+            conversations: rows::conversations(overview),
+            detail: None,
+        }
+    }
 }
 
 /// A word that names a kind or a state, and its colour.

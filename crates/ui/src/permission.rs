@@ -1,11 +1,14 @@
 //! The content of a permission prompt, for the command line, the interface and the phone page.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_ipc::latest::Approval;
+use messaging_ipc::latest::{self, Approval, Question};
+use messaging_ipc::params::activity::AnswerApproval;
+use messaging_ipc::scalars::{List, Str};
 use serde_json::Value;
 
 use crate::exact::{Alphabet, Exact};
 use crate::text::cut;
+use crate::words::counted;
 
 /// The members that say what a call does. They come first, so that no other can push them away.
 const LEADING: [&str; 8] =
@@ -57,6 +60,10 @@ pub fn fields(approval: &Approval) -> Vec<Field> {
         Value::String(text) => Field { label, text: Exact::new(text, alphabet) },
         _ => Field { label: label + " (JSON)", text: Exact::new(&format!("{value:#}"), alphabet) },
     };
+    let questions = approval.questions();
+    if !questions.is_empty() {
+        return questions.iter().zip(1..).map(question).collect();
+    }
     let members = match &approval.input {
         Value::Object(members) => members,
         Value::Null => {
@@ -74,6 +81,75 @@ pub fn fields(approval: &Approval) -> Vec<Field> {
         field(Exact::new(name, Alphabet::Name).word(), value, alphabet)
     };
     members.into_iter().map(member).collect()
+}
+
+/// Shows a question with its numbered options.
+fn question((question, number): (&Question, usize)) -> Field {
+    let mut text = question.question.clone();
+    for (option, number) in question.options.iter().zip(1..) {
+        let colon = if option.description.is_empty() { "" } else { ": " };
+        text += &format!("\n{number}. {}{colon}{}", option.label, option.description);
+    }
+    let several = if question.multi_select { "; several options may be chosen" } else { "" };
+    Field {
+        label: format!("(question {number}{several})"),
+        text: Exact::new(&text, Alphabet::Unicode),
+    }
+}
+
+/// Tells the person how to type the answers into one box.
+pub const HOW_TO_ANSWER: &str =
+    "Type option numbers or your own words; separate several questions with ;";
+
+/// Splits one box's text into an answer for each question.
+pub(crate) fn split_answers(approval: &Approval, text: &str) -> Vec<String> {
+    text.splitn(approval.questions().len(), [';', '\n']).map(str::to_owned).collect()
+}
+
+/// Builds the answer to a prompt's questions. Each typed text is numbers of options, or free text.
+///
+/// Errors: a sentence that says what is wrong with the texts.
+pub fn answer(approval: &Approval, typed: &[String]) -> Result<latest::AnswerApproval, String> {
+    let questions = approval.questions();
+    if questions.len() != typed.len() {
+        let asked = counted(questions.len() as u64, "question");
+        return Err(format!(
+            "this prompt has {asked}, and got {}",
+            counted(typed.len() as u64, "answer")
+        ));
+    }
+
+    let chosen = questions.iter().zip(typed).map(|(question, text)| {
+        Str::new(choose(question, text.trim())?)
+            .map_err(|_| "an answer must have 1 to 2,000 characters".to_owned())
+    });
+    let answers = chosen.collect::<Result<_, String>>()?;
+    let mut answer =
+        latest::AnswerApproval::from(AnswerApproval { id: approval.id, allow: true, reason: None });
+    answer.answers =
+        List::new(answers).map_err(|_| "this prompt has too many questions".to_owned())?;
+    Ok(answer)
+}
+
+/// Turns numbers into their options' labels. Other text stays as it is, but a lone digit must name an option.
+fn choose(question: &Question, typed: &str) -> Result<String, String> {
+    let label = |word: &str| {
+        let option = question.options.get(word.parse::<usize>().ok()?.checked_sub(1)?)?;
+        Some(option.label.as_str())
+    };
+    let words = typed.split([',', ' ']).filter(|word| !word.is_empty());
+    let is_digits = words.clone().all(|word| matches!(word.parse::<i8>(), Ok(-9..=9)));
+    match words.map(label).collect::<Option<Vec<_>>>() {
+        Some(labels) if labels.len() > 1 && !question.multi_select => {
+            Err("this question takes one option".to_owned())
+        }
+        Some(labels) => Ok(labels.join(", ")),
+        None if is_digits && !question.options.is_empty() => Err(format!(
+            "the options are 1 to {}; write any other answer in words",
+            question.options.len()
+        )),
+        None => Ok(typed.to_owned()),
+    }
 }
 
 /// Lists what the person must know before answering.

@@ -2,6 +2,7 @@
 
 mod behaviour;
 mod console;
+mod needs;
 mod scene;
 mod screenshot;
 mod views;

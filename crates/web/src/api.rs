@@ -184,7 +184,11 @@ impl Api {
         shown: Shown,
     ) -> Result<Value, Refusal> {
         let until = Instant::now() + POLL;
-        let mut reader = Reader::default();
+        let mut reader = self
+            .place
+            .home_folder()
+            .map(|home| Reader::of_home(home.to_owned()))
+            .unwrap_or_default();
         loop {
             let began = Instant::now();
             // Watch before reading, so that no change is missed. Removing the browser is a change too.

@@ -51,7 +51,8 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
         ],
     );
     assert!(api.texts().is_empty(), "the first key only asks");
-    play(&mut ui, &[("y", "Nothing needs you"), ("4", "submitted")]);
+    // This agent has no waiter, so the approved request still needs its person.
+    play(&mut ui, &[("y", "unseen"), ("4", "submitted")]);
     assert_eq!(api.event("inbox")["item"]["taskId"], id);
     api.call("task.update", json!({"taskId": id, "state": "TASK_STATE_WORKING"}));
     play(&mut ui, &[("", "working")]);

@@ -45,11 +45,18 @@ pub(super) fn approval(
     let agent = approval.asker();
     let caveats = String::from_iter(permission::caveats(approval).map(|text| format!(" {text}")));
     let question = format!("Allow this call of {agent}, once.{caveats}");
-    let allow = bind(
-        'o',
-        "allow once",
-        Intent::Confirm(question, Act::Allow(*id, words::answered(approval, true))),
-    );
+    let allow = match approval.questions().is_empty() {
+        true => bind(
+            'o',
+            "allow once",
+            Intent::Confirm(question, Act::Allow(*id, words::answered(approval, true))),
+        ),
+        false => bind(
+            'o',
+            "answer",
+            Intent::Type(permission::HOW_TO_ANSWER.to_owned(), Purpose::Answers(*id)),
+        ),
+    };
     let deny = bind(
         'd',
         "deny",

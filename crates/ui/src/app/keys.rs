@@ -204,6 +204,9 @@ impl App {
                 self.drafts.push((purpose, std::mem::take(editor)));
             }
             (Some(Typed::End), _) => {}
+            (Some(Typed::Line(text)), Purpose::Answers(id)) => {
+                self.acts.push(Act::AnswerQuestions(id, text));
+            }
             (Some(Typed::Line(text)), Purpose::Spawn(folder)) => {
                 self.acts.extend(harnesses.first().map(|preset| Act::Spawn(*preset, folder, text)));
             }

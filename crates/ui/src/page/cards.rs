@@ -1,73 +1,93 @@
 //! Builds the cards of "Needs you".
 
+use messaging_core::ids::Ulid;
+use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::{Approval, Notice, NoticeKind};
+use messaging_ipc::latest::{Approval, NoticeKind, Question};
 use messaging_ipc::shapes::{NoticeFrom, RequestView};
 
 use super::{Action, Button, Card, Open, Tag, Tone};
-use crate::actions::parties;
+use crate::needs::Need;
 use crate::overview::Overview;
-use crate::permission;
 use crate::text::line;
+use crate::{permission, words};
 
 /// The columns and rows of input that a small phone shows together with the buttons.
 const SMALL_SCREEN: (usize, usize) = (28, 12);
 
 pub(super) fn needs_you(overview: &Overview, paired_at: Ms) -> Vec<Card> {
-    let notice = |id: &str, tag, text: &str, hint: &str| Card {
-        id: id.to_owned(),
-        tag,
-        title: line(text),
-        facts: vec![("On the computer", hint.to_owned())],
+    // A browser is warned of later pairings, but not of its own.
+    let is_own_pairing = |need: &Need<'_>| matches!(need, Need::Alert(it) if it.kind == Some(NoticeKind::BrowserPaired) && it.at <= paired_at);
+    let needs = overview.needs().into_iter().filter(|need| !is_own_pairing(need));
+    needs.map(|need| card(overview, need)).collect()
+}
+
+fn card(overview: &Overview, need: Need<'_>) -> Card {
+    let summary = need.summary(overview);
+    let plain = |word, tone| Card {
+        id: summary.id.clone(),
+        tag: Tag::new(word, tone),
+        title: summary.who.clone(),
         ..Card::default()
     };
-    let mut cards = Vec::new();
-    for text in &overview.alarms {
-        cards.push(notice(text, Tag::new("Alarm", Tone::Bad), text, "messaging doctor"));
-    }
-    cards.extend(overview.approvals.approvals.iter().map(approval));
-    cards.extend(overview.requests.iter().map(|it| request(overview, it)));
-    cards.extend(overview.questions().into_iter().map(|(_, item)| Card {
-        id: item.id.to_string(),
-        tag: Tag::new("Question", Tone::Warn),
-        title: overview.names.peer(&item.from),
-        at: Some(item.at),
-        texts: vec![(String::new(), item.preview.as_untrusted().to_owned())],
-        open: item.from.address.clone().map(Open::Agent),
-        ..Card::default()
-    }));
-    cards.extend(overview.blocked().map(|agent| {
-        let note = agent.status.as_ref().and_then(|status| status.note.as_ref());
-        Card {
-            id: agent.agent.to_string(),
-            tag: Tag::new("Blocked", Tone::Warn),
-            title: agent.agent.to_string(),
-            texts: Vec::from_iter(note.map(|note| (String::new(), note.as_untrusted().to_owned()))),
-            open: overview.entry(&agent.agent).map(|entry| Open::Agent(entry.address.clone())),
-            ..Card::default()
-        }
-    }));
-    cards.extend(overview.asking().map(|task| {
-        let (from, to) = parties(overview, task);
-        Card {
-            id: task.id.to_string(),
-            tag: Tag::new("Needs input", Tone::Warn),
-            title: format!("{to} asks {from}"),
+    let on_computer = |word, tone| Card {
+        title: summary.line(),
+        facts: vec![("On the computer", summary.command.clone())],
+        ..plain(word, tone)
+    };
+    let text = |text: &PeerText| vec![(String::new(), text.as_untrusted().to_owned())];
+    let own = |name| overview.entry(name).map(|entry| Open::Agent(entry.address.clone()));
+
+    match need {
+        Need::Alarm(_) => on_computer("Alarm", Tone::Bad),
+        Need::Permission(it) => approval(it),
+        Need::Request(it) => request(overview, it),
+        Need::Tau(_) => on_computer("Tau contact", Tone::Warn),
+        Need::Question(item) => Card {
+            title: overview.names.peer(&item.from),
+            at: Some(item.at),
+            texts: text(&item.preview),
+            open: item.from.address.clone().map(Open::Agent),
+            ..plain("Question", Tone::Warn)
+        },
+        Need::Stopped(agent, words) => Card {
+            at: Some(words.at),
+            texts: text(&words.text),
+            open: own(&agent.agent),
+            ..if words.has_failed {
+                plain("Failed", Tone::Bad)
+            } else {
+                plain("Waiting", Tone::Warn)
+            }
+        },
+        Need::Blocked(agent) => Card {
+            texts: agent
+                .status
+                .as_ref()
+                .and_then(|it| it.note.as_ref())
+                .map(text)
+                .unwrap_or_default(),
+            open: own(&agent.agent),
+            ..plain("Blocked", Tone::Warn)
+        },
+        Need::Input(task) => Card {
             at: Some(task.updated_at),
             facts: vec![("Task", task.title.one_line(120))],
             open: Some(Open::Task(task.id)),
-            ..Card::default()
-        }
-    }));
-    // A browser is warned of later pairings, but not of its own.
-    let is_news =
-        |alert: &&Notice| alert.kind != Some(NoticeKind::BrowserPaired) || alert.at > paired_at;
-    for alert in overview.alerts.iter().filter(is_news) {
-        let text = alert.line.as_deref().unwrap_or_default();
-        cards.push(notice(&alert.id, Tag::new("Alert", Tone::Warn), text, "messaging notices"));
+            ..plain("Needs input", Tone::Warn)
+        },
+        Need::Unseen(item) => Card {
+            at: Some(item.at),
+            facts: vec![("Next", "Write to your agent, which then sees it.".to_owned())],
+            texts: text(&item.preview),
+            open: own(&item.to),
+            ..plain("Not seen", Tone::Warn)
+        },
+        Need::Stuck(_) => on_computer("Not sent", Tone::Warn),
+        Need::Review(_) => on_computer("Review", Tone::Good),
+        Need::Alert(_) => on_computer("Alert", Tone::Warn),
     }
-    cards
 }
 
 fn approval(approval: &Approval) -> Card {
@@ -81,7 +101,12 @@ fn approval(approval: &Approval) -> Card {
     let confirm = (rows > SMALL_SCREEN.1).then(|| permission::reminder(approval));
     let allow = Button { confirm, ..Button::new("Allow", Action::Allow(id), Tone::Good) };
 
-    let buttons = [approval.can_deny.then_some(deny), approval.can_allow.then_some(allow)];
+    let mut buttons = Vec::from_iter(approval.can_deny.then_some(deny));
+    match &approval.questions()[..] {
+        _ if !approval.can_allow => {}
+        [] => buttons.push(allow),
+        questions => buttons.extend(answers(id, questions)),
+    }
     Card {
         id: id.to_string(),
         tag: Tag::new("Permission", Tone::Warn),
@@ -91,9 +116,25 @@ fn approval(approval: &Approval) -> Card {
         warnings: permission::caveats(approval).map(str::to_owned).collect(),
         texts: fields.into_iter().map(|field| (field.label, field.text.unwrapped())).collect(),
         code: true,
-        buttons: buttons.into_iter().flatten().collect(),
+        buttons,
         ..Card::default()
     }
+}
+
+/// Returns a button for each option of a single question, and one for any other answer.
+fn answers(id: Ulid, questions: &[Question]) -> Vec<Button> {
+    const NUMBERS: [&str; 4] = ["1", "2", "3", "4"];
+    let options = match questions {
+        [one] if !one.multi_select => one.options.len(),
+        _ => 0,
+    };
+    let choose = |number: &'static str| {
+        Button::new(number, Action::Choose(id, number.to_owned()), Tone::Good)
+    };
+    let typed =
+        Button::new("Answer", Action::Answer(id), Tone::Good).asking(permission::HOW_TO_ANSWER);
+    let typed = Button { input: Some("Your answer"), ..typed };
+    NUMBERS.into_iter().take(options).map(choose).chain([typed]).collect()
 }
 
 fn request(overview: &Overview, request: &RequestView) -> Card {
@@ -119,8 +160,12 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
             let whole = overview.request_texts.get(&id);
             card.texts
                 .push((String::new(), whole.unwrap_or(&held.preview).as_untrusted().to_owned()));
-            card.buttons
-                .extend(whole.map(|_| Button::new("Approve once", Action::Once(id), Tone::Good)));
+            if whole.is_some() {
+                card.buttons.push(Button::new("Let it answer", Action::Once(id), Tone::Good));
+                card.buttons.push(
+                    Button::new("Let it do this", Action::Act(id), Tone::Good).asking(words::ACT),
+                );
+            }
             if matches!(request, RequestView::Task(_)) { "Task request" } else { "Message request" }
         }
         RequestView::Contact { name, email, org, text, flags: found, at, .. } => {

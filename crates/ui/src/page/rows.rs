@@ -2,11 +2,12 @@
 
 use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::shapes::{Activity, DirectoryEntry};
+use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
 
 use super::{Open, Row, Section, Tag, Tone};
 use crate::actions::parties;
 use crate::content::Thread;
+use crate::needs::State;
 use crate::overview::{MAILBOX, Overview};
 use crate::{lists, words};
 
@@ -32,16 +33,11 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
     let activity = local.and_then(|_| overview.attention.activities.get(&entry.agent));
     let is_offer = entry.client.as_str() == OFFER_CLIENT;
     let kind = if is_offer { "Starts a worker for each task" } else { entry.client.as_str() };
-    let state = match local {
-        _ if entry.online && is_offer => "offer".into(),
-        Some(session) => lists::state(session, activity).content,
-        None => lists::presence(entry).content,
-    };
-    let tone = match &*state {
-        "approval" | "blocked" => Tone::Warn,
-        "working" | "busy" => Tone::Busy,
-        "offer" => Tone::Good,
-        _ => Tone::Plain,
+    let tag = match local.map(|session| overview.state(session)) {
+        _ if entry.online && is_offer => Tag::new("offer", Tone::Good),
+        Some(state) => state_tag(state),
+        None if entry.online && entry.state == SessionState::Busy => state_tag(State::Busy),
+        None => Tag::new(lists::presence(entry).content, Tone::Plain),
     };
     let said =
         local.and_then(|it| it.status.as_ref().and_then(|it| it.note.clone()).or(it.title.clone()));
@@ -50,10 +46,20 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
         title: local
             .map_or_else(|| overview.names.address(&entry.address), |it| it.agent.to_string()),
         note: doing.map_or_else(|| kind.to_owned(), |text| text.one_line(200)),
-        tag: Some(Tag::new(state, tone)),
+        tag: Some(tag),
         at: None,
         open: Open::Agent(entry.address.clone()),
     }
+}
+
+fn state_tag(state: State) -> Tag {
+    let tone = match state {
+        State::Failed => Tone::Bad,
+        State::Approval | State::Declared(WorkState::Blocked) => Tone::Warn,
+        State::Working | State::Busy | State::Declared(WorkState::Working) => Tone::Busy,
+        State::Declared(_) | State::Idle | State::Closed => Tone::Plain,
+    };
+    Tag::new(state.as_str(), tone)
 }
 
 pub(super) fn conversations(overview: &Overview) -> Vec<Section> {
@@ -72,7 +78,7 @@ pub(super) fn conversations(overview: &Overview) -> Vec<Section> {
         Row {
             title: task.title.one_line(120),
             note: format!("{from} → {to}"),
-            tag: Some(task_tag(task.status.state)),
+            tag: Some(task_tag(words::progress(task.status.state, task.delivery.as_ref()))),
             at: Some(task.updated_at),
             open: Open::Task(task.id),
         }

@@ -1,0 +1,88 @@
+//! Every view reports the same needs and the same states.
+
+use serde_json::{Value, json};
+
+use super::Rig;
+use super::scene::{self, NOW, id, of};
+use crate::overview::Overview;
+use crate::watch::Watcher;
+use crate::{page, permission};
+
+/// Returns a scene with one need of each kind.
+fn everything() -> Overview {
+    let mut overview = scene::busy("npm run migrate");
+    overview.alarms.push("The disk is full.".to_owned());
+    overview.alerts.push(of(
+        json!({"id": "a_1", "category": "alert", "at": NOW, "line": "A device was added."}),
+    ));
+    overview.tau_requests.push(of(json!({
+        "address": "ada.example", "name": "Ada", "state": messaging_tau::contact::State::PendingIn, "note": "", "keyChanged": false,
+        "session": "cli", "agents": false, "createdAt": NOW, "updatedAt": NOW,
+    })));
+    let mut unseen = overview.attention.questions[0].clone();
+    unseen.id = id(33);
+    unseen.to = of(json!("api"));
+    overview.attention.unseen.push(unseen);
+    overview.attention.stuck.push(of(json!({"to": "bob", "count": 2, "since": NOW})));
+
+    for (name, has_failed) in [("docs", true), ("tests", false)] {
+        let agent = overview.sessions.iter_mut().find(|it| it.agent.as_str() == name).unwrap();
+        agent.last_words = Some(of(json!({"text": "Words.", "hasFailed": has_failed, "at": NOW})));
+    }
+    overview
+}
+
+#[test]
+fn every_view_reports_the_same_needs_and_states() {
+    let overview = everything();
+    let needs = Vec::from_iter(overview.needs().into_iter().map(|it| it.summary(&overview)));
+    let mut kinds = Vec::from_iter(needs.iter().map(|it| it.kind));
+    let events = Watcher::default().next(Some(&overview)).into_iter().map(|it| it.json);
+    let events: Vec<Value> = events.collect();
+    let page = json!(page::State::of(&overview, NOW));
+    let mut rig = Rig::new(240, 70);
+    rig.show(overview.clone());
+    let screen = rig.text();
+
+    let watched = events.iter().filter(|it| it["type"] == "need").map(|it| &it["kind"]);
+    assert_eq!(Vec::from_iter(watched), kinds);
+    let cards = page["needs"].as_array().unwrap().iter().map(|it| it["id"].as_str().unwrap());
+    assert_eq!(Vec::from_iter(cards), Vec::from_iter(needs.iter().map(|it| &it.id)));
+    for need in &needs {
+        let start: String = need.line().chars().take(12).collect();
+        let has_it = |row: &str| row.contains(need.kind) && row.contains(&start);
+        assert!(screen.lines().any(has_it), "{need:?}\n{screen}");
+    }
+    kinds.sort_unstable();
+    let all = "alarm alert blocked failed input permit question review said task tau unseen unsent";
+    assert_eq!(kinds.join(" "), all);
+
+    for (name, state) in overview.states() {
+        let state = state.as_str();
+        assert!(events.iter().any(|it| it["id"] == name && it["state"] == state), "{name}");
+        let mut rows = page["agents"][0]["rows"].as_array().unwrap().iter();
+        assert!(rows.any(|it| it["title"] == name && it["tag"]["text"] == state), "{name}: {page}");
+        assert!(screen.lines().any(|row| row.contains(name) && row.contains(state)), "{name}");
+    }
+}
+
+#[test]
+fn an_answer_is_options_by_number_or_free_text() {
+    let mut approval = scene::busy("ls").approvals.approvals.remove(0);
+    approval.released.tool = "AskUserQuestion".into();
+    let options = json!([{"label": "SQLite"}, {"label": "Postgres"}]);
+    approval.released.input = json!({"questions": [
+        {"question": "One?", "options": options},
+        {"question": "Several?", "options": options, "multiSelect": true},
+    ]});
+    let answer = |text: &str| {
+        let answer = permission::answer(&approval, &permission::split_answers(&approval, text));
+        answer.ok().map(|it| json!(it.answers))
+    };
+
+    assert_eq!(answer(" 2; 1, 2\r"), Some(json!(["Postgres", "SQLite, Postgres"])));
+    assert_eq!(answer("8080;either; or none"), Some(json!(["8080", "either; or none"])));
+    for bad in ["1", "1;", "1,2;1", "7;1", "0;1", "1;1,3"] {
+        assert_eq!(answer(bad), None, "{bad}");
+    }
+}

@@ -60,7 +60,7 @@ pub(crate) struct Ask {
     /// Question text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// Wait this long for the answer, up to 50 seconds [default: --timeout, else 50s]
+    /// Wait this long for the answer, such as 90s or 20m [default: --timeout, else 50s]
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     wait: Option<Duration>,
     /// Send the question as a task, and wait for its result
@@ -80,8 +80,10 @@ pub(crate) struct Ask {
     mailbox: Option<SessionName>,
 }
 
-/// The maximum wait of one call, in seconds.
-const LONGEST: u64 = 50;
+/// The default wait, in seconds.
+const WAIT: u64 = 50;
+/// The longest wait, in seconds: a year.
+const LONGEST: u64 = 31_536_000;
 /// The polling interval. It limits the delay when an event arrives between a poll and the wait.
 const LOOK: Duration = Duration::from_secs(2);
 
@@ -98,7 +100,7 @@ struct Look {
 
 impl Ask {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let timeout = Duration::from_secs(context.globals.timeout.unwrap_or(LONGEST));
+        let timeout = Duration::from_secs(context.globals.timeout.unwrap_or(WAIT));
         let until = Instant::now() + self.wait.unwrap_or(timeout);
         let to = Recipient::parse_agent(context, &self.to).await?;
         if !to.is_agent() {
@@ -317,9 +319,9 @@ mod tests {
 
     #[test]
     fn a_wait_is_in_seconds_and_has_an_end() {
-        assert_eq!(seconds("50s"), Ok(Duration::from_secs(50)));
+        assert_eq!(seconds("20m"), Ok(Duration::from_secs(1_200)));
         assert_eq!(seconds("0"), Ok(Duration::ZERO));
-        for bad in ["51s", "", "s", "1m", "-1"] {
+        for bad in ["400d", "", "s", "-1"] {
             assert!(seconds(bad).is_err(), "{bad}");
         }
     }

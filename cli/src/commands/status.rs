@@ -1,6 +1,8 @@
 //! `messaging status`.
 //! Spec: §11
 
+use std::borrow::Borrow as _;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use messaging_core::code::Code;
@@ -23,10 +25,11 @@ use crate::fault::Fault;
 use crate::render::{Facts, Report, since, until, when};
 use crate::screen::{Screen, Style};
 use messaging_ui::names::Names;
+use messaging_ui::needs::Summary;
 
-/// Show the status of this device, its team and its relay, and your unread counts
+/// Show what needs you, and the status of this device, its team and its relay
 ///
-/// Alarms, which need your attention, are shown first.
+/// Each item that needs you comes first, with the command that answers it.
 ///
 /// Examples:
 ///   messaging status
@@ -55,6 +58,9 @@ pub(in crate::commands) const ADD_AN_ADMIN: &str =
 pub(in crate::commands) const RECOVERING: &str =
     "its database is missing; with identity.json it is recovered as soon as the relay accepts it";
 
+/// The most needs that the text lists. JSON has all.
+const LISTED_NEEDS: usize = 20;
+
 const PERIOD: Duration = Duration::from_secs(2);
 
 impl Status {
@@ -62,12 +68,11 @@ impl Status {
         let mut link = context.connect().await?;
         if !self.watch {
             let scp = context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
-            return Ok(
-                Overview { scp, ..Overview::ask(&link, true).await? }.report(&context.screen)
-            );
+            let overview = Overview::with_needs(context, &link).await?;
+            return Ok(Overview { scp, ..overview }.report(&context.screen));
         }
         loop {
-            let overview = match Overview::ask(&link, true).await {
+            let overview = match Overview::with_needs(context, &link).await {
                 Ok(overview) => overview,
                 Err(fault) if fault.is_absence() => {
                     link = context.connect_again().await?;
@@ -102,6 +107,10 @@ pub(in crate::commands) struct Overview {
     turned_off: Vec<Notice>,
     /// The pending permission prompts.
     approvals: Approvals,
+    /// What waits for the person.
+    needs: Vec<Summary>,
+    /// The state of each agent, by its name.
+    states: BTreeMap<String, &'static str>,
     /// The running SCP servers.
     scp: Vec<serde_json::Value>,
     /// The display name of this device's person.
@@ -133,10 +142,34 @@ impl Overview {
             counts: notices.map(|it| it.counts),
             names: Names::of(link, &status.identity).await,
             approvals: link.approvals().await,
+            needs: Vec::new(),
+            states: BTreeMap::new(),
             scp: Vec::new(),
             health,
             status,
         })
+    }
+
+    /// Fetches the overview with the list of what waits for the person.
+    async fn with_needs(context: &Context, link: &Link<'_>) -> Result<Self, Fault> {
+        let mut overview = Self::ask(link, true).await?;
+        // A damaged database gives no counts, and no needs either.
+        if overview.status.identity.is_some() && overview.counts.is_some() {
+            let home = context.home().unwrap_or_default();
+            let all = messaging_ui::overview::Overview::read_needs(link.borrow(), &home).await?;
+            overview.needs = all.needs().into_iter().map(|need| need.summary(&all)).collect();
+            overview.states =
+                all.states().map(|(name, it)| (name.to_owned(), it.as_str())).collect();
+        }
+        Ok(overview)
+    }
+
+    /// Lists the needs that have no line of their own, as alarms have.
+    fn listed_needs(&self) -> Vec<&Summary> {
+        let has_line = |need: &Summary| {
+            need.kind == "alarm" || self.turned_off.iter().any(|it| it.id == need.id)
+        };
+        self.needs.iter().filter(|need| !has_line(need)).collect()
     }
 
     /// Whether the home is in a key directory.
@@ -171,6 +204,10 @@ impl Overview {
         if !self.turned_off.is_empty() {
             document["turnedOff"] = value(&self.turned_off);
         }
+        if self.counts.is_some() {
+            document["needs"] = json!(self.needs);
+            document["agents"] = json!(self.states);
+        }
         if let Some(counts) = document.get_mut("counts") {
             counts["approvals"] = self.approvals.approvals.len().into();
         }
@@ -191,6 +228,15 @@ impl Overview {
         for text in self.turned_off.iter().filter_map(|it| it.line.as_ref()) {
             facts.styled("Turned off", text, Style::Warn);
         }
+        let needs = self.listed_needs();
+        for need in needs.iter().take(LISTED_NEEDS) {
+            let text = format!("{} {} (`{}`)", need.kind, need.line(), need.command);
+            facts.styled("Needs you", text, Style::Warn);
+        }
+        if let Some(more @ 1..) = needs.len().checked_sub(LISTED_NEEDS) {
+            facts.styled("Needs you", format!("{more} more (`messaging ui`)"), Style::Warn);
+        }
+
         let state = match status.state {
             DaemonState::Starting => "starting",
             DaemonState::Running => "running",
@@ -256,6 +302,9 @@ impl Overview {
             kinds.extend((prompts > 0).then(|| {
                 format!("{} (`messaging request list`)", counted(prompts, "permission prompt"))
             }));
+            if kinds.is_empty() && !needs.is_empty() {
+                kinds.push(format!("{} above", counted(needs.len() as u64, "item")));
+            }
             facts.add(
                 "Waiting",
                 if kinds.is_empty() { "nothing".to_owned() } else { kinds.join(", ") },

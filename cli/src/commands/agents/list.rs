@@ -1,14 +1,16 @@
 //! `messaging agents list`.
 //! Spec: §11
 
+use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_ipc::latest::AgentView;
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::Activity;
+use messaging_ui::needs::State;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -91,12 +93,16 @@ fn written(context: &Context, agent: &AgentView, text: &PeerText) -> PeerText {
 impl List {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
-        let agents = link.call::<call::AgentsList>(&Nothing {}).await?;
-        let hidden = if self.all || context.globals.json {
-            Vec::new()
-        } else {
-            finished(&link, &agents.agents).await?
+        let is_whole = self.all || context.globals.json;
+        let which = if is_whole { ListAgents::ALL } else { ListAgents::CURRENT };
+        let agents = match link.call::<call::AgentsList>(&which).await {
+            // An older daemon cannot leave out the finished agents.
+            Err(fault) if fault.code == Code::InvalidRequest => {
+                link.call::<call::AgentsList>(&ListAgents::ALL).await?
+            }
+            listed => listed?,
         };
+        let hidden = if is_whole { Vec::new() } else { finished(&link, &agents.agents).await? };
         let shown: Vec<&AgentView> =
             agents.agents.iter().filter(|it| !hidden.contains(&it.agent)).collect();
         let mut table =
@@ -105,6 +111,9 @@ impl List {
             table.row([
                 Cell::id(&agent.agent),
                 Cell::new(match agent.state {
+                    AgentState::Idle | AgentState::Busy if context.screen.tty => {
+                        State::of(agent, agent.activity.as_ref()).as_str()
+                    }
                     AgentState::Idle => "idle",
                     AgentState::Busy => "busy",
                     AgentState::Kept => "kept",
@@ -125,6 +134,7 @@ impl List {
         table.column("FOLDER", shown.iter().map(|agent| agent.folder.as_ref()));
         table.column("BRANCH", shown.iter().map(|agent| agent.branch.as_ref()));
         let report = Report::of(&agents, table.render(&context.screen));
-        Ok(Report { note: left_out(hidden.len()), ..report })
+        let omitted = agents.omitted.and_then(|it| usize::try_from(it).ok()).unwrap_or(0);
+        Ok(Report { note: left_out(hidden.len() + omitted), ..report })
     }
 }

@@ -2,10 +2,13 @@
 //! Spec: §11
 
 use messaging_harness::caller::Caller;
+use messaging_ipc::latest::AgentView;
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
 use messaging_ui::names::Names;
+use messaging_ui::needs::State;
 
 use crate::commands::agents::list::{finished, left_out};
 use crate::context::Context;
@@ -45,11 +48,17 @@ impl List {
             Table::new(&["AGENT", "CLIENT", "STATE", "SINCE", "SEES IT", "DOING"], "No agents.");
         let names = Names::of(&link, &(&contacts.entries, &contacts.reach)).await;
         let mut shown: Vec<&DirectoryEntry> = contacts.entries.iter().collect();
-        if !self.all && !context.globals.json && shown.iter().any(|entry| entry.kept.is_some()) {
-            // This call fails in an agent's shell, in which case none of the person's agents is
-            // hidden.
-            let own = link.call::<call::AgentsList>(&Nothing {}).await.map(|it| it.agents);
-            let hidden = finished(&link, &own.unwrap_or_default()).await?;
+        let hides =
+            !self.all && !context.globals.json && shown.iter().any(|entry| entry.kept.is_some());
+        // This call fails in an agent's shell, in which case none of the person's agents is hidden.
+        let own = match hides || context.screen.tty {
+            true => {
+                link.call::<call::AgentsList>(&ListAgents::ALL).await.unwrap_or_default().agents
+            }
+            false => Vec::new(),
+        };
+        if hides {
+            let hidden = finished(&link, &own).await?;
             shown.retain(|entry| match entry.own {
                 _ if entry.kept.is_none() || entry.expect == Some(Expect::Wake) => true,
                 Some(_) => !hidden.contains(&entry.agent),
@@ -57,7 +66,10 @@ impl List {
             });
         }
         for entry in &shown {
-            agents.row(agent(context, &names, entry));
+            let session = own
+                .iter()
+                .find(|it| context.screen.tty && entry.own.is_some() && it.agent == entry.agent);
+            agents.row(agent(context, &names, entry, session));
         }
         agents.column("FOLDER", shown.iter().map(|entry| entry.folder.as_ref()));
         agents.column("BRANCH", shown.iter().map(|entry| entry.branch.as_ref()));
@@ -84,7 +96,12 @@ impl List {
     }
 }
 
-fn agent(context: &Context, names: &Names, entry: &DirectoryEntry) -> [Cell; 6] {
+fn agent(
+    context: &Context,
+    names: &Names,
+    entry: &DirectoryEntry,
+    session: Option<&AgentView>,
+) -> [Cell; 6] {
     let style = if entry.online { Style::Plain } else { Style::Dim };
     let state = match (entry.online, entry.kept.is_some(), entry.state) {
         (_, true, _) => "kept",
@@ -92,6 +109,8 @@ fn agent(context: &Context, names: &Names, entry: &DirectoryEntry) -> [Cell; 6] 
         (true, false, SessionState::Idle) => "idle",
         (true, false, SessionState::Busy) => "busy",
     };
+    let running = session.filter(|_| entry.kept.is_none());
+    let state = running.map_or(state, |it| State::of(it, it.activity.as_ref()).as_str());
     let sees = match entry.expect {
         None => "",
         Some(Expect::Offline) => "when its device is online",

@@ -1,10 +1,12 @@
 //! `messaging request once`, `always`, `accept`, `decline`, `block`.
 //! Spec: §11, §8.2, §6.9
 
+use std::io::IsTerminal as _;
+
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{self, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
@@ -34,11 +36,13 @@ struct Which {
 /// A permission prompt is shown whole first, and needs a terminal or visible parent processes. --all never includes one.
 ///
 /// A message is delivered as guarded: the agent may reply, but is told to ask you before doing anything else for the
-/// sender. The sender's next message needs approval again.
+/// sender. With --act it is told to carry the request out. The sender's next message needs approval again.
 ///
 /// Examples:
 ///   messaging request once 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
 ///   messaging request once 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D --all --yes
+///   messaging request once 3C4D --act
+///   messaging request once 3C4D --answer 2
 ///
 /// See also: messaging request list, messaging request always, messaging request decline
 #[derive(Debug, clap::Args)]
@@ -46,6 +50,23 @@ struct Which {
 pub(crate) struct Once {
     #[command(flatten)]
     which: Which,
+    /// Also tell the agent to carry out this request, without asking you again; needs a terminal
+    #[arg(long, conflicts_with_all = ["all", "answers"])]
+    act: bool,
+    /// Answer an agent's question with option numbers or your own words; repeat it for each question
+    #[arg(long = "answer", value_name = "TEXT", allow_hyphen_values = true)]
+    answers: Vec<String>,
+}
+
+/// The next step for a refused `--act`.
+const TYPE_IT: &str = "run it in your own terminal, or omit --act.";
+
+/// What the person adds to an answer.
+#[derive(Debug, Default)]
+pub(super) struct Extra {
+    pub(super) reason: Option<String>,
+    pub(super) answers: Vec<String>,
+    pub(super) act: bool,
 }
 
 /// Approve a request, and all future requests from this person and their agents
@@ -110,31 +131,37 @@ pub(crate) struct Block {
 
 impl Once {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Once, None, "allowed").await
+        let extra = Extra { act: self.act, answers: self.answers, reason: None };
+        self.which.answer(context, Answer::Once, extra, "allowed").await
     }
 }
 
 impl Always {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Always, None, "allowed, now and in future,").await
+        self.which
+            .answer(context, Answer::Always, Extra::default(), "allowed, now and in future,")
+            .await
     }
 }
 
 impl Accept {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Accept, None, "accepted").await
+        self.which.answer(context, Answer::Accept, Extra::default(), "accepted").await
     }
 }
 
 impl Decline {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Decline, self.reason, "declined").await
+        let extra = Extra { reason: self.reason, ..Extra::default() };
+        self.which.answer(context, Answer::Decline, extra, "declined").await
     }
 }
 
 impl Block {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Block, None, "blocked the sender and declined").await
+        self.which
+            .answer(context, Answer::Block, Extra::default(), "blocked the sender and declined")
+            .await
     }
 }
 
@@ -144,20 +171,24 @@ impl Which {
         self,
         context: &Context,
         answer: Answer,
-        reason: Option<String>,
+        extra: Extra,
         done: &str,
     ) -> Result<Report, Fault> {
         let link = context.connect().await?;
         if let Some(approval) = self.id.approval(&link).await? {
-            return super::approval::answer(context, &link, &approval, answer, reason).await;
+            return super::approval::answer(context, &link, &approval, answer, extra).await;
         }
-        if reason.is_some() {
+        if extra.reason.is_some() || !extra.answers.is_empty() {
             self.id.look(&link).await?;
-            return Err(Fault::usage(
-                "only a permission prompt takes a reason",
-                "omit the reason.",
-            ));
+            let what = if extra.answers.is_empty() { "a reason" } else { "--answer" };
+            return Err(Fault::usage(format!("only a permission prompt takes {what}"), "omit it."));
         }
+        if extra.act && !std::io::stdin().is_terminal() {
+            return Err(
+                Fault::new(Code::Forbidden, "--act must be typed in a terminal").next(TYPE_IT)
+            );
+        }
+
         let params = AnswerRequest { id: self.id.id(&link).await?, answer, all: self.all };
         let preview = link.call::<call::RequestAnswerPreview>(&params).await;
         let preview = preview.map_err(|fault| {
@@ -186,11 +217,22 @@ impl Which {
                 );
             }
         }
-        if !context.confirm(&words::preview(&preview.sentence, answer)).await? {
+        let question = if extra.act {
+            words::ACT.to_owned()
+        } else {
+            words::preview(&preview.sentence, answer)
+        };
+        if !context.confirm(&question).await? {
             return Ok(Report::declined());
         }
         let others = if self.all { Vec::new() } else { others(&link, &params.id).await };
-        let answered = link.call::<call::RequestAnswer>(&params).await?;
+        let mut params = latest::AnswerRequest::from(params);
+        params.act = extra.act;
+        let answered =
+            link.call::<call::RequestAnswer>(&params).await.map_err(|fault| match extra.act {
+                true => fault.next_if(Code::Forbidden, TYPE_IT),
+                false => fault,
+            })?;
         let text = match answered.answered.len() {
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),

@@ -10,9 +10,10 @@ use messaging_ipc::scalars::Str;
 use messaging_ui::{permission, words};
 use serde_json::json;
 
+use super::answer::Extra;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::render::{Cell, Facts, Report, behind, until, when};
+use crate::render::{self, Cell, Facts, Report, behind, until, when};
 use crate::screen::{self, Screen};
 
 const BAR: &str = "  | ";
@@ -72,7 +73,7 @@ pub(super) async fn answer(
     link: &Link<'_>,
     approval: &Approval,
     answer: Answer,
-    reason: Option<String>,
+    Extra { reason, answers, .. }: Extra,
 ) -> Result<Report, Fault> {
     let id = approval.id;
     let allow = match answer {
@@ -91,13 +92,27 @@ pub(super) async fn answer(
     let reason = reason.filter(|reason| !reason.trim().is_empty()).map(Str::new).transpose();
     let reason = reason
         .map_err(|_| Fault::usage("the reason is too long", "use at most 2,000 characters."))?;
-    if allow && approval.can_allow && !context.globals.yes {
+    let is_question =
+        allow && approval.can_allow && !(approval.questions().is_empty() && answers.is_empty());
+    let params = match is_question {
+        true => permission::answer(approval, &answers).map_err(|why| {
+            Fault::usage(
+                why,
+                format!(
+                    "see `messaging request show {id}`, and give one --answer for each question."
+                ),
+            )
+        })?,
+        false => AnswerApproval { id, allow, reason }.into(),
+    };
+
+    if allow && approval.can_allow && !is_question && !context.globals.yes {
         context.tell(&before_question(approval));
         if !context.confirm(&format!("Allow this call of {}, once.", approval.asker())).await? {
             return Ok(Report::declined());
         }
     }
-    let answered = link.call::<call::ApprovalAnswer>(&AnswerApproval { id, allow, reason }).await;
+    let answered = link.call::<call::ApprovalAnswer>(&params).await;
     let next = match approval.can_deny {
         true => "check `messaging request list`.",
         false => "answer it in the agent's window.",
@@ -106,5 +121,12 @@ pub(super) async fn answer(
     answered.map_err(|fault| {
         fault.next_if(Code::InvalidState, next).next_if(Code::RelayUnavailable, unconfirmed)
     })?;
-    Ok(Report::new(json!({"answered": [id]}), words::answered(approval, allow) + "\n"))
+    let text = match is_question {
+        true => {
+            let chosen = Vec::from_iter(params.answers.iter().map(|it| it.as_str())).join("; ");
+            format!("Answered {}: {}", approval.asker(), render::line(&chosen))
+        }
+        false => words::answered(approval, allow),
+    };
+    Ok(Report::new(json!({"answered": [id]}), text + "\n"))
 }

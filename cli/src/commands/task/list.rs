@@ -234,9 +234,11 @@ async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
 
 fn row(context: &Context, names: &Names, task: &TaskListItem) -> [Cell; 5] {
     let style = if task.status.state.is_terminal() { Style::Dim } else { Style::Plain };
+    let progress = messaging_ui::words::progress(task.status.state, task.delivery.as_ref());
+    let state = if context.screen.tty { progress } else { task.status.state };
     [
         Cell::id(task.id).styled(style),
-        Cell::new(word(task.status.state)).styled(style),
+        Cell::new(word(state)).styled(style),
         Cell::new(names.peer(&task.peer)).styled(style),
         Cell::new(when(&context.screen, task.updated_at)).styled(style),
         Cell::peer(&task.title).styled(style),

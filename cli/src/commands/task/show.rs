@@ -191,7 +191,10 @@ fn said(screen: &Screen, status: &TaskStatus) -> String {
 pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTask) -> Report {
     let task = &found.task;
     let mut facts = Facts::default();
-    facts.add("Task", task.id).add("State", word(task.status.state));
+    let progress = messaging_ui::words::progress(task.status.state, task.delivery.as_ref());
+    facts
+        .add("Task", task.id)
+        .add("State", word(if screen.tty { progress } else { task.status.state }));
     let other = match task.role {
         TaskRole::Requester => "Assigned to",
         TaskRole::Executor => "Requested by",

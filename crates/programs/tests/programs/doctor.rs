@@ -7,6 +7,7 @@ use messaging_client::testing::{FakeDaemon, Step, private_home};
 use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::hello::Hello;
+use messaging_ipc::results::activity::Attention;
 use serde_json::{Value, json};
 
 use crate::asking::{device, health, status};
@@ -45,6 +46,10 @@ fn relay_after(cause: Option<&'static str>) -> Value {
         "notice.list" => {
             Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
         }
+        "request.list" => Step::Result(json!({"requests": []})),
+        "agents.list" => Step::Result(json!({"agents": []})),
+        "agents.tasks" => Step::Result(json!({"tasks": [], "total": 0})),
+        "agents.attention" => Step::Result(json!(Attention::default())),
         other => panic!("{other}"),
     });
     let ran = on(daemon.home(), &["doctor", "--json"]);
@@ -67,7 +72,8 @@ fn relay_after(cause: Option<&'static str>) -> Value {
         let create =
             "team create --relay wss://relay.example/v1/connect --name a --person b --label c";
         let created = on(daemon.home(), &create.split(' ').collect::<Vec<_>>());
-        for text in [on(daemon.home(), &["status"]).stdout, joined.stderr, created.stderr] {
+        let status = on(daemon.home(), &["status"]);
+        for text in [status.stdout + &status.stderr, joined.stderr, created.stderr] {
             assert!(text.contains(words) && text.contains(next), "{text}");
         }
     }

@@ -89,7 +89,7 @@ class Turn:
         self._answer.put(text)
 
     def refuse(self):
-        """Fails the request, as for a wrong key."""
+        """Fails the request, as for an account without credit. No harness repeats such a request."""
         self._answer.put(None)
 
     def start(self, *calls):
@@ -291,7 +291,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return self.do_GET()
         answer = self.server.model._ask(events.__name__[1:], body)
         if answer is None:
-            return self._send(401, "application/json", '{"error": {"message": "The key is wrong."}}')
+            error = {"type": "invalid_request_error", "message": "Your credit balance is too low."}
+            return self._send(400, "application/json", json.dumps({"error": error}))
         if path.endswith(":generateContent"):
             return self._send(200, "application/json", json.dumps(next(events(answer, body))))
         lines = [

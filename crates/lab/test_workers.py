@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
+from harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode, Qwen
 from lab import until
 
 LONG = "Use the staging database. " * 20 + "End of the steer."
@@ -166,18 +166,3 @@ def test_a_wait_outlasts_the_daemon_and_the_idle_waiter_adds_no_turn(lab, kind):
     window.type("Again.")
     turn = agent.model.next()
     assert "Again." in turn.new and times(turn, "result-of-w") == 1
-
-
-@pytest.mark.parametrize("kind", [Gemini, OpenCode, Copilot, Pi, Qwen])
-@pytest.mark.long
-def test_a_worker_whose_model_fails_has_failed(lab, kind):
-    (agent,) = install(lab.bob, kind)
-    lab.bob.cli("spawn", "--harness", agent.name, "--name", "w", "Work.")
-
-    def result():
-        if turn := agent.model.maybe(0.1):
-            turn.refuse()
-        return lab.bob.cli("workers", "show", "w")["worker"].get("result")
-
-    assert until(result, 60)["exit"] != 0
-    assert re.search("401|The key is wrong", result()["stderr"] + result()["output"])

@@ -441,6 +441,10 @@ impl Hook<'_> {
             (Moment::Stop { .. }, Some(answer)) => (TurnRole::Assistant, answer),
             _ => return,
         };
+        // The daemon has a worker's first prompt already, and drops an exact repeat.
+        let is_briefing = role == TurnRole::User && session.seat.record.is_worker;
+        let plain = crate::worker::without_head(text).filter(|_| is_briefing);
+        let text = plain.as_ref().unwrap_or(text);
         let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
         // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the
         // news.

@@ -41,6 +41,7 @@ use crate::seat;
 use daemon::Daemon;
 pub use log::path as log_path;
 pub use preset::Preset;
+pub(crate) use preset::without_head;
 use worktree::Draft;
 pub use worktree::{Merged, Worktree};
 

@@ -35,7 +35,7 @@ def cpu_ms(lab: Lab, action: Callable[[], object]) -> float:
 def page(person: Person) -> Callable[[], object]:
     """Pairs a client with the phone page, and returns its request for the state."""
     person.cli("web", "start")
-    origin, _, fragment = person.cli("web", "pair")["url"].partition("/#")
+    origin, _, code = person.cli("web", "pair")["url"].partition("/#pair=")
     headers = {"origin": origin}
 
     def post(name: str, body: object) -> dict[str, str]:
@@ -43,17 +43,19 @@ def page(person: Person) -> Callable[[], object]:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
             return json.load(response)
 
-    headers["authorization"] = "Bearer " + post("pair", {"code": fragment.split("/")[-1], "name": "bench"})["token"]
+    headers["authorization"] = "Bearer " + post("pair", {"code": code, "name": "bench"})["token"]
     return lambda: post("state", {"version": None, "open": None, "pages": 1})
 
 
 def ended_workers(lab: Lab) -> None:
     bob = lab.bob
+    bob.cli("config", "set", "local.perMinute", "0")
+    bob.cli("daemon", "restart", "--yes")
     actions = {"status": lambda: bob.run("status"), "agents": lambda: bob.run("agents"), "page": page(bob)}
     times = []
     for more in (60, 540):
         for _ in range(more):
-            bob.cli("spawn", "--no-push", "--", "true")
+            bob.cli("spawn", "--wait", "--", "true")
         times.append({name: cpu_ms(lab, action) for name, action in actions.items()})
     for name in actions:
         few, many = (it[name] for it in times)

@@ -49,11 +49,8 @@ class Obedient(Plain):
 
     def _call(self, new: str) -> tuple[str, dict[str, object]] | None:
         new = html.unescape(new)
-        asked = re.search(r'id (\w{26}): <\S+ from="(.*?)".*Which port\?.*Answer with messaging_send', new)
         task = re.search(r"task (\w{26}) from .* Report its result with messaging_task_update", new)
         told = re.search(r"Ask (\S+) to (.*)\.", new) if "messaging_send" in new else None
-        if asked:
-            return "send", {"to": asked[2], "replyTo": asked[1], "text": PORT}
         if task:
             return "task_update", {"taskId": task[1], "state": "completed", "text": TESTS}
         if told:

@@ -71,7 +71,7 @@ def test_the_readme_runs_word_for_word(lab, agent, model):
         )
         results[" ".join(line.split()[1:3])] = terminal.finish()
     assert results["ask me/web"][0] == 0 and PORT in results["ask me/web"][1]
-    assert ("[automatic]" in results["ask me/web"][1]) == (model is Plain)
+    assert "[automatic]" in results["ask me/web"][1], "the note tells the model that its last text is enough"
     status, text = results.pop("task wait")
     assert TESTS in text and status == (8 if model is Plain else 0), text
     assert all(status == 0 for status, _ in results.values()), results

@@ -121,11 +121,11 @@ const fn word(stage: Stage) -> &'static str {
 
 const fn hint(expect: Expect) -> &'static str {
     match expect {
-        Expect::Offline => "queued until that device is online",
+        Expect::Offline => "queued until both devices are online",
         Expect::Kept => "will see it when the agent is started",
         Expect::Wake => "will be woken",
         Expect::OnRead => "will see it when it checks its inbox",
         Expect::NextTurn => "will see it at its next turn",
-        Expect::NextPrompt => "will see it when next prompted",
+        Expect::NextPrompt => "will see it when next prompted, or now if it asked for it",
     }
 }

@@ -67,9 +67,9 @@ pub(super) fn diff(context: &Context, worker: &Worker) -> Result<Report, Fault> 
 pub(super) fn merge(worker: &Worker) -> Result<Report, Fault> {
     let worktree = ended_worktree(worker)?;
     let name = one_line(worktree.id(), 256);
-    let branch = one_line(worker.branch.as_deref().unwrap_or("BRANCH"), 256);
+    let folder = one_line(&worktree.path().to_string_lossy(), 4_096);
     let merged = worktree.merge(&here()).map_err(|error| {
-        failed(worker, &error).next(format!("commit your own changes first, or resolve a conflict with `git merge` of the branch {branch}."))
+        failed(worker, &error).next(format!("commit your own changes, or merge your branch and resolve the conflicts in {folder}; then run this again."))
     })?;
     let text = match merged.commits {
         0 => format!("nothing to merge: {} has no new commits", merged.branch),

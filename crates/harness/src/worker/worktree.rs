@@ -5,7 +5,9 @@
 //! person's checkout, and never through the worktree's `.git` file.
 
 mod commit;
+mod conflicts;
 mod create;
+mod links;
 mod review;
 mod settings;
 
@@ -27,6 +29,8 @@ pub use review::Merged;
 const FOLDER: &str = ".messaging-worktrees";
 /// The start of the name of each branch that we create.
 const BRANCH_PREFIX: &str = "worker-";
+/// The start of each reference that records what was merged without its history.
+const COPIED: &str = "refs/messaging/merged";
 
 /// The worktree of a worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,7 +143,8 @@ impl Worktree {
             "--decorate-refs=refs/heads",
             "--decorate=short",
         ];
-        let range = [&ours, "--not", "HEAD", &not_ours, "--branches", "--"];
+        let copied = format!("--glob={COPIED}");
+        let range = [&ours, "--not", "HEAD", &not_ours, "--branches", &copied, "--"];
         let names = Git::at(checkout).run(log.into_iter().chain(range))?;
 
         let names = BTreeSet::from_iter(names.split([',', '\n']).map(|it| it.trim().to_owned()));
@@ -165,6 +170,11 @@ impl Worktree {
     /// Returns the worktree's `HEAD` reference, as seen from the person's checkout.
     fn head(&self) -> String {
         format!("worktrees/{}/HEAD", self.id)
+    }
+
+    /// Returns the reference to the last commit whose changes were merged without its history.
+    fn copied(&self) -> String {
+        format!("{COPIED}/{}", self.id)
     }
 
     fn git_dir(&self) -> PathBuf {
@@ -272,6 +282,7 @@ impl Worktree {
         {
             git.run(["branch", "--delete", "--force", "--", branch])?;
         }
+        git.run(["update-ref", "--no-deref", "-d", &self.copied()])?;
         let folder = self.checkout.join(FOLDER);
         if fs::read_dir(&folder)
             .is_ok_and(|mut all| all.all(|it| it.is_ok_and(|it| it.file_name() == ".gitignore")))

@@ -211,6 +211,93 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
 }
 
 #[test]
+fn a_link_to_the_persons_files_is_named_and_not_merged() {
+    let shop = Shop::new();
+    shop.sh("echo data/ > .gitignore; mkdir data lib; echo rows > data/rows; echo x > lib/x
+        ln -s /etc mine; git add .; git commit -qm more");
+    for (round, (script, link)) in [
+        ("ln -s ../../data data", "data"),
+        ("ln -s \"$PWD/../../data\" data; git add .; git commit -qm link", "data"),
+        ("ln -s lib data", "data"),
+        ("ln -s ../../../data lib/data2", "lib/data2"),
+        ("rm -r lib; ln -s ../../lib lib", "lib"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        shop.work("w", &format!("{script}; echo {round} > a; ln -s a inside{round}"));
+        assert!(shop.ok("merge w").contains(&format!("not merged: the changes to {link}\n")));
+        let files = shop.sh(&format!("cat inside{round} data/rows lib/*; readlink mine"));
+        assert_eq!(files, format!("{round}\nrows\nx\n/etc\n"), "{script}");
+        shop.ok("clean w");
+        shop.assert_nothing_is_left();
+    }
+}
+
+#[test]
+fn a_conflict_is_merged_only_once_it_is_resolved() {
+    let shop = Shop::new();
+    for (round, (stop, said, finish)) in [
+        (
+            "git rebase main",
+            "`git rebase` is unfinished",
+            "git add a; GIT_EDITOR=: git rebase --continue",
+        ),
+        (
+            "git cherry-pick main",
+            "`git cherry-pick` is unfinished",
+            "git cherry-pick --abort; git merge -s ours main; echo both > a",
+        ),
+        ("git merge main", "conflicts in a are unresolved", ""),
+        ("git merge main || git add a", "conflict markers in a", ""),
+        ("git merge main || git commit -qam markers", "conflict markers in a", ""),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let person = format!("(cd ../..; echo mine{round} > a; git commit -qam mine)");
+        let (worker, _) = shop
+            .work("w", &format!("echo theirs > a; git commit -qam w; {person}; {stop} || true"));
+        let ran = shop.workers("merge w");
+        assert!(ran.status != 0 && ran.stderr.contains(said), "{stop}: {ran:?}");
+        assert_eq!(shop.workers("clean w").status, 1, "{stop}");
+        assert_eq!(shop.sh("cat a; git status --porcelain"), format!("mine{round}\n"));
+
+        shop.sh(&format!("cd {}; echo both > a; {finish}", worker["cwd"]));
+        shop.ok("merge w");
+        assert_eq!(shop.sh("cat a"), "both\n", "{stop}");
+        shop.ok("clean w");
+    }
+}
+
+#[test]
+fn only_the_workers_own_work_is_merged_after_the_person_has_left_its_base() {
+    for leave in [
+        "git rm -q private; git commit -q --amend --allow-empty -m public",
+        "git reset -q --hard HEAD~",
+        "git switch -qc other HEAD~",
+    ] {
+        let shop = Shop::new();
+        shop.sh("echo secret > private; git add .; git commit -qm private");
+        let (worker, _) = shop.work("w", "echo two > a; git commit -qam two");
+        shop.sh(leave);
+
+        for text in ["two", "three"] {
+            shop.sh(&format!("cd {}; echo {text} > a", worker["cwd"]));
+            assert!(!shop.ok("diff w").contains("private"), "{leave}");
+            assert!(shop.ok("merge w").starts_with("merged 1 commit"), "{leave}");
+            assert_eq!(shop.sh("cat *; git log --oneline -- private"), format!("{text}\n"));
+            assert!(shop.ok("merge w").starts_with("nothing to merge"), "{leave}");
+        }
+        let needs = shop.alice.json(&["status"])["needs"].take();
+        assert!(needs.as_array().unwrap().iter().all(|it| it["kind"] != "review"), "{needs}");
+        shop.ok("clean w");
+        shop.assert_nothing_is_left();
+        assert_eq!(shop.sh("git for-each-ref refs/messaging"), "");
+    }
+}
+
+#[test]
 fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
     let shop = Shop::new();
     shop.sh(r#"printf '#!/bin/sh\ntr a-z A-Z\n' > upper; chmod +x upper; git add upper; git commit -qm filter
@@ -281,9 +368,7 @@ fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
 #[test]
 fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
     let shop = Shop::new();
-    shop.sh(
-        "git switch -qc feature; echo 'b filter=f' > .gitattributes; git add .; git commit -qm wip",
-    );
+    shop.sh("git switch -qc feature; echo wip > wip; git add .; git commit -qm wip");
     let (first, _) = shop.work("w", "printf 'x\\0' > b");
     shop.work("w", "true");
     let name = first["branch"].as_str().unwrap().strip_prefix("worker-").unwrap();
@@ -297,9 +382,10 @@ fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
     .unwrap();
     assert_eq!(
         shop.sh("git apply ~/patch; git ls-files -o --exclude-standard; git clean -qf"),
-        ".gitattributes\nb\n"
+        "b\n"
     );
 
+    shop.sh("echo 'b filter=f' > .git/info/attributes");
     shop.sh("mkfifo ~/gate; git config filter.f.smudge 'cat ~/gate > /dev/null; cat'");
     let mut merge = shop.command(&["workers", "merge", name]).process_group(0).spawn().unwrap();
     let gate = std::fs::File::options().write(true).open(shop.house.path().join("gate")).unwrap();

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::Observed;
 use messaging_runtime::files;
 use tempfile::TempPath;
 
-use super::{BRANCH_PREFIX, Claimed, FOLDER, Origin, Worktree};
+use super::{BRANCH_PREFIX, Claimed, FOLDER, Origin, Worktree, conflicts, links};
 use crate::git::Git;
 
 /// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
@@ -20,9 +20,22 @@ const COMMIT_TIME: Duration = Duration::from_secs(300);
 pub(super) struct Snapshot {
     index: TempPath,
     pub(super) tree: String,
-    /// The changes that the tree cannot hold: changed repositories inside the worktree, and ignored
-    /// files that we copied and the worker edited.
-    pub(super) outside: Vec<String>,
+    left_out: LeftOut,
+}
+
+/// What a snapshot's tree does not hold.
+#[derive(Default)]
+pub(super) struct LeftOut {
+    /// Changed repositories inside the worktree, and ignored files that we copied and the worker edited.
+    pub(super) changes: Vec<String>,
+    /// Links that only served the worker. They are named, but are no work to keep.
+    links: Vec<String>,
+}
+
+impl LeftOut {
+    pub(super) fn all(self) -> Vec<String> {
+        [self.changes, self.links].concat()
+    }
 }
 
 impl Worktree {
@@ -56,6 +69,8 @@ impl Worktree {
             paths.as_bytes(),
         )?;
         self.unstage_copies(&git, origin)?;
+        let links = links::scaffolding(&git, &origin.base, &self.checkout)?;
+        unstage(&git, &origin.base, &links)?;
 
         for name in submodules {
             let started_at = git.resolve(&format!("{}:{name}", origin.base));
@@ -76,7 +91,8 @@ impl Worktree {
                 .filter(|it| it.path().is_dir())
                 .map(|it| format!("{FOLDER}/{}", it.file_name().display())),
         );
-        Ok(Snapshot { tree: git.run(["write-tree"])?, index, outside })
+        let left_out = LeftOut { changes: outside, links };
+        Ok(Snapshot { tree: git.run(["write-tree"])?, index, left_out })
     }
 
     fn stamp(&self, name: &str) -> Option<[i64; 4]> {
@@ -86,20 +102,11 @@ impl Worktree {
     /// Unstages the files that we copied from the person's checkout, unless the worker has changed
     /// them.
     fn unstage_copies(&self, git: &Git<'_>, origin: &Origin) -> io::Result<()> {
-        let is_copy = |name: &&String| {
-            origin.copied.get(*name).is_some_and(|copied| Some(*copied) == self.stamp(name))
-        };
-        let staged = git.list(["diff-index", "--cached", "--name-only", "-z", &origin.base])?;
-        let paths = String::from_iter(
-            staged.iter().filter(is_copy).map(|name| format!(":(literal){name}\0")),
-        );
-        if !paths.is_empty() {
-            git.feed(
-                ["reset", "--quiet", &origin.base, "--pathspec-from-file=-", "--pathspec-file-nul"],
-                paths.as_bytes(),
-            )?;
-        }
-        Ok(())
+        let mut staged = git.list(["diff-index", "--cached", "--name-only", "-z", &origin.base])?;
+        staged.retain(|name| {
+            origin.copied.get(name).is_some_and(|copied| Some(*copied) == self.stamp(name))
+        });
+        unstage(git, &origin.base, &staged)
     }
 
     /// Whether a submodule is no longer a clean checkout of the commit that it started at.
@@ -147,13 +154,23 @@ impl Worktree {
     }
 }
 
+/// Resets these paths in the index to their state in `base`.
+fn unstage(git: &Git<'_>, base: &str, names: &[String]) -> io::Result<()> {
+    let paths = String::from_iter(names.iter().map(|name| format!(":(literal){name}\0")));
+    if !paths.is_empty() {
+        let reset = ["reset", "--quiet", base, "--pathspec-from-file=-", "--pathspec-file-nul"];
+        git.feed(reset, paths.as_bytes())?;
+    }
+    Ok(())
+}
+
 impl Claimed {
     /// Commits what is uncommitted, and records the result in `observed`.
     pub(in crate::worker) fn hand_back(self, message: &str, observed: &mut Observed) {
         let deadline = Instant::now() + COMMIT_TIME;
         let is_late = || Instant::now() > deadline;
         let git = self.worktree.git(&self.origin, Some(&is_late));
-        let committed = git.and_then(|git| self.commit(&git, message));
+        let committed = git.and_then(|git| self.commit(&git, message)).map(LeftOut::all);
         observed.outside = committed.iter().flatten().collect();
         let listed = self.list_work(observed);
         observed.error = committed.and(listed).err().and_then(|error| Str::cut(&error.to_string()));
@@ -205,15 +222,25 @@ impl Claimed {
     }
 
     /// Commits the worktree's files to a branch of the worker's, and checks that branch out.
-    /// Returns the changed paths that cannot be committed.
-    pub(super) fn commit(&self, git: &Git<'_>, message: &str) -> io::Result<Vec<String>> {
+    /// That completes a merge whose conflicts were resolved by editing.
+    ///
+    /// Errors: a conflict is unresolved, or git's message.
+    pub(super) fn commit(&self, git: &Git<'_>, message: &str) -> io::Result<LeftOut> {
         let Self { worktree, origin, .. } = self;
         worktree.restore_link()?;
-        let Snapshot { index, tree, outside } = worktree.snapshot(git, origin)?;
+        conflicts::check_resolved(git, &worktree.git_dir())?;
+
+        let Snapshot { index, tree, left_out } = worktree.snapshot(git, origin)?;
+        let merging = git.resolve("MERGE_HEAD^{commit}");
+        let is_same = merging.is_none() && git.resolve("HEAD^{tree}").as_ref() == Some(&tree);
         let tip = match git.resolve("HEAD") {
-            Some(head) if git.resolve("HEAD^{tree}").as_ref() == Some(&tree) => head,
-            head => git.commit(&tree, head.as_deref().as_slice(), message)?,
+            Some(head) if is_same => head,
+            head => {
+                let parents = Vec::from_iter(head.iter().chain(&merging).map(String::as_str));
+                git.commit(&tree, &parents, message)?
+            }
         };
+
         let name = self.branch_for(git, &tip);
         let branch = format!("refs/heads/{name}");
         // The worker's processes are gone, so any lock file was left by a git process that was
@@ -228,8 +255,11 @@ impl Claimed {
         git.run(["update-ref", "--no-deref", "-m", message, &branch, &tip])?;
         git.run(["symbolic-ref", "HEAD", &branch])?;
         index.persist(worktree.git_dir().join("index"))?;
+        if merging.is_some() {
+            git.run(["merge", "--quit"])?;
+        }
         self.record_branch(name, tip)?;
-        Ok(outside)
+        Ok(left_out)
     }
 
     /// Records a branch for `workers clean`, if it appeared while we held the worktree or is

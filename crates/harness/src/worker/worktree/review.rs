@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use super::{BRANCH_PREFIX, Claimed, Worktree, some_of};
+use super::commit::LeftOut;
+use super::{BRANCH_PREFIX, Claimed, Worktree, conflicts, some_of};
 use crate::git::Git;
 
 /// The commit message for files that the worker's keeper did not commit, because the keeper died or
@@ -50,8 +51,12 @@ impl Worktree {
         let patch = ["diff-tree", "--binary", "--find-renames", "--no-ext-diff", "--no-textconv"];
         let git = Git::at(&self.target(cwd));
         let head = self.head();
-        let is_new = git.resolve(&head).is_some_and(|tip| !git.is_ancestor(&tip, "HEAD"));
-        let start = git.fork_point(if is_new { "HEAD" } else { &origin.base }, &head);
+        let tip = git.resolve(&head).filter(|tip| !git.is_ancestor(tip, "HEAD"));
+        let start = match tip.map(|tip| (self.foreign_start(&git, &tip, &origin.base), tip)) {
+            Some((None, _)) => git.fork_point("HEAD", &head),
+            Some((Some(start), tip)) if start != tip => start,
+            _ => git.fork_point(&origin.base, &head),
+        };
         git.bytes(patch.into_iter().chain([&start, &now, "--"]), &[])
     }
 
@@ -67,11 +72,14 @@ impl Worktree {
     /// Merges the worktree's work into the checkout that `cwd` is in, or else into the checkout
     /// that contains the worktree.
     ///
-    /// Errors: a conflict, or uncommitted work that would be overwritten. The checkout is unchanged
-    /// on error.
+    /// If the target lacks the commit that the worker started from, only the worker's changes are
+    /// merged, as one commit.
+    ///
+    /// Errors: a conflict, new conflict markers, or uncommitted work that would be overwritten. The
+    /// checkout is unchanged on error.
     pub fn merge(&self, cwd: &Path) -> io::Result<Merged> {
         let claimed = self.claim()?;
-        let outside = claimed.commit_left_over()?;
+        let outside = claimed.commit_left_over()?.all();
         let folder = self.target(cwd);
         let git = Git::at(&folder);
         let refuse = |why: String| io::Error::other(format!("{why}; nothing was changed"));
@@ -79,34 +87,48 @@ impl Worktree {
             .branch_of("HEAD")
             .ok_or_else(|| refuse(format!("{} is not on a branch", folder.display())))?;
         let branch = git.branch_of(&self.head()).unwrap_or_else(|| self.own_branch());
+
         let ours = git.run(["rev-parse", "--verify", "HEAD"])?;
         let theirs = git.run(["rev-parse", "--verify", &self.head()])?;
-        let new =
-            git.run(["rev-list", "--count", &theirs, "--not", &ours, "--"])?.parse().unwrap_or(0);
-        let commits = if theirs == claimed.origin.base { 0 } else { new };
-        if commits > 0 {
-            // Build the merge commit without touching the checkout, which then only fast-forwards.
-            let merged = match git.is_ancestor(&ours, &theirs) {
-                true => theirs,
-                false => {
-                    let tree = merged_tree(&git, &ours, &theirs)
-                        .map_err(|why| refuse(format!("{branch} {why}")))?;
-                    git.commit(&tree, &[&ours, &theirs], &format!("Merge branch '{branch}'"))?
-                }
-            };
-            let forward = [
-                "merge",
-                "--ff-only",
-                "--quiet",
-                "--no-autostash",
-                "--no-overwrite-ignore",
-                &merged,
-            ];
-            let git = git.with_setting(&format!("branch.{into}.mergeOptions"), "");
-            git.run(forward)
-                .map_err(|error| in_the_way(&error.to_string()).map_or(error, refuse))?;
+        let start = self.foreign_start(&git, &theirs, &claimed.origin.base);
+        let known = start.as_deref().unwrap_or(&ours);
+        let range = [theirs.as_str(), "--not", &ours, known, "--"];
+        let commits =
+            git.run(["rev-list", "--count"].into_iter().chain(range))?.parse().unwrap_or(0);
+        if commits == 0 {
+            return Ok(Merged { branch, into, folder, commits, outside });
+        }
+
+        // Build the new commit without touching the checkout, which then only fast-forwards.
+        let merged = match &start {
+            Some(start) => copy(&git, start, &ours, &theirs),
+            None if git.is_ancestor(&ours, &theirs) => Ok(theirs.clone()),
+            None => merged_tree(&git, &ours, &theirs).and_then(|tree| {
+                git.commit(&tree, &[&ours, &theirs], &format!("Merge branch '{branch}'"))
+            }),
+        };
+        let merged = merged.map_err(|why| refuse(format!("{branch} {why}")))?;
+        let marked = conflicts::with_added_markers(&git, &ours, &merged)?;
+        if !marked.is_empty() {
+            return Err(refuse(format!("{branch} has conflict markers in {}", some_of(&marked))));
+        }
+
+        let forward =
+            ["merge", "--ff-only", "--quiet", "--no-autostash", "--no-overwrite-ignore", &merged];
+        let git = git.with_setting(&format!("branch.{into}.mergeOptions"), "");
+        git.run(forward).map_err(|error| in_the_way(&error.to_string()).map_or(error, refuse))?;
+        if start.is_some() {
+            git.run(["update-ref", "--no-deref", &self.copied(), &theirs])?;
         }
         Ok(Merged { branch, into, folder, commits, outside })
+    }
+
+    /// Returns the commit after which the history of `tip` is the worker's own, if `HEAD` lacks that
+    /// commit. It does when the person has amended it or changed their branch.
+    fn foreign_start(&self, git: &Git<'_>, tip: &str, base: &str) -> Option<String> {
+        let copied = git.resolve(&self.copied());
+        let find = ["merge-base", "--all", tip, "HEAD", base].into_iter().chain(copied.as_deref());
+        git.run(find).ok()?.lines().find(|it| !git.is_ancestor(it, "HEAD")).map(str::to_owned)
     }
 
     /// Removes its folder, and the branches that we created for it. Work counts as merged as for [`has_unmerged_commits`](Self::has_unmerged_commits).
@@ -115,7 +137,7 @@ impl Worktree {
     pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<()> {
         let claimed = self.claim()?;
         self.check_removable()?;
-        let outside = if force { Vec::new() } else { claimed.commit_left_over()? };
+        let outside = if force { Vec::new() } else { claimed.commit_left_over()?.changes };
         if !outside.is_empty() {
             return Err(io::Error::other(format!(
                 "no branch holds the changes to {}; copy them from {}",
@@ -180,6 +202,7 @@ impl Worktree {
         };
         tip == base
             || git.is_ancestor(&tip, "HEAD")
+            || git.is_ancestor(&tip, &self.copied())
             || holders().is_ok_and(|it| it.lines().any(is_persons))
     }
 }
@@ -194,28 +217,46 @@ impl Claimed {
         first.into_iter().chain(created.into_keys()).collect()
     }
 
-    fn commit_left_over(&self) -> io::Result<Vec<String>> {
+    fn commit_left_over(&self) -> io::Result<LeftOut> {
         match self.worktree.is_filled() {
             true => self.commit(&self.worktree.git(&self.origin, None)?, LEFT_OVER),
-            false => Ok(Vec::new()),
+            false => Ok(LeftOut::default()),
         }
     }
 }
 
+/// Makes a commit on `ours` with the changes from `start` to `theirs`, and their messages.
+fn copy(git: &Git<'_>, start: &str, ours: &str, theirs: &str) -> io::Result<String> {
+    // Before git 2.40, `merge-tree` can be given a base only as the parent of both sides.
+    let on_start = |commit: &str| git.commit(&format!("{commit}^{{tree}}"), &[start], commit);
+    let tree = merged_tree(git, &on_start(ours)?, &on_start(theirs)?).map_err(|why| {
+        io::Error::other(format!("{why}, and its own commits are {start:.12}..{theirs:.12}"))
+    })?;
+    if git.resolve(&format!("{ours}^{{tree}}")).as_ref() == Some(&tree) {
+        return Ok(ours.to_owned());
+    }
+
+    let subjects =
+        ["rev-list", "--reverse", "--no-commit-header", "--format=%s%n", "--max-count=100"];
+    let message = git.run(subjects.into_iter().chain([theirs, "--not", ours, start, "--"]))?;
+    git.commit(&tree, &[ours], &message)
+}
+
 /// Merges two commits without a checkout. The error text completes a sentence whose subject is
 /// `theirs`.
-fn merged_tree(git: &Git<'_>, ours: &str, theirs: &str) -> Result<String, String> {
+fn merged_tree(git: &Git<'_>, ours: &str, theirs: &str) -> io::Result<String> {
     let merge = ["merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", ours, theirs];
-    let output = git.output(merge, &[]).map_err(|error| format!("cannot be merged: {error}"))?;
+    let output = git.output(merge, &[])?;
     let text = String::from_utf8_lossy(&output.stdout);
-    match (output.status.code(), &Vec::from_iter(text.split_terminator('\0'))[..]) {
-        (Some(0), [tree]) => Ok((*tree).to_owned()),
+    let why = match (output.status.code(), &Vec::from_iter(text.split_terminator('\0'))[..]) {
+        (Some(0), [tree]) => return Ok((*tree).to_owned()),
         (Some(1), [_, conflicts @ ..]) => {
-            Err(format!("conflicts with your branch in {}", some_of(conflicts)))
+            format!("conflicts with your branch in {}", some_of(conflicts))
         }
-        (Some(129), _) => Err("needs a merge commit, which takes git 2.38 or later".to_owned()),
-        _ => Err(format!("cannot be merged: {}", String::from_utf8_lossy(&output.stderr).trim())),
-    }
+        (Some(129), _) => "needs a merge commit, which takes git 2.38 or later".to_owned(),
+        _ => format!("cannot be merged: {}", String::from_utf8_lossy(&output.stderr).trim()),
+    };
+    Err(io::Error::other(why))
 }
 
 /// Shortens git's refusal to the files that it lists, each on an indented line.

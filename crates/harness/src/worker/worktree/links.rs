@@ -1,0 +1,52 @@
+//! Keeps out of a worker's commit the links that it made to reach the person's files.
+//! Spec: §11 "Workers"
+//!
+//! Git replaces an ignored folder with a link of the same name, so merging such a link would delete
+//! the person's folder.
+
+use std::path::{Component, Path};
+use std::{fs, io};
+
+use crate::git::Git;
+
+/// Lists the staged links that are new since `base`, and that leave the worktree or have a path that
+/// the checkout ignores. A link that the checkout's `HEAD` has too is the person's.
+pub(super) fn scaffolding(git: &Git<'_>, base: &str, checkout: &Path) -> io::Result<Vec<String>> {
+    let mut links = new_since(git, base)?;
+    if links.is_empty() {
+        return Ok(links);
+    }
+
+    let person = git.beside(checkout);
+    if let Some(head) = person.resolve("HEAD") {
+        let also_new = new_since(git, &head)?;
+        links.retain(|name| also_new.contains(name));
+    }
+    links.retain(|name| {
+        let path = format!("./{name}");
+        fs::read_link(git.folder().join(name)).is_ok_and(|target| leaves(name, &target))
+            || person.run(["check-ignore", "--quiet", "--no-index", "--", &path]).is_ok()
+    });
+    Ok(links)
+}
+
+/// Lists the links in the index that a commit lacks, or has with another target.
+fn new_since(git: &Git<'_>, commit: &str) -> io::Result<Vec<String>> {
+    let fields = git.list(["diff-index", "--cached", "--raw", "-z", commit, "--"])?;
+    let link = |entry: &[String]| match entry {
+        [head, name] if head.split(' ').nth(1) == Some("120000") => Some(name.clone()),
+        _ => None,
+    };
+    Ok(fields.chunks(2).filter_map(link).collect())
+}
+
+/// Whether the target of the link `name` lies outside the repository, or is an absolute path.
+fn leaves(name: &str, target: &Path) -> bool {
+    let step = |depth: usize, component| match component {
+        Component::Normal(_) => Some(depth + 1),
+        Component::CurDir => Some(depth),
+        Component::ParentDir => depth.checked_sub(1),
+        Component::RootDir | Component::Prefix(_) => None,
+    };
+    target.components().try_fold(name.matches('/').count(), step).is_none()
+}

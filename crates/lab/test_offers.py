@@ -175,3 +175,20 @@ def test_only_a_terminal_of_a_listed_device_starts_a_worker(lab):
     lab.bob.cli("offer", "remove", "tests")
     assert until(lambda: [one["state"] for one in workers(lab)] == ["ended"])
     assert lab.bob.cli("offer", "list") == {"offers": []}
+
+
+def test_the_patch_leaves_out_what_a_filter_stores(lab):
+    agent, laptop = offer(lab, ClaudeCode, "--worktree")
+    (lab.bob.work / ".gitattributes").write_text("*.bin filter=store\n")
+    git(lab.bob, "config", "filter.store.clean", "sed s/^/pointer-/")
+    git(lab.bob, "add", ".")
+    git(lab.bob, "commit", "-m", "Store")
+    git(laptop, "pull", lab.bob.work)
+    task = give(laptop, "Update both.")
+    turn = agent.model.next(60)
+    tree = pathlib.Path(workers(lab)[0]["cwd"])
+    turn.call(*agent.write(tree / "big [1].bin", "model")).call(*agent.write(tree / "notes.txt", "text")).say()
+
+    assert "Git LFS stores: big [1].bin." in reaches(laptop, task, "completed")
+    apply_patch(laptop, task)
+    assert sorted(path.name for path in laptop.work.glob("[!.]*")) == ["notes.txt"]

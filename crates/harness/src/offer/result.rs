@@ -9,6 +9,7 @@ use crate::worker::Worktree;
 use messaging_client::files::{self, Outgoing, Source};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
+use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
 use messaging_ipc::latest::call;
@@ -24,6 +25,15 @@ use crate::worker::Refused;
 
 const PATCH: &str = "changes.patch";
 const PATCH_TYPE: &str = "text/x-diff";
+
+/// Says which files the patch lacks, and where they are.
+fn left_out(filtered: &[String], worker: &Worker) -> String {
+    format!(
+        "The patch lacks the files that a filter such as Git LFS stores: {}. They are on the branch {} of its device.",
+        one_line(&filtered.join(", "), 2_000),
+        one_line(worker.branch.as_deref().unwrap_or_default(), 256)
+    )
+}
 
 impl Server<'_> {
     /// Sends an ended worker's result. `missed` counts the follow-ups that came too late to pass on.
@@ -48,7 +58,15 @@ impl Server<'_> {
         let cwd = worker.cwd.as_deref().filter(|_| worker.branch.is_some());
         let worktree = cwd.and_then(|cwd| Worktree::containing(Path::new(cwd)));
         if let Some(worktree) = worktree.clone() {
-            sent.push(("patch", self.attach_patch(task, worktree).await));
+            let checkout = self.offer.cwd.clone();
+            let attached = match apart(move || worktree.portable_patch(&checkout)).await? {
+                Ok((patch, filtered)) => {
+                    lines.extend((!filtered.is_empty()).then(|| left_out(&filtered, worker)));
+                    self.attach_patch(task, patch).await
+                }
+                Err(error) => Err(Refused::new(Code::Internal, error.to_string())),
+            };
+            sent.push(("patch", attached));
         }
         for (name, fault) in sent.into_iter().filter_map(|(name, sent)| Some((name, sent.err()?))) {
             if fault.code == Code::DaemonUnavailable {
@@ -79,10 +97,7 @@ impl Server<'_> {
         Ok(())
     }
 
-    async fn attach_patch(&self, task: Ulid, worktree: Worktree) -> Result<(), Refused> {
-        let checkout = self.offer.cwd.clone();
-        let patch = apart(move || worktree.patch(&checkout)).await?;
-        let patch = patch.map_err(|error| Refused::new(Code::Internal, error.to_string()))?;
+    async fn attach_patch(&self, task: Ulid, patch: Vec<u8>) -> Result<(), Refused> {
         if patch.is_empty() {
             return Ok(());
         }

@@ -230,7 +230,8 @@ impl Workers {
             Verb::List { all } => {
                 let list = ListWorkers { key, all: all || self.all };
                 let listed = caller.link.call::<call::WorkerList>(&list).await?;
-                return Ok(Report::of(&listed, text::tree(&context.screen, &listed.workers)));
+                let report = Report::of(&listed, text::tree(&context.screen, &listed.workers));
+                return Ok(review::with_unmerged(context, &caller, report).await);
             }
             Verb::Show { name } => {
                 let observed = caller.observe(&[caller.get(name.clone()).await?]).await;

@@ -1,6 +1,7 @@
 //! `messaging workers logs`, `diff`, `merge` and `clean`.
 //! Spec: §11 "Workers"
 
+use std::borrow::Borrow as _;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
@@ -12,6 +13,8 @@ use messaging_harness::worker::{self, Worktree};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
+use messaging_ui::needs::Need;
+use messaging_ui::overview::Overview;
 use serde_json::json;
 
 use super::Caller;
@@ -61,6 +64,26 @@ pub(super) fn diff(context: &Context, worker: &Worker) -> Result<Report, Fault> 
     let patch = worktree(worker)?.diff(&here()).map_err(|error| failed(worker, &error))?;
     let report = Report::new(json!({"diff": patch}), shown(context, worker, &patch));
     Ok(if patch.is_empty() { report.noting("No changes.") } else { report })
+}
+
+/// Adds the ended workers that have unmerged work to the person's list of workers.
+pub(super) async fn with_unmerged(
+    context: &Context,
+    caller: &Caller<'_>,
+    report: Report,
+) -> Report {
+    let Some(home) = context.home().ok().filter(|_| !context.caller().is_agent()) else {
+        return report;
+    };
+    let Ok(overview) = Overview::read_needs(caller.link.borrow(), &home).await else {
+        return report;
+    };
+
+    let unmerged = overview.needs().into_iter().filter(|need| matches!(need, Need::Review(_)));
+    let unmerged = unmerged.map(|need| need.summary(&overview));
+    let lines =
+        Vec::from_iter(unmerged.map(|it| format!("To review: {} (`{}`)", it.line(), it.command)));
+    if lines.is_empty() { report } else { report.noting(lines.join("\n")) }
 }
 
 /// Merges the work of a worker that has ended.

@@ -235,6 +235,30 @@ fn a_link_to_the_persons_files_is_named_and_not_merged() {
 }
 
 #[test]
+fn included_links_stay_links() {
+    let shop = Shop::new();
+    shop.sh(r#"echo tools/ | tee .gitignore > .worktreeinclude; git add .; git commit -qm more
+        mkdir -p tools/bin tools/lib; echo lib > tools/lib/l; echo far > ../far; cd tools/bin
+        ln -s ../lib/l file; ln -s ../lib folder; ln -s "$PWD/../../a" absolute; ln -s ../../../far far"#);
+    let script = "echo two > a; cd tools/bin; test -L file; cat file folder/l absolute far";
+    let (worker, _) = shop.work("w", script);
+    assert_eq!(worker["result"]["output"], "lib\nlib\ntwo\nfar\n", "{worker}");
+    assert_eq!(worker["observed"]["outside"]["total"], 0, "{worker}");
+}
+
+#[test]
+fn the_list_names_ended_workers_until_their_work_is_merged() {
+    let shop = Shop::new();
+    shop.work("w", "echo two > a");
+    shop.work("idle", "true");
+    let ran = shop.workers("list");
+    assert!(ran.stdout.is_empty() && !ran.stderr.contains("idle"), "{ran:?}");
+    assert!(ran.stderr.contains("`messaging workers merge w`"), "{ran:?}");
+    shop.ok("merge w");
+    assert!(!shop.workers("list").stderr.contains("To review"));
+}
+
+#[test]
 fn a_conflict_is_merged_only_once_it_is_resolved() {
     let shop = Shop::new();
     for (round, (stop, said, finish)) in [

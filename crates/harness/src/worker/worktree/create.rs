@@ -104,12 +104,15 @@ impl Draft {
         let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
         git.run(["read-tree", "--reset", "-u", "HEAD"])?;
         let empty = clone_submodules(&git, &self.source)?;
-        for name in self.included(&source)?.into_iter().chain(self.harness_files(harness)) {
+        let included = self.included(&source)?.into_iter().map(|name| (name, true));
+        // A harness's settings are never linked, or the worker could change the person's.
+        let settings = self.harness_files(harness).into_iter().map(|name| (name, false));
+        for (name, keeps_link) in settings.chain(included) {
             if cancel() {
                 return Err(io::ErrorKind::Interrupted.into());
             }
             let copied = self
-                .copy(&name)
+                .copy(&name, keeps_link)
                 .map_err(|error| io::Error::other(format!("cannot copy {name}: {error}")))?;
             origin.copied.extend(copied.map(|stamp| (name, stamp)));
         }
@@ -180,18 +183,28 @@ impl Draft {
         targets.filter_map(|target| name(&target.path)).filter(differs).collect()
     }
 
-    /// Copies a regular file, and returns the copy's stamp. `None` for anything else.
-    fn copy(&self, name: &str) -> io::Result<Option<[i64; 4]>> {
+    /// Copies a regular file or a link, and returns the copy's stamp. `None` for anything else.
+    fn copy(&self, name: &str, keeps_link: bool) -> io::Result<Option<[i64; 4]>> {
         let from = self.source.join(name);
         let to = self.worktree.path.join(name);
         // A committed symlink could redirect the copy outside the worktree.
         let mut within = to.ancestors().take_while(|it| *it != self.worktree.path);
-        if !from.is_file() || within.any(Path::is_symlink) {
+        let is_link = cfg!(unix) && keeps_link && from.is_symlink() && !to.exists();
+        if !(is_link || from.is_file()) || within.any(Path::is_symlink) {
             return Ok(None);
         }
+
         fs::create_dir_all(files::folder_of(&to))?;
-        fs::copy(from, &to)?;
-        Ok(Some(files::stamp(&to.metadata()?)))
+        if is_link {
+            #[cfg(unix)]
+            std::os::unix::fs::symlink(
+                super::links::copied_target(name, &self.source, &self.worktree.path)?,
+                &to,
+            )?;
+        } else {
+            fs::copy(from, &to)?;
+        }
+        Ok(Some(files::stamp(&to.symlink_metadata()?)))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Keeps out of a worker's commit the links that it made to reach the person's files.
+//! Copies links into a worktree, and keeps those that reach the person's files out of its commits.
 //! Spec: §11 "Workers"
 //!
 //! Git replaces an ignored folder with a link of the same name, so merging such a link would delete
@@ -28,6 +28,23 @@ pub(super) fn scaffolding(git: &Git<'_>, base: &str, checkout: &Path) -> io::Res
             || person.run(["check-ignore", "--quiet", "--no-index", "--", &path]).is_ok()
     });
     Ok(links)
+}
+
+/// Returns the target for a copy of the link `name`. A link into the checkout points into the worktree,
+/// and any other to the same file as before.
+#[cfg(unix)]
+pub(super) fn copied_target(
+    name: &str,
+    checkout: &Path,
+    worktree: &Path,
+) -> io::Result<std::path::PathBuf> {
+    let link = checkout.join(name);
+    let target = fs::read_link(&link)?;
+    Ok(match target.strip_prefix(checkout) {
+        Ok(inside) => worktree.join(inside),
+        Err(_) if leaves(name, &target) => messaging_runtime::files::folder_of(&link).join(target),
+        Err(_) => target,
+    })
 }
 
 /// Lists the links in the index that a commit lacks, or has with another target.

@@ -92,7 +92,7 @@ pub(super) fn merge(worker: &Worker) -> Result<Report, Fault> {
     let name = one_line(worktree.id(), 256);
     let folder = one_line(&worktree.path().to_string_lossy(), 4_096);
     let merged = worktree.merge(&here()).map_err(|error| {
-        failed(worker, &error).next(format!("commit your own changes, or merge your branch and resolve the conflicts in {folder}; then run this again."))
+        failed(worker, &error).next(format!("commit your own changes, or resolve the conflict in the worktree {folder}; then run this again."))
     })?;
     let text = match merged.commits {
         0 => format!("nothing to merge: {} has no new commits", merged.branch),

@@ -1,4 +1,4 @@
-//! The columns that track which answers an agent asked for. Those wake it, whoever gives them.
+//! The columns that track which answers an agent asked for. Those wake it, even from a guarded sender.
 //! Spec: §8.6
 //!
 //! `sent.wakes` counts the wakes that a message still earns: one for an automatic notice, and one

@@ -1,4 +1,4 @@
-//! Tests that late answers, approvals, failed turns and last words reach whoever waits for them.
+//! Tests that late answers, approvals, failed turns and last words reach the agent or person who waits.
 //! Spec: §8.6, §11 "After-tool delivery"
 
 use serde_json::{Value, json};

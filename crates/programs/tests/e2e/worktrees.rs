@@ -229,6 +229,8 @@ fn a_link_to_the_persons_files_is_named_and_not_merged() {
         assert!(shop.ok("merge w").contains(&format!("not merged: the changes to {link}\n")));
         let files = shop.sh(&format!("cat inside{round} data/rows lib/*; readlink mine"));
         assert_eq!(files, format!("{round}\nrows\nx\n/etc\n"), "{script}");
+        let links = shop.sh("git log -m --raw --format= | grep ' 120000 ' | cut -f2");
+        assert!(!links.lines().any(|name| name == link), "a rebase would check it out: {script}");
         shop.ok("clean w");
         shop.assert_nothing_is_left();
     }
@@ -273,6 +275,12 @@ fn a_conflict_is_merged_only_once_it_is_resolved() {
             "git cherry-pick --abort; git merge -s ours main; echo both > a",
         ),
         ("git merge main", "conflicts in a are unresolved", ""),
+        ("git rm -q a; git commit -qm gone; git merge main", "conflicts in a are unresolved", ""),
+        (
+            "printf '\\0' > a; git commit -qam binary; git merge main",
+            "conflicts in a are unresolved",
+            "",
+        ),
         ("git merge main || git add a", "conflict markers in a", ""),
         ("git merge main || git commit -qam markers", "conflict markers in a", ""),
     ]
@@ -282,6 +290,7 @@ fn a_conflict_is_merged_only_once_it_is_resolved() {
         let person = format!("(cd ../..; echo mine{round} > a; git commit -qam mine)");
         let (worker, _) = shop
             .work("w", &format!("echo theirs > a; git commit -qam w; {person}; {stop} || true"));
+        assert!(worker["observed"]["commits"].to_string().contains(" w\""), "{worker}");
         let ran = shop.workers("merge w");
         assert!(ran.status != 0 && ran.stderr.contains(said), "{stop}: {ran:?}");
         assert_eq!(shop.workers("clean w").status, 1, "{stop}");
@@ -289,7 +298,7 @@ fn a_conflict_is_merged_only_once_it_is_resolved() {
 
         shop.sh(&format!("cd {}; echo both > a; {finish}", worker["cwd"]));
         shop.ok("merge w");
-        assert_eq!(shop.sh("cat a"), "both\n", "{stop}");
+        assert_eq!(shop.sh("cat a; git log -m --oneline -G'^<<<<<<<'"), "both\n", "{stop}");
         shop.ok("clean w");
     }
 }
@@ -308,13 +317,28 @@ fn only_the_workers_own_work_is_merged_after_the_person_has_left_its_base() {
 
         for text in ["two", "three"] {
             shop.sh(&format!("cd {}; echo {text} > a", worker["cwd"]));
-            assert!(!shop.ok("diff w").contains("private"), "{leave}");
+            let diff = shop.ok("diff w");
+            assert!(
+                !diff.contains("private") && diff.contains("-one") == (text == "two"),
+                "{diff}"
+            );
             assert!(shop.ok("merge w").starts_with("merged 1 commit"), "{leave}");
             assert_eq!(shop.sh("cat *; git log --oneline -- private"), format!("{text}\n"));
             assert!(shop.ok("merge w").starts_with("nothing to merge"), "{leave}");
         }
         let needs = shop.alice.json(&["status"])["needs"].take();
         assert!(needs.as_array().unwrap().iter().all(|it| it["kind"] != "review"), "{needs}");
+
+        shop.sh(&format!(
+            "echo mine > a; git commit -qam mine; cd {}; echo four > a",
+            worker["cwd"]
+        ));
+        let refusal = shop.workers("merge w").stderr;
+        let advice = refusal.split('`').nth(1).unwrap();
+        let finish = "echo both > a; git add a; GIT_EDITOR=: git rebase --continue";
+        shop.sh(&format!("cd {}; {advice} || true; {finish}", worker["cwd"]));
+        shop.ok("merge w");
+        assert_eq!(shop.sh("cat *; git log --oneline -- private"), "both\n");
         shop.ok("clean w");
         shop.assert_nothing_is_left();
         assert_eq!(shop.sh("git for-each-ref refs/messaging"), "");

@@ -179,7 +179,9 @@ impl Claimed {
     fn list_work(&self, observed: &mut Observed) -> io::Result<()> {
         let Self { worktree, origin, .. } = self;
         let git = Git::at(&worktree.checkout).with_variable("GIT_ALLOW_PROTOCOL", "none");
-        let head = worktree.head();
+        // An unfinished rebase has detached `HEAD`, and the work is still on the branch.
+        let head = Some(worktree.head()).filter(|head| git.branch_of(head).is_some());
+        let head = head.unwrap_or_else(|| format!("refs/heads/{}", worktree.own_branch()));
         observed.folder = Str::cut(&worktree.path.to_string_lossy());
         observed.branch = Str::cut(&git.branch_of(&head).unwrap_or_else(|| worktree.own_branch()));
         let range = format!("{}..{head}", origin.base);

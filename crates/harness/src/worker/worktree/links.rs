@@ -9,6 +9,9 @@ use std::{fs, io};
 
 use crate::git::Git;
 
+/// The mode that git gives a symbolic link.
+const LINK_MODE: &str = "120000";
+
 /// Lists the staged links that are new since `base`, and that leave the worktree or have a path that
 /// the checkout ignores. A link that the checkout's `HEAD` has too is the person's.
 pub(super) fn scaffolding(git: &Git<'_>, base: &str, checkout: &Path) -> io::Result<Vec<String>> {
@@ -49,12 +52,30 @@ pub(super) fn copied_target(
 
 /// Lists the links in the index that a commit lacks, or has with another target.
 fn new_since(git: &Git<'_>, commit: &str) -> io::Result<Vec<String>> {
-    let fields = git.list(["diff-index", "--cached", "--raw", "-z", commit, "--"])?;
+    Ok(in_raw_diff(&git.list(["diff-index", "--cached", "--raw", "-z", commit, "--"])?))
+}
+
+/// Whether a commit of a range adds a link that `tip` no longer has. A later rebase would check it out.
+pub(super) fn is_in_history(git: &Git<'_>, range: &[&str], tip: &str) -> io::Result<bool> {
+    let commits = git.bytes(["rev-list"].iter().chain(range), &[])?;
+    let diff = ["diff-tree", "--stdin", "--no-commit-id", "-m", "-r", "--raw", "-z"];
+    let fields = git.feed(diff, &commits)?;
+    let fields = Vec::from_iter(fields.split_terminator('\0').map(str::to_owned));
+
+    let is_link = |name: &String| {
+        git.run(["ls-tree", tip, "--", &format!(":(literal){name}")])
+            .is_ok_and(|it| it.starts_with(LINK_MODE))
+    };
+    Ok(!in_raw_diff(&fields).iter().all(is_link))
+}
+
+/// Lists the paths that are links on the new side of a diff.
+fn in_raw_diff(fields: &[String]) -> Vec<String> {
     let link = |entry: &[String]| match entry {
-        [head, name] if head.split(' ').nth(1) == Some("120000") => Some(name.clone()),
+        [head, name] if head.split(' ').nth(1) == Some(LINK_MODE) => Some(name.clone()),
         _ => None,
     };
-    Ok(fields.chunks(2).filter_map(link).collect())
+    fields.chunks(2).filter_map(link).collect()
 }
 
 /// Whether the target of the link `name` lies outside the repository, or is an absolute path.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::commit::LeftOut;
-use super::{BRANCH_PREFIX, Claimed, Worktree, conflicts, some_of};
+use super::{BRANCH_PREFIX, Claimed, Worktree, conflicts, links, some_of};
 use crate::git::Git;
 
 /// The commit message for files that the worker's keeper did not commit, because the keeper died or
@@ -87,12 +87,13 @@ impl Worktree {
         };
         let git = Git::at(&self.target(cwd));
         let head = self.head();
-        let tip = git.resolve(&head).filter(|tip| !git.is_ancestor(tip, "HEAD"));
-        let start = match tip.map(|tip| (self.foreign_start(&git, &tip, &origin.base), tip)) {
-            Some((None, _)) => git.fork_point("HEAD", &head),
-            Some((Some(start), tip)) if start != tip => start,
-            _ => git.fork_point(&origin.base, &head),
-        };
+        let tip = git.resolve(&head).unwrap_or(head);
+        let start = self.foreign_start(&git, &tip, &origin.base);
+        let start = start.unwrap_or_else(|| git.fork_point("HEAD", &tip));
+
+        let tree = |name: &str| git.resolve(&format!("{name}^{{tree}}"));
+        let is_all_merged = start == tip && tree(&tip) == tree(&now);
+        let start = if is_all_merged { git.fork_point(&origin.base, &tip) } else { start };
         Ok((git, [start, now]))
     }
 
@@ -108,8 +109,8 @@ impl Worktree {
     /// Merges the worktree's work into the checkout that `cwd` is in, or else into the checkout
     /// that contains the worktree.
     ///
-    /// If the target lacks the commit that the worker started from, only the worker's changes are
-    /// merged, as one commit.
+    /// The worker's changes become one commit if the target lacks the commit that it started from, or
+    /// if its history has conflict markers or a link that was left out.
     ///
     /// Errors: a conflict, new conflict markers, or uncommitted work that would be overwritten. The
     /// checkout is unchanged on error.
@@ -127,19 +128,28 @@ impl Worktree {
         let ours = git.run(["rev-parse", "--verify", "HEAD"])?;
         let theirs = git.run(["rev-parse", "--verify", &self.head()])?;
         let start = self.foreign_start(&git, &theirs, &claimed.origin.base);
-        let known = start.as_deref().unwrap_or(&ours);
-        let range = [theirs.as_str(), "--not", &ours, known, "--"];
+        let known = start.clone().unwrap_or_else(|| ours.clone());
+        let range = [theirs.as_str(), "--not", &ours, &known, "--"];
         let commits =
             git.run(["rev-list", "--count"].into_iter().chain(range))?.parse().unwrap_or(0);
         if commits == 0 {
             return Ok(Merged { branch, into, folder, commits, outside });
         }
 
+        let (resolve, start) = match start {
+            Some(start) => (format!("git rebase --onto {into} {start:.12}"), Some(start)),
+            None => {
+                let is_unfit = links::is_in_history(&git, &range, &theirs)?
+                    || conflicts::is_in_history(&git, &range)?;
+                (format!("git merge {into}"), is_unfit.then(|| git.fork_point(&ours, &theirs)))
+            }
+        };
+
         // Build the new commit without touching the checkout, which then only fast-forwards.
         let merged = match &start {
-            Some(start) => copy(&git, start, &ours, &theirs),
+            Some(start) => copy(&git, start, [&ours, &theirs], &resolve),
             None if git.is_ancestor(&ours, &theirs) => Ok(theirs.clone()),
-            None => merged_tree(&git, &ours, &theirs).and_then(|tree| {
+            None => merged_tree(&git, [&ours, &theirs], &resolve).and_then(|tree| {
                 git.commit(&tree, &[&ours, &theirs], &format!("Merge branch '{branch}'"))
             }),
         };
@@ -262,12 +272,15 @@ impl Claimed {
 }
 
 /// Makes a commit on `ours` with the changes from `start` to `theirs`, and their messages.
-fn copy(git: &Git<'_>, start: &str, ours: &str, theirs: &str) -> io::Result<String> {
+fn copy(
+    git: &Git<'_>,
+    start: &str,
+    [ours, theirs]: [&str; 2],
+    resolve: &str,
+) -> io::Result<String> {
     // Before git 2.40, `merge-tree` can be given a base only as the parent of both sides.
     let on_start = |commit: &str| git.commit(&format!("{commit}^{{tree}}"), &[start], commit);
-    let tree = merged_tree(git, &on_start(ours)?, &on_start(theirs)?).map_err(|why| {
-        io::Error::other(format!("{why}, and its own commits are {start:.12}..{theirs:.12}"))
-    })?;
+    let tree = merged_tree(git, [&on_start(ours)?, &on_start(theirs)?], resolve)?;
     if git.resolve(&format!("{ours}^{{tree}}")).as_ref() == Some(&tree) {
         return Ok(ours.to_owned());
     }
@@ -279,15 +292,18 @@ fn copy(git: &Git<'_>, start: &str, ours: &str, theirs: &str) -> io::Result<Stri
 }
 
 /// Merges two commits without a checkout. The error text completes a sentence whose subject is
-/// `theirs`.
-fn merged_tree(git: &Git<'_>, ours: &str, theirs: &str) -> io::Result<String> {
+/// `theirs`. For a conflict it names the command `resolve`.
+fn merged_tree(git: &Git<'_>, [ours, theirs]: [&str; 2], resolve: &str) -> io::Result<String> {
     let merge = ["merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", ours, theirs];
     let output = git.output(merge, &[])?;
     let text = String::from_utf8_lossy(&output.stdout);
     let why = match (output.status.code(), &Vec::from_iter(text.split_terminator('\0'))[..]) {
         (Some(0), [tree]) => return Ok((*tree).to_owned()),
         (Some(1), [_, conflicts @ ..]) => {
-            format!("conflicts with your branch in {}", some_of(conflicts))
+            format!(
+                "conflicts with your branch in {}; run `{resolve}` in its worktree",
+                some_of(conflicts)
+            )
         }
         (Some(129), _) => "needs a merge commit, which takes git 2.38 or later".to_owned(),
         _ => format!("cannot be merged: {}", String::from_utf8_lossy(&output.stderr).trim()),

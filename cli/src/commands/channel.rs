@@ -64,7 +64,7 @@ async fn channels(link: &Link<'_>) -> Result<Vec<ConversationView>, Fault> {
 }
 
 /// Finds a channel by name.
-async fn find(link: &Link<'_>, name: &ChannelName) -> Result<ConversationView, Fault> {
+pub(super) async fn find(link: &Link<'_>, name: &ChannelName) -> Result<ConversationView, Fault> {
     let wanted = Room::Channel(name.clone());
     let found = channels(link).await?.into_iter().find(|view| view.conversation == wanted);
     found.ok_or_else(|| {

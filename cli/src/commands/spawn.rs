@@ -12,8 +12,6 @@ use messaging_core::peer_text::one_line;
 use messaging_harness::caller;
 use messaging_harness::table::Harness;
 use messaging_harness::worker::{self, Job, Preset, Refused, Request, Worktree};
-use messaging_ipc::latest::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::{Worker, WorkerScope};
@@ -140,9 +138,9 @@ impl Spawn {
             None => None,
         };
         let mut caller = Caller::open(context, &self.mailbox).await?;
-        // An agent cannot list its person's channels, and passes on only its own.
-        if !matches!(context.caller(), caller::Caller::Agent(_)) {
-            check_joined(&caller, &self.channels).await?;
+        // Refuse a mistyped channel. An agent cannot list channels, and passes on only its own.
+        for name in self.channels.iter().filter(|_| !context.caller().is_agent()) {
+            super::channel::find(&caller.link, name).await?;
         }
         let wait = self.wait;
         let is_typed = self.prompt.as_deref() != Some("-")
@@ -265,19 +263,6 @@ fn check_channels(
     match channels.iter().find(|name| !agent.channels.contains(name)) {
         Some(name) => Err(Fault::new(Code::Forbidden, format!("this agent was not given #{name}"))
             .next("ask your person to start the worker.")),
-        None => Ok(()),
-    }
-}
-
-/// Refuses a channel that the person is not in, which is usually a mistyped name.
-async fn check_joined(caller: &Caller<'_>, channels: &[ChannelName]) -> Result<(), Fault> {
-    if channels.is_empty() {
-        return Ok(());
-    }
-    let joined = caller.link.call::<call::ContactsList>(&Nothing {}).await?.conversations;
-    match channels.iter().find(|name| joined.iter().all(|it| it.name.as_ref() != Some(name))) {
-        Some(name) => Err(Fault::new(Code::NotFound, format!("you are in no channel #{name}"))
-            .next("check `messaging channel list`.")),
         None => Ok(()),
     }
 }

@@ -8,6 +8,7 @@ mod commit;
 mod conflicts;
 mod create;
 mod links;
+mod portable;
 mod review;
 mod settings;
 

@@ -120,9 +120,13 @@ impl Running {
         Page::read(&get(self.metrics, "/metrics").await.2)
     }
 
-    /// Returns the log events so far.
-    fn events(&self) -> Vec<Value> {
-        self.lines.try_iter().collect()
+    /// Returns the log up to the store's recovery. That line may arrive after `/readyz` has changed.
+    fn events_until_recovery(&self) -> Vec<Value> {
+        let mut events = Vec::new();
+        while names(&events).last() != Some(&"store.recovered") {
+            events.push(self.lines.recv_timeout(Duration::from_secs(60)).expect("store.recovered"));
+        }
+        events
     }
 
     /// Kills the relay as a power failure would, and starts a new one from its files.
@@ -284,10 +288,9 @@ async fn a_full_disk_refuses_says_so_and_is_over_when_there_is_room() {
     let freed = Instant::now();
     relay.says(200, "true").await;
     assert!(freed.elapsed() < Duration::from_secs(60));
-    let events = relay.events();
+    let events = relay.events_until_recovery();
     let failing = events.iter().find(|event| event["event"] == "store.failing").unwrap();
     assert_eq!(failing["error"], "full", "{failing}");
-    assert!(names(&events).contains(&"store.recovered"), "{events:?}");
     assert!(load.end(relay).await > 0);
 }
 
@@ -329,13 +332,12 @@ async fn a_deleted_database_is_noticed_and_written_again_with_everything_in_it()
     }
     relay.says(503, "store_failing").await;
     relay.says(200, "true").await;
-    let events = relay.events();
+    let events = relay.events_until_recovery();
     let failing = events.iter().find(|event| event["event"] == "store.failing").unwrap();
     assert_eq!(failing["error"], "gone", "{failing}");
     let order = names(&events);
     let at = |name| order.iter().position(|event| *event == name).unwrap();
     assert!(at("store.failing") < at("store.put_back"), "{order:?}");
-    assert!(at("store.put_back") < at("store.recovered"), "{order:?}");
     assert!(load.end(relay).await > 0);
 }
 
@@ -358,7 +360,7 @@ async fn a_disk_that_becomes_read_only_is_a_state_too() {
     relay.says(503, "store_failing").await;
     assert!(set("-i"));
     relay.says(200, "true").await;
-    let events = relay.events();
-    assert!(names(&events).contains(&"store.recovered"), "{events:?}");
+    let events = relay.events_until_recovery();
+    assert!(names(&events).contains(&"store.failing"), "{events:?}");
     assert!(load.end(relay).await > 0);
 }

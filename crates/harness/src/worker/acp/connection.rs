@@ -9,7 +9,7 @@ use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use std::io::{BufRead as _, BufReader, Read, Write};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender, TrySendError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -68,7 +68,11 @@ impl Input {
     pub(super) fn send(&self, mut message: Value) -> Result<(), Failure> {
         message["jsonrpc"] = json!("2.0");
         let line = Some(format!("{message}\n"));
-        self.0.try_send(line).map_err(|_| "does not read its standard input".to_owned())
+        match self.0.try_send(line) {
+            Err(TrySendError::Full(_)) => Err("does not read its standard input".to_owned()),
+            // The input is closed once the agent has exited or is stopped, which the reader reports.
+            Ok(()) | Err(TrySendError::Disconnected(_)) => Ok(()),
+        }
     }
 
     pub(super) fn close(&self) {
@@ -154,4 +158,19 @@ fn read(
 /// Shortens an agent's text to one line. It is redacted first, because half a credential would not be recognised.
 pub(super) fn excerpt(text: &str) -> String {
     one_line(&secrets::redact(utf16_cut(text.trim(), 16_384)), 600)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_full_queue_blames_the_agent_for_not_reading() {
+        let (lines, queued) = mpsc::sync_channel(0);
+        let input = Input(lines);
+        assert!(input.send(json!({})).is_err());
+
+        drop(queued);
+        assert_eq!(input.send(json!({})), Ok(()));
+    }
 }

@@ -140,7 +140,7 @@ pub struct TaskRecord {
 impl TaskRecord {
     /// Returns every part of every artifact, as one message.
     pub fn results(&self) -> A2aObject {
-        let parts = self.artifacts.iter().filter_map(|it| it.members().get("parts")?.as_array());
-        A2aObject::of_parts(parts.flatten().cloned())
+        let parts = self.artifacts.iter().flat_map(A2aObject::parts);
+        A2aObject::of_parts(parts.map(|(_, part)| part.clone().into()))
     }
 }

@@ -19,7 +19,8 @@ pub use crate::params::consent::answer_request::AnswerRequest;
 pub use cause::Cause;
 pub use question::{Choice, Question};
 pub use results::{
-    AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Notice, NoticeKind, Notices,
+    Activities, AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Notice, NoticeKind,
+    Notices, Reported,
 };
 
 /// The parameters of `agents.list`.

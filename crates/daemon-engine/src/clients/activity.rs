@@ -18,6 +18,8 @@ pub(crate) struct Activities {
     sessions: BTreeMap<SessionId, Entry>,
     /// The task on which each session reported progress with its latest tool call.
     progress: BTreeMap<SessionId, Ulid>,
+    /// The answer of each worker whose last turn left background commands running.
+    answers: BTreeMap<SessionId, PeerText>,
     /// Incremented on each change, so that watchers are notified.
     version: u64,
 }
@@ -62,6 +64,9 @@ impl Activities {
     pub(crate) fn set_working(&mut self, session: SessionId, is_working: bool, now: Ms) {
         let old = self.sessions.get_mut(&session);
         if old.as_ref().is_none_or(|old| old.is_working != is_working) {
+            if is_working {
+                self.answers.remove(&session);
+            }
             let pane = old.and_then(|old| old.pane.take());
             self.progress.remove(&session);
             self.sessions.insert(session, Entry { is_working, since: now, call: None, pane });
@@ -103,7 +108,20 @@ impl Activities {
 
     pub(crate) fn forget(&mut self, session: SessionId) {
         self.sessions.remove(&session);
+        self.answers.remove(&session);
         self.progress.remove(&session);
+    }
+
+    /// Records the answer of a worker's turn, or `None` if no background command outlives the turn.
+    pub(crate) fn set_answer(&mut self, worker: SessionId, answer: Option<PeerText>) {
+        self.answers.remove(&worker);
+        self.answers.extend(answer.map(|answer| (worker, answer)));
+    }
+
+    /// Returns the answer of a worker that only background commands keep running.
+    pub(crate) fn answer(&self, worker: SessionId) -> Option<PeerText> {
+        self.sessions.get(&worker).filter(|entry| !entry.is_working)?;
+        self.answers.get(&worker).cloned()
     }
 
     pub(crate) fn reported_progress(&mut self, session: SessionId, task: Ulid) {

@@ -2,9 +2,10 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::peek::{self, SHOWN_CHARS};
+use messaging_ipc::latest::Activities;
 use messaging_ipc::params::activity::{ActivityEvent, ReportActivity};
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::results::activity::{Activities, Attention, Reported};
+use messaging_ipc::results::activity::{Attention, Reported};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Activity;
 use messaging_store::View;
@@ -97,6 +98,7 @@ pub(super) fn list(
         if let Some(activity) = activity(engine, row.id)
             && reach.covers(cx.tx, row.id)?
         {
+            found.answers.extend(engine.activities.answer(row.id).map(|it| (row.name.clone(), it)));
             found.activities.insert(row.name, activity);
         }
     }

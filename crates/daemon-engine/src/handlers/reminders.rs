@@ -7,7 +7,6 @@ use messaging_core::task::TaskState;
 use messaging_core::{output, secrets};
 use messaging_ipc::params::news::EndTurn;
 use messaging_ipc::results::news::TurnEnded;
-use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::LastWords;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
@@ -27,7 +26,6 @@ use crate::turn::input::{Notification, NotificationKind, Out};
 /// How a turn ended.
 struct Ending<'a> {
     session: &'a SessionRow,
-    key: &'a SessionKey,
     /// The model's last text, or the error.
     said: String,
 }
@@ -58,7 +56,7 @@ pub(super) fn end_turn(
     let session = call.session()?;
     let said = params.error.as_deref().or(params.text.as_deref()).unwrap_or_default();
     let said = secrets::redact(output::clean(said).trim());
-    let ending = Ending { session, key: &params.key, said };
+    let ending = Ending { session, said };
     let audience = Audience::of(params.peer.as_ref(), params.peer_turns);
 
     let mut ended = TurnEnded::default();
@@ -84,6 +82,10 @@ pub(super) fn end_turn(
         }
     }
 
+    if !params.dry_run && params.peer.is_none() && session.tree.is_worker {
+        let answer = params.background_since.map(|_| last_words.as_str().into());
+        engine.activities.set_answer(session.id, answer);
+    }
     if !params.dry_run && params.peer.is_none() && !session.tree.is_worker {
         let has_failed = params.error.is_some();
         let is_unheard = kv::get(cx.tx, kv::AWAY)?.is_some() && answered.is_empty();
@@ -196,7 +198,7 @@ fn tell(
         _ => None,
     };
     let Some(mut task) = task else {
-        let replied = automatic::reply(engine, cx, (ending.session, ending.key), row, parts);
+        let replied = automatic::reply(engine, cx, ending.session, row, parts);
         return split_refusal(replied).map(drop);
     };
 

@@ -9,6 +9,7 @@ use crate::results;
 /// The methods that have a successor.
 #[rustfmt::skip]
 macro_rules! latest {
+    (ActivityList) => { successor!(ActivityList: params::KeyOnly => super::Activities); };
     (AgentsList) => { successor!(AgentsList: super::ListAgents => super::Agents); };
     (ApprovalAnswer) => { successor!(ApprovalAnswer: super::AnswerApproval => results::Done); };
     (ApprovalAsk) => { successor!(ApprovalAsk: super::AskApproval => super::Decision); };
@@ -16,6 +17,7 @@ macro_rules! latest {
     (DaemonStatus) => { successor!(DaemonStatus: Nothing => super::DaemonStatus); };
     (NoticeList) => { successor!(NoticeList: params::notice::ListNotices => super::Notices); };
     (RequestAnswer) => { successor!(RequestAnswer: super::AnswerRequest => results::request::Answered); };
+    (WorkerReport) => { successor!(WorkerReport: params::worker::Report => super::Reported); };
     ($released:ident) => { pub use crate::call::$released; };
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -66,6 +66,12 @@ grown! {
         /// The files that the input names through a symbolic link, with the links resolved.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         real_paths: Vec<PeerText>,
+        /// The title of the task, if a worker asks.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        task_title: Option<PeerText>,
+        /// Whether the answer may also allow the worker's later identical calls.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        can_always: bool,
     }
 
     /// The daemon's full status.
@@ -80,6 +86,13 @@ grown! {
         /// The person's answer to each of the prompt's questions.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         answers: Vec<String>,
+    }
+
+    /// The result of `worker.report`.
+    Reported(crate::results::Done) adds {
+        /// The harness's id of the worker's conversation, once a hook has reported it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        conversation: Option<String>,
     }
 
     /// One notification.
@@ -113,6 +126,18 @@ pub struct Agents {
     /// How many agents `omitFinished` left out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
+}
+
+/// The activity of running agents. An agent is left out if none of its hooks has run since the
+/// daemon started.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Activities {
+    /// By the agent's name.
+    pub activities: BTreeMap<SessionName, Activity>,
+    /// The answer of each worker that only background commands keep running.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub answers: BTreeMap<SessionName, PeerText>,
 }
 
 /// The result of `approval.list`.

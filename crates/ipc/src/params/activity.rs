@@ -180,6 +180,9 @@ crate::latest::grown_params! {
         /// The answer to each of the prompt's questions, in their order.
         #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
         pub answers: List<Str<1, 2_000>, 0, 16>,
+        /// Also allows the worker's later identical calls. The prompt must have `canAlways`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub always: bool,
     }
 }
 

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
-from lab import Person, Window, merge, until
+from lab import Person, Terminal, Window, merge, until
 from test_workers import install
 
 REASON = "Use the staging database."
@@ -86,6 +86,63 @@ def test_a_worker_asks_and_the_person_answers_in_the_ui_or_by_command(lab, kind)
     agent.model.next().say()
     observed = bob.cli("workers", "wait", "w")["workers"][0]["observed"]
     assert ran(lab) == ["f-once", "f-ui"] and observed["denied"]["items"] == ["Bash touch f-denied"] * 2
+
+
+@kinds(ClaudeCode, Codex)
+def test_always_allows_a_workers_identical_call_in_all_its_runs(lab, kind):
+    bob = lab.bob
+    (agent,) = install(bob, kind)
+    call = touch(agent, "f-test")
+    as_worker(lab, agent).start(call)
+    (prompt,) = prompts(bob)
+    assert "Task\tWork." in bob.run("request", "show", prompt["id"]).stdout
+    terminal = Terminal(bob)
+    assert Window(lab, ["messaging", "request", "list"], bob.env, bob.work).shows("once|always|decline <id>")
+    assert terminal.run(f"messaging request always {prompt['id']} --all --yes")[0] != 0 and ran(lab) == []
+    assert terminal.run(f"messaging request always {prompt['id']} --yes")[0] == 0
+    turn = agent.model.next()
+    for _ in range(4):
+        (bob.work / "f-test").unlink()
+        turn = turn.call(*call)
+    turn.say()
+    bob.cli("workers", "wait", "w")
+
+    (bob.work / "f-test").unlink()
+    bob.cli("daemon", "restart", "--yes")
+    bob.cli("spawn", "--resume", "w", "Again.", "--", *trusted(agent))
+    agent.model.next(60).call(*call).say()
+    bob.cli("workers", "wait", "w")
+    assert ran(lab) == ["f-test"]
+
+    as_worker(lab, agent).start(call)
+    ui = Window(lab, ["messaging", "ui"], bob.env, bob.work)
+    assert ui.shows("w: Bash touch f-test") and ui.shows("Answer by"), "a namesake asks again"
+    assert until(lambda: ui.keys("g", "a") or ui.shows("Always allow w", 1))
+    ui.keys("y")
+    agent.model.next().call(*call).say()
+
+
+def test_a_worker_that_leaves_a_server_running_shows_its_answer_and_the_reason(lab):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    bob.cli("spawn", "--harness", agent.name, "--name", "w", "Work.", "--", "--allowedTools", "Bash")
+    turn = agent.model.next(60)
+    for name in ("first", "never"):
+        turn = turn.call("Bash", {"command": f"until [ -e {name} ]; do sleep 0.2; done", "run_in_background": True})
+    assert "answers" not in bob.cli("workers")
+    turn.say("The server is up.")
+    assert until(lambda: bob.cli("workers").get("answers") == {"w": "The server is up."})
+    waited = bob.run("workers", "wait", "w", "--timeout", "1")
+    assert waited.returncode == 8
+    for text in (waited.stdout, bob.run("workers").stderr, bob.run("workers", "show", "w").stdout):
+        assert "a background command keeps it running" in text and "The server is up." in text
+
+    (bob.work / "first").touch()
+    turn = agent.model.next()
+    assert "answers" not in bob.cli("workers")
+    turn.say("One is left.")
+    assert until(lambda: bob.cli("workers").get("answers") == {"w": "One is left."})
+    assert "One is left." in bob.run("workers", "stop", "w").stdout
 
 
 @kinds(ClaudeCode, Codex)

@@ -168,6 +168,24 @@ def test_a_long_input_is_shown_exactly_and_its_start_is_repeated_before_it_is_al
     assert until(lambda: ran(lab))
 
 
+def test_a_workers_prompt_shows_its_task_and_deadline_and_can_be_allowed_always(lab):
+    (agent,) = install(lab.bob, ClaudeCode)
+    phone = Browser(lab)
+    lab.bob.cli("web", "start")
+    phone.pair(lab.bob)
+    as_worker(lab, agent).start(agent.shell("touch f-test"))
+    phone.shows("Answer by")
+    assert "Work." in phone.text
+    phone.check("always")
+    phone.tap("Always")
+    phone.shows("The worker may edit what the command runs.")
+    phone.tap("Always")
+    turn = agent.model.next()
+    (lab.bob.work / "f-test").unlink()
+    turn.call(*agent.shell("touch f-test"))
+    assert ran(lab) == ["f-test"]
+
+
 def test_the_server_refuses_strangers_other_sites_large_requests_and_floods(lab):
     bob = lab.bob
     bob.cli("web", "start")

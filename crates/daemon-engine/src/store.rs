@@ -7,6 +7,7 @@
 
 pub(crate) mod agent_history;
 pub(crate) mod allowed;
+pub(crate) mod allowed_calls;
 pub(crate) mod archive;
 pub(crate) mod awaited;
 pub(crate) mod cards;

@@ -1,6 +1,8 @@
 //! The content of a permission prompt, for the command line, the interface and the phone page.
 //! Spec: §11 "Activity and approvals"
 
+use messaging_core::ids::Ulid;
+use messaging_core::time::Ms;
 use messaging_ipc::latest::{self, Approval, Question};
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::scalars::{List, Str};
@@ -34,6 +36,9 @@ const PROSE: [&str; 15] = [
 /// The columns of the input that [`reminder`] repeats.
 const REMINDER_COLUMNS: usize = 60;
 
+/// Reports the answer `always`.
+pub const ALLOWED_ALWAYS: &str = "Allowed the call, now and whenever this worker repeats it.";
+
 /// A part of a prompt's input.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Field {
@@ -43,14 +48,39 @@ pub struct Field {
     pub text: Exact,
 }
 
-/// Lists a prompt's tool, its folder, and the files that it reaches through links.
+/// Lists the worker's task, the tool, its folder, and the files that it reaches through links.
 #[must_use]
 pub fn facts(approval: &Approval) -> Vec<(&'static str, String)> {
     let named = [("Tool", &approval.tool), ("Folder", &approval.folder)];
     let real_paths = approval.real_paths.iter().map(|path| ("Real path", path));
     let all = named.into_iter().chain(real_paths);
-    all.map(|(label, text)| (label, Exact::new(text.as_untrusted(), Alphabet::Ascii).word()))
-        .collect()
+    let exact =
+        all.map(|(label, text)| (label, Exact::new(text.as_untrusted(), Alphabet::Ascii).word()));
+    let task = approval.task_title.iter().map(|title| ("Task", title.one_line(64)));
+    task.chain(exact).collect()
+}
+
+/// Returns the time after which the prompt can no longer be answered here.
+#[must_use]
+pub fn deadline(approval: &Approval) -> Option<Ms> {
+    approval.can_deny.then_some(approval.exp)
+}
+
+/// Says what the answer `always` does.
+#[must_use]
+pub fn always_question(approval: &Approval) -> String {
+    format!(
+        "Always allow {} this exact call in this folder, until its work is merged or cleaned. The worker may edit what the command runs.",
+        approval.asker()
+    )
+}
+
+/// Builds the answer `always`.
+#[must_use]
+pub fn always(id: Ulid) -> latest::AnswerApproval {
+    let mut answer = latest::AnswerApproval::from(AnswerApproval { id, allow: true, reason: None });
+    answer.always = true;
+    answer
 }
 
 /// Splits a prompt's input into fields. The model wrote both their names and their values.

@@ -8,6 +8,7 @@
  * @property {Tag} tag
  * @property {string} title
  * @property {number | null} at
+ * @property {number} [deadline]
  * @property {[string, string][]} facts
  * @property {string[]} warnings
  * @property {[string, string][]} texts
@@ -81,6 +82,10 @@ export function card(of, press, isMessage) {
   const title = element("h2", "", of.title)
   const top = element("div", "top", isMessage ? title : null, tag(of.tag), time(of.at))
   const facts = of.facts.flatMap(([label, value]) => [element("dt", "", label), element("dd", "", value)])
+  if (of.deadline) {
+    const by = new Date(of.deadline).toLocaleTimeString([], { timeStyle: "short" })
+    facts.push(element("dt", "", "Answer by"), element("dd", "", by))
+  }
   const texts = of.texts.map(([label, text]) =>
     element("div", "", label ? element("p", "label", label) : null, element("p", "text", ...(of.code ? spaced(text) : [text]))),
   )

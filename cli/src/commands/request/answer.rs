@@ -71,6 +71,9 @@ pub(super) struct Extra {
 
 /// Approve a request, and all future requests from this person and their agents
 ///
+/// For a worker's permission prompt, allows the identical call until the worker's work is merged or cleaned. That needs a
+/// terminal, and takes no --all.
+///
 /// Examples:
 ///   messaging request always 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
 ///   messaging request always 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D --yes
@@ -176,7 +179,8 @@ impl Which {
     ) -> Result<Report, Fault> {
         let link = context.connect().await?;
         if let Some(approval) = self.id.approval(&link).await? {
-            return super::approval::answer(context, &link, &approval, answer, extra).await;
+            return super::approval::answer(context, &link, &approval, answer, self.all, extra)
+                .await;
         }
         if extra.reason.is_some() || !extra.answers.is_empty() {
             self.id.look(&link).await?;

@@ -1,6 +1,8 @@
 //! Shows and answers an agent's permission prompt.
 //! Spec: §11 "Activity and approvals"
 
+use std::io::IsTerminal as _;
+
 use messaging_core::code::Code;
 use messaging_ipc::latest::Approval;
 use messaging_ipc::latest::call;
@@ -42,7 +44,7 @@ pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
         facts.add(label, value);
     }
     facts.add("Came", when(screen, approval.since));
-    facts.maybe("Ends", approval.can_deny.then(|| until(screen, approval.exp)));
+    facts.maybe("Ends", permission::deadline(approval).map(|at| until(screen, at)));
 
     let mut lines = Vec::new();
     for field in permission::fields(approval) {
@@ -67,23 +69,34 @@ fn before_question(approval: &Approval) -> String {
     format!("{shown}{}\n", reminder.join("\n"))
 }
 
+/// Whether `request always` would accept this prompt from this caller.
+pub(super) fn offers_always(approval: &Approval) -> bool {
+    approval.can_always && std::io::stdin().is_terminal()
+}
+
 /// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.
 pub(super) async fn answer(
     context: &Context,
     link: &Link<'_>,
     approval: &Approval,
     answer: Answer,
+    all: bool,
     Extra { reason, answers, .. }: Extra,
 ) -> Result<Report, Fault> {
     let id = approval.id;
     let allow = match answer {
         Answer::Once => true,
         Answer::Decline => false,
+        Answer::Always if offers_always(approval) && !all => true,
         _ => {
-            let fault = Fault::new(
-                Code::InvalidRequest,
-                "a permission prompt can only be allowed once, or denied",
-            );
+            let why = match approval.can_always {
+                true if answer == Answer::Always => {
+                    "`always` must be typed in a terminal, without --all"
+                }
+                true => "a permission prompt can only be allowed or denied",
+                false => "this permission prompt can only be allowed once, or denied",
+            };
+            let fault = Fault::new(Code::InvalidRequest, why);
             return Err(fault.next(format!(
                 "run `messaging request once {id}` or `messaging request decline {id}`."
             )));
@@ -103,12 +116,17 @@ pub(super) async fn answer(
                 ),
             )
         })?,
+        false if answer == Answer::Always => permission::always(id),
         false => AnswerApproval { id, allow, reason }.into(),
     };
 
     if allow && approval.can_allow && !is_question && !context.globals.yes {
         context.tell(&before_question(approval));
-        if !context.confirm(&format!("Allow this call of {}, once.", approval.asker())).await? {
+        let question = match params.always {
+            true => permission::always_question(approval),
+            false => format!("Allow this call of {}, once.", approval.asker()),
+        };
+        if !context.confirm(&question).await? {
             return Ok(Report::declined());
         }
     }
@@ -126,6 +144,7 @@ pub(super) async fn answer(
             let chosen = Vec::from_iter(params.answers.iter().map(|it| it.as_str())).join("; ");
             format!("Answered {}: {}", approval.asker(), render::line(&chosen))
         }
+        false if params.always => permission::ALLOWED_ALWAYS.to_owned(),
         false => words::answered(approval, allow),
     };
     Ok(Report::new(json!({"answered": [id]}), text + "\n"))

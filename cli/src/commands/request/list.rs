@@ -1,8 +1,10 @@
 //! `messaging request list`.
 //! Spec: §11, §6.9
 
+use std::collections::BTreeSet;
+
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{Approval, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 use messaging_ui::names::{Names, requester};
@@ -55,11 +57,31 @@ impl List {
         }
         let mut report = Report::of(&waiting, text);
         report.json["approvals"] = serde_json::json!(approvals);
-        if (waiting.requests.is_empty() && approvals.is_empty()) || !context.screen.tty {
+        if !context.screen.tty {
             return Ok(report);
         }
-        Ok(report.noting("Answer with `messaging request once|always|decline|block <id>`."))
+        let hints = hints(!waiting.requests.is_empty(), &approvals);
+        Ok(if hints.is_empty() { report } else { report.noting(hints.join("\n")) })
     }
+}
+
+/// Lists the answers that the requests and each agent's prompts accept.
+fn hints(has_requests: bool, approvals: &[Approval]) -> Vec<String> {
+    let hint =
+        |whom: &str, verbs: &str| format!("Answer {whom}with `messaging request {verbs} <id>`.");
+    let of_prompt = |approval: &Approval| {
+        let verbs = match approval.can_allow {
+            true if super::approval::offers_always(approval) => "once|always|decline",
+            true => "once|decline",
+            false => "decline",
+        };
+        hint(&format!("{} ", approval.asker()), verbs)
+    };
+    let prompts = BTreeSet::from_iter(approvals.iter().filter(|it| it.can_deny).map(of_prompt));
+
+    let others = if approvals.is_empty() { "" } else { "other people " };
+    let requests = has_requests.then(|| hint(others, "once|always|decline|block"));
+    requests.into_iter().chain(prompts).collect()
 }
 
 /// Returns the request's prompt injection warnings, and the reason why the judge (an optional

@@ -1,7 +1,7 @@
 //! Holds agents' permission prompts until they are answered, withdrawn or time out, in memory only.
 //! Spec: §11 "Activity and approvals"
 //!
-//! Only [`Approvals::answer`] can allow a call. A prompt that ends in any other way gets the
+//! Only [`Approvals::answer`] can allow a prompt. A prompt that ends in any other way gets the
 //! decision `none`.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -18,6 +18,7 @@ use messaging_ipc::shapes::{Activity, ActivityState, Sample};
 use super::activity::ToolCall;
 use crate::clients::ipc::Reply;
 use crate::config::Notify;
+use crate::store::allowed_calls::AllowedCall;
 use crate::store::sessions::SessionId;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
@@ -49,6 +50,8 @@ pub(crate) struct Prompt {
     pub(crate) call: ToolCall,
     pub(crate) dialog: Dialog,
     pub(crate) is_workers: bool,
+    /// What the answer `always` would allow.
+    pub(crate) repeatable: Option<AllowedCall>,
     /// The waiting hook and its deadline. `None` if the prompt is only listed, and cannot be
     /// answered through the daemon.
     pub(crate) waiter: Option<(Reply, Mono)>,
@@ -113,6 +116,7 @@ impl Prompt {
             reply.result(cx, decision);
         }
         self.view.can_allow = false;
+        self.view.can_always = false;
         self.view.can_deny = false;
         self.view.in_terminal = true;
     }

@@ -18,6 +18,7 @@ use crate::clients::activity::ToolCall;
 use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, Prompt};
 use crate::engine::DaemonEngine;
 use crate::people::approvers::answering;
+use crate::store::allowed_calls::{self, AllowedCall};
 use crate::store::sessions::SessionId;
 use crate::store::{kv, workers};
 use crate::turn::ctx::{Ctx, Halt};
@@ -73,6 +74,16 @@ pub(super) fn ask(
         input: input.unwrap_or(Value::Null),
     });
     view.real_paths = params.real_paths.iter().map(|path| path.as_str().into()).collect();
+    view.task_title = agent.title.filter(|_| is_workers).map(Into::into);
+
+    let worker = workers::get(cx.tx, agent.id)?.filter(|_| !params.report_only);
+    let repeatable = worker.and_then(|worker| AllowedCall::of(&worker, &view));
+    if let Some(repeated) = &repeatable
+        && allowed_calls::all(cx.tx)?.contains(repeated)
+    {
+        return Ok(Answer::Now(Decision::Allow.into()));
+    }
+    view.can_always = view.can_allow && repeatable.is_some();
 
     engine.approvals.add(Prompt {
         session: agent.id,
@@ -80,6 +91,7 @@ pub(super) fn ask(
         call: tool_call,
         dialog,
         is_workers,
+        repeatable,
         waiter: waits.then(|| (call.reply.clone(), cx.mono().plus(wait_ms))),
         notify_at: Some(cx.mono().plus(NOTIFY_MS)),
     });
@@ -138,6 +150,9 @@ pub(super) fn answer(
             "allowing runs a command, so the caller needs a terminal or visible parent processes";
         return Err(Halt::refused(Code::Forbidden, words));
     }
+    if params.always && !engine.approvals.ended().contains(&id) {
+        return allow_always(engine, cx, call, &params);
+    }
     let refuse = |words| Err(Halt::refused(Code::InvalidState, words));
     let session = match engine.approvals.open().iter().find(|prompt| prompt.view.id == id) {
         None if engine.approvals.ended().contains(&id) => {
@@ -159,6 +174,36 @@ pub(super) fn answer(
     };
     engine.approvals.answer(cx, id, &approvals::decision(allow, params.reason, &params.answers));
     engine.activities.resumed(session, cx.wall());
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Allows a worker's call, the identical ones that wait, and all later ones.
+fn allow_always(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: &AnswerApproval,
+) -> Handled<Done> {
+    if engine.ipc.typed_in(call.conn()).is_none() {
+        return Err(Halt::refused(Code::Forbidden, "always needs a terminal or the phone page"));
+    }
+    let open = engine.approvals.open();
+    let prompt = open.iter().find(|it| it.view.id == params.id && it.view.can_always);
+    let Some(Prompt { session, repeatable: Some(allowed), .. }) =
+        prompt.filter(|_| params.allow && params.answers.is_empty())
+    else {
+        return Err(Halt::refused(
+            Code::InvalidRequest,
+            "always can only allow a tool call of a worker on this device",
+        ));
+    };
+    allowed_calls::add(cx.tx, allowed.clone())?;
+    engine.activities.resumed(*session, cx.wall());
+
+    let identical = open.iter().filter(|it| it.repeatable.as_ref() == Some(allowed));
+    for id in Vec::from_iter(identical.map(|it| it.view.id)) {
+        engine.approvals.answer(cx, id, &Decision::Allow.into());
+    }
     Ok(Answer::Now(Done::OK))
 }
 

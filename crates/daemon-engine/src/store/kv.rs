@@ -17,6 +17,8 @@ pub(crate) const REALM_ID: &str = "realm.id";
 pub(crate) const AWAY: &str = "approvals.away";
 /// The ids of the devices that may answer permission prompts, as a JSON list.
 pub(crate) const APPROVERS: &str = "approvals.approvers";
+/// The calls that workers may repeat without a prompt, as a JSON list. Backups of the home omit it.
+pub(crate) const ALLOWED_CALLS: &str = "approvals.always";
 /// The browsers that are paired with the phone page, as a JSON list.
 pub(crate) const BROWSERS: &str = "web.browsers";
 /// The prefix of an offer's policy, which is JSON. The offer's name follows.
@@ -57,11 +59,11 @@ pub(crate) const DIRECTORY_AT: &str = "alarm.directory";
 /// When a duplicate instance of this home was detected. Set only while it runs.
 pub(crate) const TWIN_AT: &str = "alarm.twin";
 
-/// The statements that turn a copy of the database into a snapshot. They delete the wake ticket,
-/// move the approvers and browsers to keys that authorize nobody, and set the mark. The copy
+/// The statements that turn a copy of the database into a snapshot. They delete the wake ticket
+/// and the allowed calls, move the approvers and browsers to keys that authorize nobody, and set the mark. The copy
 /// therefore gives no access back even to a version that does not know the mark.
 pub const SNAPSHOT_EDITS: [&str; 3] = [
-    "DELETE FROM kv WHERE key = 'wake.pending'",
+    "DELETE FROM kv WHERE key IN ('wake.pending', 'approvals.always')",
     "UPDATE OR REPLACE kv SET key = 'snapshot.' || key WHERE key IN ('approvals.approvers', 'web.browsers')",
     "INSERT OR REPLACE INTO kv (key, value) VALUES ('snapshot', '')",
 ];

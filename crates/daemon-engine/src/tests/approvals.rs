@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
-use super::workers::{end, show, spawn, team};
+use super::workers::{end, keeper, show, spawn, team};
 use crate::turn::input::{ConnId, In, Lineage, ProcessId, Tier};
 
 pub(super) const PERSON: u64 = 900;
@@ -185,4 +185,96 @@ fn a_worker_waits_once_until_it_is_steered_and_its_result_tells_denied_from_unan
         (&observed["denied"]["items"], &observed["unanswered"]["total"]),
         (&json!(["Bash rm"]), &json!(2))
     );
+}
+
+const TYPIST: u64 = 910;
+
+/// Starts one run of the worker `w`. [`end`] knows it by `label`.
+fn run(bench: &mut Bench, lead: &Session, label: &str, cwd: &str, conversation: &str) -> Session {
+    let key = format!("{label}-the-key-of-the-session-of-it");
+    let spawn = json!({"workerKey": key, "keeperKey": keeper(label), "name": "w", "title": "Work.", "cwd": cwd});
+    bench.ask(lead, "worker.spawn", spawn).unwrap();
+    bench.begin(0, CONN, "worker.watch", json!({"keeperKey": keeper(label)}));
+    let worker = bench.resume(&Session { daemon: 0, conn: 0, key });
+    bench
+        .ask(&worker, "session.register", json!({"agent": "worker", "conversation": conversation}))
+        .unwrap();
+    worker
+}
+
+fn always(bench: &mut Bench, conn: u64) -> Result<Value, String> {
+    let id = listed(bench)[0]["id"].take();
+    bench.call(0, conn, "approval.answer", json!({"id": id, "allow": true, "always": true}))
+}
+
+fn with_typist() -> (Bench, Session) {
+    let (mut bench, lead) = with_person();
+    let typed = Lineage { has_terminal: true, is_typed: true, ..Lineage::default() };
+    connect(&mut bench, TYPIST, Tier::Admin, typed);
+    (bench, lead)
+}
+
+fn is_allowed(bench: &mut Bench, agent: &Session, more: Value) -> bool {
+    let call = ask(bench, agent, more);
+    report(bench, agent, json!({"type": "turn"}));
+    decision(bench, &call).unwrap() == "allow"
+}
+
+#[test]
+fn always_covers_only_the_identical_call_of_one_worker_until_it_is_retired() {
+    let (mut bench, lead) = with_typist();
+    let worker = run(&mut bench, &lead, "first", "/a", "one");
+    let twins = [(); 2].map(|()| ask(&mut bench, &worker, json!({})));
+    assert_eq!(listed(&mut bench)[0]["taskTitle"], "Work.");
+    assert_eq!(always(&mut bench, PERSON).unwrap_err(), "forbidden");
+    always(&mut bench, TYPIST).unwrap();
+    assert!(twins.iter().all(|call| decision(&mut bench, call).unwrap() == "allow"));
+
+    let reworded = json!({"input": {"command": "ls", "description": "Again"}});
+    assert!(is_allowed(&mut bench, &worker, reworded));
+    for other in [
+        json!({"input": {"command": "ls "}}),
+        json!({"input": {"command": "ls", "dangerouslyDisableSandbox": true}}),
+        json!({"input": null}),
+        json!({"tool": "Other"}),
+        json!({"folder": "/etc"}),
+        json!({"realPaths": ["/etc"]}),
+        json!({"unsandboxed": true}),
+        json!({"reportOnly": true}),
+    ] {
+        assert!(!is_allowed(&mut bench, &worker, other.clone()), "{other}");
+    }
+    assert!(!is_allowed(&mut bench, &lead, json!({})));
+    end(&mut bench, "first", "exited", "");
+
+    for (label, cwd, conversation) in
+        [("namesake", "/a", "two"), ("moved", "/b", "one"), ("later", "/a", "one")]
+    {
+        let worker = run(&mut bench, &lead, label, cwd, conversation);
+        assert_eq!(is_allowed(&mut bench, &worker, json!({})), label == "later", "{label}");
+        end(&mut bench, label, "exited", "");
+    }
+
+    let task = show(&mut bench, &lead, "w").unwrap()["task"].take();
+    bench.ask(&lead, "worker.retire", json!({"task": task})).unwrap();
+    let worker = run(&mut bench, &lead, "merged", "/a", "one");
+    assert!(!is_allowed(&mut bench, &worker, json!({})));
+}
+
+#[test]
+fn always_is_offered_exactly_where_it_is_accepted() {
+    let (mut bench, lead) = with_typist();
+    let worker = run(&mut bench, &lead, "first", "/a", "one");
+    let question = json!({"questions": [{"question": "Which?", "options": []}]});
+    for (agent, more, is_offered) in [
+        (&lead, json!({}), false),
+        (&worker, json!({"input": null}), false),
+        (&worker, json!({"tool": "AskUserQuestion", "input": question}), false),
+        (&worker, json!({}), true),
+    ] {
+        ask(&mut bench, agent, more);
+        assert_eq!(listed(&mut bench)[0]["canAlways"] == true, is_offered);
+        assert_eq!(always(&mut bench, TYPIST).is_ok(), is_offered);
+        report(&mut bench, agent, json!({"type": "turn"}));
+    }
 }

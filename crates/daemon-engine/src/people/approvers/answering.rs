@@ -159,6 +159,7 @@ pub(super) fn add(
     view.device = Some(device);
     view.label = Some(sender.label.clone());
     view.can_deny = true;
+    view.can_always = false;
     remote.open.push(RemotePrompt {
         view,
         device,

@@ -40,7 +40,8 @@ fn waiting(approvals: &Approvals) -> impl Iterator<Item = &Prompt> {
 
 /// Returns a prompt as other devices see it. An input with a credential is withheld, so they can only deny it.
 fn shown(view: &Approval, own_keys: &OwnKeys) -> Approval {
-    let call = json!({"data": [view.tool, view.folder, view.real_paths, view.input]});
+    let call =
+        json!({"data": [view.tool, view.folder, view.real_paths, view.task_title, view.input]});
     let has_credential = own_keys.is_in_json(&call) || secrets::scan(&call, &[]) != Ok(None);
     if !has_credential && depth(&view.input) <= INPUT_DEPTH {
         return view.clone();

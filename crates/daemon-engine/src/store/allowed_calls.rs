@@ -1,0 +1,67 @@
+//! The tool calls that the person has allowed a worker for all its runs, as hashes in `kv`.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::ids::{Hash, SessionName};
+use messaging_core::jcs;
+use messaging_ipc::latest::Approval;
+use messaging_store::{StoreError, Tx, View};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::workers::WorkerRow;
+use super::{kv, sessions};
+
+/// How many calls are kept for all workers together. The oldest is asked about again.
+const KEPT: usize = 256;
+/// The tools whose `description` is only a comment, which a model words differently each time.
+const SHELLS: [&str; 2] = ["Bash", "PowerShell"];
+
+/// One call of one worker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AllowedCall {
+    worker: SessionName,
+    cwd: Option<String>,
+    hash: Hash,
+}
+
+impl AllowedCall {
+    /// Identifies a prompt's call. Returns `None` for a question, or an input that is not shown.
+    pub(crate) fn of(worker: &WorkerRow, prompt: &Approval) -> Option<Self> {
+        if prompt.input.is_null() || !prompt.questions().is_empty() {
+            return None;
+        }
+        let mut input = prompt.input.clone();
+        if SHELLS.contains(&prompt.tool.as_untrusted()) {
+            input.as_object_mut().map(|members| members.remove("description"));
+        }
+
+        // The conversation tells a later run from another worker with this name.
+        let conversation = worker.conversation.as_deref().unwrap_or(worker.task.as_str());
+        let place = json!([prompt.folder, prompt.real_paths, prompt.unsandboxed]);
+        let call = json!([conversation, prompt.tool, prompt.detail, input, place]);
+        let hash = jcs::canonical(&call).ok()?.hash();
+        Some(Self { worker: prompt.agent.clone(), cwd: worker.cwd.clone(), hash })
+    }
+}
+
+/// Lists the allowed calls, oldest first.
+pub(crate) fn all(view: &View<'_>) -> Result<Vec<AllowedCall>, StoreError> {
+    let Some(text) = kv::get(view, kv::ALLOWED_CALLS)? else { return Ok(Vec::new()) };
+    serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)
+}
+
+/// Allows a call from now on.
+pub(crate) fn add(tx: &mut Tx<'_>, call: AllowedCall) -> Result<(), StoreError> {
+    let mut calls = all(tx)?;
+    calls.push(call);
+    calls.drain(..calls.len().saturating_sub(KEPT));
+    kv::set(tx, kv::ALLOWED_CALLS, &json!(calls).to_string())
+}
+
+/// Revokes the calls of all runs of a worker, and of every worker in its worktree.
+pub(crate) fn revoke(tx: &mut Tx<'_>, worker: &WorkerRow) -> Result<(), StoreError> {
+    let name = sessions::get(tx, worker.session)?.ok_or(StoreError::Corrupt)?.name;
+    let mut calls = all(tx)?;
+    calls.retain(|call| call.cwd != worker.cwd || (call.worker != name && worker.branch.is_none()));
+    kv::set(tx, kv::ALLOWED_CALLS, &json!(calls).to_string())
+}

@@ -1,7 +1,9 @@
 """Offers: a task from a second device starts a real worker, and its result and patch come back."""
 
+import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 
@@ -58,7 +60,7 @@ def workers(lab):
 
 def apply_patch(device, task):
     device.cli("task", "show", task, "--save", str(device.home / task))
-    git(device, "apply", device.home / task / "changes.patch")
+    git(device, "apply", "--3way", device.home / task / "changes.patch")
 
 
 def kill(lab, *words):
@@ -192,3 +194,114 @@ def test_the_patch_leaves_out_what_a_filter_stores(lab):
     assert "Git LFS stores: big [1].bin." in reaches(laptop, task, "completed")
     apply_patch(laptop, task)
     assert sorted(path.name for path in laptop.work.glob("[!.]*")) == ["notes.txt"]
+    assert "file-1" not in laptop.run("task", "show", task).stdout, "a filter may encrypt"
+
+
+def test_lfs_files_come_back_whole_and_the_result_names_its_base(lab):
+    agent, laptop = offer(lab, ClaudeCode, "--worktree")
+    bob = lab.bob
+    for device in (bob, laptop):
+        git(device, "lfs", "install")
+    git(bob, "lfs", "track", "*.bin")
+    (bob.work / "art").mkdir()
+    for name in ("model.bin", "art/model.bin", "old.bin", "notes.txt"):
+        (bob.work / name).write_text(f"The first {name}.\n")
+    git(bob, "switch", "-c", "assets")
+    git(bob, "add", ".")
+    git(bob, "commit", "-m", "Store")
+    task = give(laptop, "Update them.")
+    turn = agent.model.next(60)
+    tree = pathlib.Path(workers(lab)[0]["cwd"])
+    assert (tree / "model.bin").read_text() == "The first model.bin.\n"
+    changed = {"model.bin": os.urandom(700_000), "art/model.bin": b"Small.", "notes.txt": b"New.\n"}
+    for name, contents in changed.items():
+        (tree / name).write_bytes(contents)
+    (tree / "old.bin").unlink()
+    turn.say()
+
+    base = (bob.work / ".git/refs/heads/assets").read_text().strip()
+    shown = reaches(laptop, task, "completed")
+    assert f"Base: commit {base} of assets." in shown and "Git LFS stores: old.bin." in shown
+    assert f"based on commit {base[:12]}" in laptop.run("task", "show", task, "--save", "../early").stderr
+    git(laptop, "remote", "add", "origin", bob.work.as_uri())
+    git(laptop, "pull", "origin", "assets")
+    steps = laptop.run("task", "show", task, "--save", "../result").stderr
+    assert "Warning" not in steps and "`git apply --3way ../result/changes.patch`" in steps
+    assert re.search(r"index \w{40}\.\.\w{40}", (laptop.work / "../result/changes.patch").read_text())
+    git(laptop, "apply", "--3way", "../result/changes.patch")
+    for saved, path in re.findall(r'Copy "(.+)" to "(.+)"', steps):
+        (laptop.work / saved).replace(laptop.work / path)
+    assert {name: (laptop.work / name).read_bytes() for name in changed} == changed
+
+
+def reply(device, task, text):
+    return device.cli("task", "reply", task, text)["taskId"]
+
+
+@pytest.mark.parametrize(
+    "kind", [ClaudeCode, pytest.param(Codex, marks=pytest.mark.long)], ids=["claude-code", "codex"]
+)
+def test_a_reply_to_a_result_continues_the_worker_and_each_patch_has_one_run(lab, kind):
+    usual = os.umask(0o027)
+    try:
+        agent, laptop = offer(lab, kind, "--worktree", "--max", "2")
+    finally:
+        os.umask(usual)
+    first = task = give(laptop, "Add a discount.")
+    agent.model.next(60).say("How much?")
+    reaches(laptop, first, "completed")
+    tree = pathlib.Path(workers(lab)[0]["cwd"])
+
+    for name in ("ten.txt", "fifteen.txt"):
+        task = reply(laptop, task, f"Write {name}.")
+        turn = agent.model.next(60)
+        assert "How much?" in turn.text and f"Write {name}." in turn.text
+        assert "busy" in reaches(laptop, reply(laptop, first, "Meanwhile."), "rejected")
+        turn.call(*agent.write(tree / name, "Done.\n")).say()
+        reaches(laptop, task, "completed")
+        apply_patch(laptop, task)
+        assert (laptop.home / task / "changes.patch").read_text().count("diff --git") == 1
+        assert (laptop.work / name).exists() and (tree / name).stat().st_mode & 0o777 == 0o640
+    (name,) = {worker["name"] for worker in workers(lab)}
+
+    lab.bob.cli("workers", "clean", name, "--force")
+    assert "worktree was removed" in reaches(laptop, reply(laptop, task, "More."), "rejected")
+
+
+def test_old_worktrees_and_logs_are_removed_and_clean_finds_what_is_left(lab):
+    agent, laptop = offer(lab, ClaudeCode, "--worktree")
+    bob = lab.bob
+    cases = {"recent": 6, "nested": 8, "unchanged": 8, "changed": 8}
+    for case in cases:
+        task = give(laptop, case)
+        turn = agent.model.next(60)
+        tree = pathlib.Path(workers(lab)[-1]["cwd"])
+        if case == "nested":
+            git(bob, "init", tree / "inner")
+            (tree / "inner/work.txt").write_text("On no branch.")
+        elif case != "unchanged":
+            (tree / "work.txt").write_text(case)
+        turn.say()
+        reaches(laptop, task, "completed")
+
+    found = dict(zip(cases, workers(lab), strict=True))
+    for case, days in cases.items():
+        (path,) = lab.dir.rglob(f"open/{found[case]['task']}.json")
+        record = json.loads(path.read_text())
+        record["worker"]["result"]["endedAt"] -= days * 86_400_000
+        path.write_text(json.dumps(record))
+    (log,) = lab.dir.rglob(f"{found['changed']['task']}.log")
+    os.utime(log, (0, 0))
+    bob.cli("daemon", "restart", "--yes")
+
+    def with_branch():
+        return [case for case in cases if (bob.work / ".git/refs/heads" / found[case]["branch"]).exists()]
+
+    assert until(lambda: (path.parent.parent / "branch" / path.name).exists())
+    assert [case for case in cases if os.path.exists(found[case]["cwd"])] == ["recent", "nested"]
+    assert with_branch() == ["recent", "nested", "changed"]
+    assert not log.exists() and len(list(log.parent.iterdir())) == 3
+    assert found["nested"]["name"] in bob.run("workers", "clean").stdout
+    assert found["changed"]["name"] in bob.run("workers", "clean").stdout and "changed" in with_branch()
+    bob.cli("workers", "clean", "--force", "--yes")
+    assert with_branch() == []

@@ -1,6 +1,7 @@
 //! `messaging task`.
 //! Spec: §11
 
+mod apply;
 mod cancel;
 pub(in crate::commands) mod list;
 mod reply;

@@ -2,12 +2,17 @@
 //! Spec: §11 "Offers"
 //!
 //! `file` stores what each offer runs. `serve` reads the daemon's state, `decide` turns that into
-//! actions, and `result` sends a worker's work back.
+//! actions, and `result` sends a worker's work back. `resume` continues a finished worker, and
+//! `expiry` removes its worktree.
 
 mod decide;
+mod expiry;
+mod extension;
 mod file;
 mod result;
+mod resume;
 mod serve;
 
+pub use extension::{Facts, reply};
 pub use file::{Offer, Offers, Requester, Unusable};
 pub use serve::run;

@@ -11,7 +11,7 @@ use std::path::Path;
 
 pub use crate::os::access::{
     HAS_MODES, closing_command, hold_umask, is_in_group, is_protected, of_file, of_path,
-    permissions, set_mode_and_group, user_id,
+    permissions, replace_umask, set_mode_and_group, umask, user_id,
 };
 
 /// The type, owner and mode of a file or folder.

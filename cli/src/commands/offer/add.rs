@@ -189,6 +189,7 @@ impl Add {
             scope: self.scope,
             limit_seconds: self.limit,
             path: std::env::var("PATH").unwrap_or_default(),
+            umask: Some(messaging_runtime::access::umask()),
             from,
             agents: self.agents,
             max: self.max,

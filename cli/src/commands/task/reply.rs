@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
+use messaging_harness::offer;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Get;
@@ -24,6 +25,8 @@ use crate::render::Report;
 use messaging_ui::names::Names;
 
 /// Send an answer or a correction for a task that you requested
+///
+/// A reply to the result of an offer's worker continues that worker, as a new task.
 ///
 /// Examples:
 ///   messaging task reply 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D "The blue one."
@@ -54,14 +57,14 @@ impl Reply {
         let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let id = self.id.task(&link, &key).await?;
         let get = Get { key: key.clone(), task_id: id, role: Some(TaskRole::Requester) };
-        let peer = link.call::<call::TaskGet>(&get).await?.task.peer;
+        let task = link.call::<call::TaskGet>(&get).await?.task;
         let nobody = || Fault::new(Code::Internal, "the daemon did not report the task's agent");
-        let address = peer.address.ok_or_else(nobody)?;
+        let address = task.peer.address.as_ref().ok_or_else(nobody)?;
         let to = Target::parse(address.as_str()).map_err(|_| nobody())?;
         let (parts, stored) = body
             .store(context, &link, &msg::FileRoute { task_id: Some(id), ..Default::default() })
             .await?;
-        let send = msg::Send { task_id: Some(id), ..msg::Send::new(key, to, parts) };
+        let send = offer::reply(&task, msg::Send::new(key, to, parts));
         let sent = link.call::<call::MsgSend>(&send).await;
         let sent = sent.map_err(|fault| {
             send::if_unknown(fault, None, send::CHECK_SENT)

@@ -73,8 +73,11 @@ impl Show {
         let names = Names::of(&link, &found).await;
         let mut report = report(&context.screen, &names, &found);
         if let Some(folder) = &self.save {
-            for name in crate::files::save(context, folder, &found.task.results()).await? {
-                report.text += &format!("saved {}\n", line(&name));
+            let saved = crate::files::save(context, folder, &found.task.results()).await?;
+            report.text.extend(saved.iter().map(|name| format!("saved {}\n", line(name))));
+            let steps = super::apply::steps(&found.task, folder, &saved);
+            if !steps.is_empty() {
+                return Ok(report.noting(steps.join("\n")));
             }
         }
         Ok(report)

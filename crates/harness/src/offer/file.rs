@@ -47,6 +47,9 @@ pub struct Offer {
     pub limit_seconds: u64,
     /// The workers' `PATH`.
     pub path: String,
+    /// The workers' umask. Without it, their files are private.
+    #[serde(default)]
+    pub umask: Option<u16>,
     /// The devices that may send tasks.
     pub from: Vec<Requester>,
     /// Whether those devices' agents may send tasks.

@@ -20,11 +20,14 @@ use messaging_ipc::scalars::{List, Printable, Str};
 use messaging_ipc::shapes::{Part, Worker};
 
 use super::decide::outcome;
+use super::extension::Facts;
 use super::serve::{Server, apart};
 use crate::worker::Refused;
 
 const PATCH: &str = "changes.patch";
 const PATCH_TYPE: &str = "text/x-diff";
+const FOLLOWS: &str =
+    "The patch has only the changes since the last result. Apply the earlier patches first.";
 
 /// Says which files the patch lacks, and where they are.
 fn left_out(filtered: &[String], worker: &Worker) -> String {
@@ -48,25 +51,18 @@ impl Server<'_> {
         let mut observed = self.client.call::<call::WorkerObserved>(&get).await?;
         let mut lines = vec![format!("The worker {} {}.", worker.name, result.summary())];
         let mut state = outcome(result.reason, result.exit == Some(0));
+        let facts = Facts { conversation: worker.conversation.clone(), ..Facts::default() };
         let mut sent = Vec::new();
         for (name, text) in [("output", &result.output), ("stderr", &result.stderr)] {
             if !text.is_empty() {
                 let part = Part::text(secrets::redact(text.as_untrusted()));
-                sent.push((name, self.attach(task, name, part).await));
+                sent.push((name, self.attach(task, name, part, &facts).await));
             }
         }
         let cwd = worker.cwd.as_deref().filter(|_| worker.branch.is_some());
-        let worktree = cwd.and_then(|cwd| Worktree::containing(Path::new(cwd)));
-        if let Some(worktree) = worktree.clone() {
-            let checkout = self.offer.cwd.clone();
-            let attached = match apart(move || worktree.portable_patch(&checkout)).await? {
-                Ok((patch, filtered)) => {
-                    lines.extend((!filtered.is_empty()).then(|| left_out(&filtered, worker)));
-                    self.attach_patch(task, patch).await
-                }
-                Err(error) => Err(Refused::new(Code::Internal, error.to_string())),
-            };
-            sent.push(("patch", attached));
+        if let Some(worktree) = cwd.and_then(|cwd| Worktree::containing(Path::new(cwd))) {
+            let notes = self.attach_changes(task, worker, worktree, &facts).await;
+            sent.push(("patch", notes.map(|notes| lines.extend(notes))));
         }
         for (name, fault) in sent.into_iter().filter_map(|(name, sent)| Some((name, sent.err()?))) {
             if fault.code == Code::DaemonUnavailable {
@@ -88,45 +84,93 @@ impl Server<'_> {
         observed.branch = None;
         lines.extend(has_no_changes.then(|| "No changes.".to_owned()));
         lines.push(observed.describe(10));
-        self.end(task, state, lines.join("\n").trim_end()).await?;
-        if let Some(worktree) = worktree {
-            let checkout = self.offer.cwd.clone();
-            // This fails for a worktree with changes, which stays until its owner cleans it.
-            let _ = apart(move || worktree.remove(&checkout, false)).await?;
-        }
-        Ok(())
+        self.end(task, state, lines.join("\n").trim_end()).await
     }
 
-    async fn attach_patch(&self, task: Ulid, patch: Vec<u8>) -> Result<(), Refused> {
-        if patch.is_empty() {
-            return Ok(());
+    /// Attaches the patch and the Git LFS files, and returns the lines that describe them.
+    async fn attach_changes(
+        &self,
+        task: Ulid,
+        worker: &Worker,
+        worktree: Worktree,
+        facts: &Facts,
+    ) -> Result<Vec<String>, Refused> {
+        let failed = |error: std::io::Error| Refused::new(Code::Internal, error.to_string());
+        let checkout = self.offer.cwd.clone();
+        let source = worktree.clone();
+        let mut changes = apart(move || source.portable(&checkout, task)).await?.map_err(failed)?;
+        let base = &changes.span.base;
+        let branch = worktree.base_branch().map(|it| format!(" of {}", one_line(&it, 256)));
+        let mut lines = vec![format!("Base: commit {base}{}.", branch.unwrap_or_default())];
+
+        if !changes.patch.is_empty() {
+            let facts = Facts { base: Some(base.clone()), ..facts.clone() };
+            self.attach_patch(task, changes.patch, &facts).await?;
+            lines.extend(changes.span.follows_another().then(|| FOLLOWS.to_owned()));
         }
+        for ((path, file), number) in changes.whole.into_iter().zip(1..) {
+            let name = path.rsplit('/').next().unwrap_or_default().to_owned();
+            let file = Outgoing { name, media_type: None, source: Source::File(file) };
+            let facts = Facts { path: Some(path.clone()), ..facts.clone() };
+            let shown = one_line(&path, 256);
+            match self.attach_file(task, &format!("file-{number}"), file, &facts).await {
+                Ok(()) => lines.push(format!("Attached whole, because Git LFS stores it: {shown}")),
+                Err(fault) if fault.code == Code::DaemonUnavailable => return Err(fault),
+                Err(fault) => {
+                    lines.push(format!("{shown} could not be attached: {}.", fault.message));
+                    changes.left_out.push(path);
+                }
+            }
+        }
+        lines.extend((!changes.left_out.is_empty()).then(|| left_out(&changes.left_out, worker)));
+
+        worktree.mark_sent(&changes.span).map_err(failed)?;
+        Ok(lines)
+    }
+
+    async fn attach_patch(&self, task: Ulid, patch: Vec<u8>, facts: &Facts) -> Result<(), Refused> {
         let inline = Part::file(&patch, PATCH, Some(PATCH_TYPE));
         if Part::fit_inline(std::slice::from_ref(&inline)) {
-            return self.attach(task, "patch", inline).await;
+            return self.attach(task, "patch", inline, facts).await;
         }
-        let key = Some(self.offer.key.clone());
-        let route = FileRoute { key, to: None, reply_to: None, task_id: Some(task) };
-        let upload = self.client.call::<call::FileRoute>(&route).await?.upload;
         let file = Outgoing {
             name: PATCH.to_owned(),
             media_type: Some(PATCH_TYPE.to_owned()),
             source: Source::Bytes(patch),
         };
+        self.attach_file(task, "patch", file, facts).await
+    }
+
+    async fn attach_file(
+        &self,
+        task: Ulid,
+        name: &str,
+        file: Outgoing,
+        facts: &Facts,
+    ) -> Result<(), Refused> {
+        let key = Some(self.offer.key.clone());
+        let route = FileRoute { key, to: None, reply_to: None, task_id: Some(task) };
+        let upload = self.client.call::<call::FileRoute>(&route).await?.upload;
         let place = self.place.clone();
         for stored in apart(move || files::store(&place, vec![file], upload, &mut |_| {})).await?? {
-            self.attach(task, "patch", Part::stored(&stored)).await?;
+            self.attach(task, name, Part::stored(&stored), facts).await?;
         }
         Ok(())
     }
 
-    async fn attach(&self, task: Ulid, name: &str, part: Part) -> Result<(), Refused> {
+    async fn attach(
+        &self,
+        task: Ulid,
+        name: &str,
+        part: Part,
+        facts: &Facts,
+    ) -> Result<(), Refused> {
         let artifact = Some(ArtifactParam {
             artifact_id: Printable::parse(name).ok(),
             name: Str::cut(name),
             description: None,
             parts: List::new(vec![part])?,
-            metadata: None,
+            metadata: facts.metadata(),
             extensions: None,
         });
         self.client.call::<call::TaskUpdate>(&Update { artifact, ..self.update(task) }).await?;

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::save;
 use crate::worker::{self, Job, Offered, Preset, Refused, Request};
@@ -33,12 +33,13 @@ use tokio::task::{JoinSet, LocalSet, spawn_blocking};
 use tokio::time::timeout;
 
 use super::decide::{Action, Mail, Progress, State, decide};
+use super::extension::first_task;
 use super::file::{Offer, Offers};
 
 /// The time between two passes while a task is open. No event tells that a worker waits for
 /// approval, or that an hourly limit has passed.
 const TICK: Duration = Duration::from_secs(1);
-/// The time between two passes of an idle offer.
+/// The time between two passes of an idle offer, and between two searches for old worktrees.
 const IDLE: Duration = Duration::from_secs(3_600);
 
 /// Serves every offer of a home.
@@ -83,6 +84,7 @@ async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Re
     client.call::<call::SessionRegister>(&register).await?;
     client.call::<call::EventsSubscribe>(&KeyOnly { key: offer.key.clone() }).await?;
     let server = Server { client, place, name, offer };
+    let mut next_expiry = Instant::now();
     loop {
         let is_busy = match server.pass().await {
             Ok(is_busy) => is_busy,
@@ -90,6 +92,10 @@ async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Re
             Err(fault) if fault.code == Code::InvalidState => true,
             Err(fault) => return Err(fault),
         };
+        if next_expiry <= Instant::now() {
+            server.expire().await?;
+            next_expiry = Instant::now() + IDLE;
+        }
         if let Ok(None) = timeout(if is_busy { TICK } else { IDLE }, events.next()).await {
             return Err(ClientError::Unavailable("the daemon closed the connection").into());
         }
@@ -102,7 +108,7 @@ async fn serve(place: Place, name: &SessionName, offer: &Offer) -> Result<(), Re
 pub(super) struct Server<'a> {
     pub(super) client: Client,
     pub(super) place: Place,
-    name: &'a SessionName,
+    pub(super) name: &'a SessionName,
     pub(super) offer: &'a Offer,
 }
 
@@ -190,20 +196,21 @@ impl Server<'_> {
         Ok(items.into_iter().map(mail).collect())
     }
 
-    async fn task(&self, task_id: Ulid) -> Result<TaskRecord, Refused> {
+    pub(super) async fn task(&self, task_id: Ulid) -> Result<TaskRecord, Refused> {
         let get =
             task::Get { key: self.offer.key.clone(), task_id, role: Some(TaskRole::Executor) };
         Ok(self.client.call::<call::TaskGet>(&get).await?.task)
     }
 
-    /// Names a task's worker after the offer and the random end of the task's id.
-    fn worker_name(&self, task: &OfferTask) -> Result<SessionName, Refused> {
-        let end = task.id.as_str().get(20..).unwrap_or_default().to_lowercase();
+    /// Names a task's worker after the offer and the random end of its first task's id.
+    pub(super) async fn worker_name(&self, task: &OfferTask) -> Result<SessionName, Refused> {
+        let first = first_task(&self.task(task.id).await?.request).unwrap_or(task.id);
+        let end = first.as_str().get(20..).unwrap_or_default().to_lowercase();
         Ok(SessionName::parse(&format!("{}-{end}", self.name))?)
     }
 
-    async fn worker(&self, task: &OfferTask) -> Result<Option<Worker>, Refused> {
-        let names = List::first(vec![self.worker_name(task)?]);
+    pub(super) async fn worker(&self, task: &OfferTask) -> Result<Option<Worker>, Refused> {
+        let names = List::first(vec![self.worker_name(task).await?]);
         let key = self.offer.key.clone();
         let wait = WaitForWorkers { key, names, any: false, wait_ms: Count::clamped(0) };
         match self.client.call::<call::WorkerWait>(&wait).await {
@@ -222,20 +229,38 @@ impl Server<'_> {
                 .end(task.id, TaskState::Failed, "The offer's harness or an attachment is invalid.")
                 .await;
         };
+        let earlier = match first_task(&message) {
+            None => None,
+            Some(first) => match self.resumable(task, first).await? {
+                Ok(worker) => Some(worker),
+                Err(why) => return self.end(task.id, TaskState::Rejected, why).await,
+            },
+        };
+        let earlier = earlier.as_ref();
+        let resume = earlier.and_then(|it| it.conversation.clone());
+        let cwd = earlier.and_then(|it| it.cwd.as_deref()).map_or(offer.cwd.as_path(), Path::new);
+
         let extra = offer.arguments.iter().map(OsString::from).collect();
         let job = match preset.acp_command().filter(|_| offer.acp) {
-            Some(command) => Job::Acp { argv: [command, extra].concat(), prompt, resume: None },
-            None => Job::Harness { preset, prompt, extra, resume: None },
+            Some(command) => Job::Acp { argv: [command, extra].concat(), prompt, resume },
+            None => Job::Harness { preset, prompt, extra, resume },
         };
         let request = Request {
-            name: Some(self.worker_name(task)?),
+            name: Some(self.worker_name(task).await?),
             scope: Some(offer.scope),
-            worktree: offer.worktree,
+            worktree: offer.worktree && earlier.is_none(),
+            branch: earlier.and_then(|it| it.branch.clone()),
+            title: earlier.map(|it| it.title.one_line(64)),
             limit_seconds: Some(offer.limit_seconds),
             no_push: true,
             key: Printable::parse(&task.spawn_key()).ok(),
-            offered: Some(Offered { path: offer.path.clone().into(), task: task.id, message }),
-            ..Request::new(offer.key.clone(), job, offer.cwd.clone())
+            offered: Some(Offered {
+                path: offer.path.clone().into(),
+                umask: offer.umask,
+                task: task.id,
+                message,
+            }),
+            ..Request::new(offer.key.clone(), job, cwd.to_owned())
         };
         let place = self.place.clone();
         match apart(move || worker::start(&place, request)).await? {

@@ -25,6 +25,18 @@ pub fn path(place: &Place, task: &Ulid) -> Option<PathBuf> {
     Some(folder::of(place)?.join("logs").join(format!("{task}.log")))
 }
 
+/// Deletes the logs whose last line is older than 30 days.
+pub(crate) fn remove_old(place: &Place) {
+    let logs = folder::of(place).map(|it| it.join("logs")).filter(|it| folder::is_usable(it));
+    for entry in logs.and_then(|it| fs::read_dir(it).ok()).into_iter().flatten().flatten() {
+        let written = entry.metadata().and_then(|it| it.modified());
+        if is_log(&entry.path()) && written.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > KEPT))
+        {
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+}
+
 /// Whether a file has the name of a task's log.
 fn is_log(path: &std::path::Path) -> bool {
     let task = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".log"));
@@ -51,18 +63,8 @@ impl Log {
     pub(super) fn create(place: &Place, task: &Ulid) -> Self {
         let create = || {
             let path = path(place, task)?;
-            let logs = path.parent().filter(|logs| folder::prepare(logs))?;
-            let is_old = |entry: &fs::DirEntry| {
-                entry
-                    .metadata()
-                    .and_then(|it| it.modified())
-                    .is_ok_and(|at| at.elapsed().is_ok_and(|age| age > KEPT))
-            };
-            fs::read_dir(logs)
-                .ok()?
-                .flatten()
-                .filter(|entry| is_log(&entry.path()) && is_old(entry))
-                .for_each(|old| drop(fs::remove_file(old.path())));
+            path.parent().filter(|logs| folder::prepare(logs))?;
+            remove_old(place);
             folder::open(&path, true)
         };
         Self { file: create(), ..Self::default() }

@@ -1,38 +1,151 @@
-//! Makes a worker's changes fit for another clone of the repository.
-//! Spec: §11 "Workers"
+//! Makes a worker's changes fit for another clone of the repository, and removes the folder afterwards.
+//! Spec: §11 "Offers"
 
-use std::collections::BTreeSet;
-use std::io;
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Seek as _};
+use std::path::{Path, PathBuf};
+
+use messaging_core::ids::Ulid;
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
 
 use super::Worktree;
 use super::review::PATCH;
+use crate::git::Git;
+
+/// The start of a Git LFS pointer.
+const POINTER: &[u8] = b"version https://git-lfs.";
+/// The most files that are sent whole. A task has at most 64 artifacts.
+const MOST_WHOLE: usize = 32;
+
+/// The changes of a worker's latest run.
+pub(crate) struct Portable {
+    /// Lacks the files that a content filter stores, because a pointer would replace their contents.
+    pub(crate) patch: Vec<u8>,
+    /// The changed Git LFS files, by path.
+    pub(crate) whole: Vec<(String, File)>,
+    /// The other paths that the patch lacks.
+    pub(crate) left_out: Vec<String>,
+    pub(crate) span: Span,
+}
+
+/// What the patch of one task covers.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Span {
+    task: Ulid,
+    /// The commit on which all the worker's changes are based.
+    pub(crate) base: String,
+    from: String,
+    to: String,
+}
+
+impl Span {
+    /// Whether the patch needs those of earlier tasks.
+    pub(crate) fn follows_another(&self) -> bool {
+        self.from != self.base
+    }
+}
 
 impl Worktree {
-    /// Returns the patch for another clone, and the changed files that it leaves out because a content
-    /// filter stores them. Applied there, such a file's pointer would replace its contents.
-    pub(crate) fn portable_patch(&self, cwd: &Path) -> io::Result<(Vec<u8>, Vec<String>)> {
-        let (git, [start, now]) = self.changes(cwd)?;
-        let names = git.bytes(["diff-tree", "-r", "-z", "--name-only", &start, &now, "--"], &[])?;
+    /// Returns the changes that no earlier task's result has [delivered](Self::mark_sent).
+    pub(crate) fn portable(&self, cwd: &Path, task: Ulid) -> io::Result<Portable> {
+        let (git, [base, now]) = self.changes(cwd)?;
+        let tree = |name: &str| {
+            git.run(["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{tree}}")])
+        };
+        let sent = self.sent().filter(|sent| sent.base == base);
+        let from = sent.map(|sent| if sent.task == task { sent.from } else { sent.to });
+        let from = from.filter(|from| *from != base).and_then(|from| tree(&from).ok());
+        let span = Span { task, from: from.unwrap_or_else(|| base.clone()), to: tree(&now)?, base };
+
+        let filtered = self.filtered(&git, &span)?;
+        let skipped = filtered.keys().map(|name| format!(":(exclude,literal){name}"));
+        let diff = PATCH.into_iter().chain(["--full-index", &span.from, &span.to, "--"]);
+        let patch = git.bytes(diff.map(str::to_owned).chain(skipped), &[])?;
+
+        let mut whole = Vec::new();
+        let mut left_out = Vec::new();
+        for (name, is_lfs) in filtered {
+            match (is_lfs && whole.len() < MOST_WHOLE).then(|| self.open_contents(&name)).flatten()
+            {
+                Some(file) => whole.push((name, file)),
+                None => left_out.push(name),
+            }
+        }
+        Ok(Portable { patch, whole, left_out, span })
+    }
+
+    /// Makes the next task's patch start where this one ends.
+    pub(crate) fn mark_sent(&self, span: &Span) -> io::Result<()> {
+        files::replace(&self.sent_file(), &serde_json::to_vec(span)?)
+    }
+
+    /// Returns the branch that was checked out when the worktree was created.
+    pub(crate) fn base_branch(&self) -> Option<String> {
+        self.origin().ok()?.branch
+    }
+
+    /// Removes its folder, and keeps its branch.
+    ///
+    /// Errors: it is in use or locked, or the branch that we created does not have all its work.
+    pub(crate) fn remove_folder(&self) -> io::Result<()> {
+        let mut claimed = self.claim()?;
+        self.check_removable()?;
+        let outside = claimed.commit_left_over()?.changes;
+        let git = Git::at(&self.checkout);
+        let current = Vec::from_iter(git.branch_of(&self.head()));
+        if !outside.is_empty()
+            || current != [self.own_branch()]
+            || claimed.deletable_branches(&git) != current
+        {
+            return Err(io::Error::other("its branch does not have all its work"));
+        }
+
+        // Windows cannot delete the lock's file while it is open.
+        drop(claimed);
+        self.delete(&[])
+    }
+
+    fn sent(&self) -> Option<Span> {
+        serde_json::from_slice(&fs::read(self.sent_file()).ok()?).ok()
+    }
+
+    fn sent_file(&self) -> PathBuf {
+        self.git_dir().join("messaging.sent.json")
+    }
+
+    /// Lists the changed paths that have a content filter, and whether that is Git LFS. Another
+    /// filter may encrypt, so the contents of its files must stay here.
+    fn filtered(&self, git: &Git<'_>, span: &Span) -> io::Result<BTreeMap<String, bool>> {
+        let names =
+            git.bytes(["diff-tree", "-r", "-z", "--name-only", &span.from, &span.to, "--"], &[])?;
 
         // The worker may have added or removed an attribute, so ask on both sides.
         let own = self.is_filled().then(|| self.git(&self.origin()?, None)).transpose()?;
-        let mut filtered = BTreeSet::new();
-        for side in own.iter().chain([&git]) {
+        let mut filtered = BTreeMap::new();
+        for side in own.iter().chain([git]) {
             let found = side.feed(["check-attr", "-z", "--stdin", "filter"], &names)?;
             for entry in Vec::from_iter(found.split_terminator('\0')).chunks(3) {
                 if let [name, _, value] = entry
                     && !["unspecified", "unset"].contains(value)
                 {
-                    filtered.insert((*name).to_owned());
+                    *filtered.entry((*name).to_owned()).or_insert(true) &= *value == "lfs";
                 }
             }
         }
+        Ok(filtered)
+    }
 
-        let skipped = filtered.iter().map(|name| format!(":(exclude,literal){name}"));
-        let ends = [start, now, "--".to_owned()];
-        let patch =
-            git.bytes(PATCH.map(str::to_owned).into_iter().chain(ends).chain(skipped), &[])?;
-        Ok((patch, filtered.into_iter().collect()))
+    /// Opens a file of the worktree, unless it is deleted, behind a link, or only a pointer.
+    fn open_contents(&self, name: &str) -> Option<File> {
+        let path = self.path.join(name);
+        files::real(&path).ok().filter(|real| *real == path && real.is_file())?;
+        let mut file = files::open_unfollowed(File::options().read(true), &path).ok()?;
+
+        let mut start = [0; POINTER.len()];
+        let is_pointer = file.read_exact(&mut start).is_ok() && start == POINTER;
+        file.rewind().ok()?;
+        (!is_pointer).then_some(file)
     }
 }

@@ -6,8 +6,8 @@ use std::io;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
-use rustix::fs::{Gid, Mode};
-use rustix::process::{getegid, geteuid, getgroups, umask};
+use rustix::fs::{Gid, Mode, RawMode};
+use rustix::process::{getegid, geteuid, getgroups};
 
 use crate::access::{Kind, Status};
 
@@ -52,7 +52,21 @@ pub fn is_in_group(gid: u32) -> bool {
 
 /// Sets the umask so that new files are private to this user. Call it before any thread is spawned.
 pub fn hold_umask() {
-    umask(Mode::RWXG | Mode::RWXO);
+    replace_umask(0o077);
+}
+
+/// Sets the umask, and returns the previous one.
+pub fn replace_umask(mask: u16) -> u16 {
+    let previous = rustix::process::umask(Mode::from_bits_truncate(RawMode::from(mask & 0o777)));
+    u16::try_from(u64::from(previous.bits())).unwrap_or(0o077)
+}
+
+/// Returns the umask. A file that another thread creates meanwhile is private.
+#[must_use]
+pub fn umask() -> u16 {
+    let mask = replace_umask(0o077);
+    replace_umask(mask);
+    mask
 }
 
 /// Sets the exact mode, and the group if one is given.

@@ -84,6 +84,17 @@ pub const fn is_in_group(_: u32) -> bool {
 /// Does nothing: files inherit the access list of their folder.
 pub const fn hold_umask() {}
 
+/// Does nothing, and returns 0.
+pub const fn replace_umask(_mask: u16) -> u16 {
+    0
+}
+
+/// Returns the umask that keeps files private, because Windows has none.
+#[must_use]
+pub const fn umask() -> u16 {
+    0o077
+}
+
 /// Makes a file or folder private to this user.
 ///
 /// Errors: `Unsupported` for a mode or a group that would share it.

@@ -1,0 +1,37 @@
+//! Tells the person how to apply the saved result of an offer.
+//! Spec: §11 "Offers"
+
+use std::path::{Component, Path};
+
+use messaging_core::peer_text::one_line;
+use messaging_harness::offer::Facts;
+use messaging_harness::shell::Shell;
+use messaging_ipc::shapes::TaskRecord;
+
+/// Lists the warnings and next steps. `saved` has the file name of each part of the task's artifacts.
+pub(super) fn steps(task: &TaskRecord, folder: &Path, saved: &[String]) -> Vec<String> {
+    let facts = task.artifacts.iter().flat_map(|it| it.parts().map(|_| Facts::of(it)));
+    let mut steps = Vec::new();
+    for (facts, name) in facts.zip(saved) {
+        let file = folder.join(name).to_string_lossy().into_owned();
+        if let Some(base) = &facts.base {
+            if !facts.has_base_in(Path::new(".")) {
+                steps.push(format!(
+                    "Warning: the patch is based on commit {base:.12}, which this folder's repository lacks. Fetch it first, or the patch may not apply."
+                ));
+            }
+            let apply = ["git", "apply", "--3way", &file].map(str::to_owned);
+            steps.push(format!("Next: `{}`", Shell::of(false).line(&apply)));
+        } else if let Some(path) = facts.path.filter(|path| is_in_repository(path)) {
+            steps.push(format!("Copy \"{file}\" to \"{path}\" in the repository."));
+        }
+    }
+    steps.iter().map(|step| one_line(step, 1_000)).collect()
+}
+
+/// Whether a peer's path names a file that git could track.
+fn is_in_repository(path: &str) -> bool {
+    let is_plain =
+        |part| matches!(part, Component::Normal(name) if !name.eq_ignore_ascii_case(".git"));
+    !path.starts_with('~') && Path::new(path).components().all(is_plain)
+}

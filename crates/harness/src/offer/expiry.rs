@@ -1,0 +1,52 @@
+//! Removes the old worktrees and logs of an offer's workers.
+//! Spec: §11 "Offers"
+
+use std::io;
+
+use messaging_client::Place;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::worker::Retire;
+use messaging_runtime::clock;
+
+use super::serve::{Server, apart};
+use crate::worker::{Record, Refused, Shelf, Stage, log};
+
+/// How long a worktree is kept after its worker's last result, in ms.
+const KEPT_MS: u64 = 7 * 86_400_000;
+
+impl Server<'_> {
+    /// Removes what has expired. A worktree that cannot be removed keeps its record, so it stays listed.
+    pub(super) async fn expire(&self) -> Result<(), Refused> {
+        let place = self.place.clone();
+        let records = apart(move || {
+            log::remove_old(&place);
+            Shelf::Open.records(&place)
+        });
+        let before = clock::wall().minus(KEPT_MS);
+        let is_expired = |Record { worker, .. }: &Record| {
+            worker.parent == *self.name
+                && worker.result.as_ref().is_some_and(|it| it.ended_at < before)
+        };
+
+        for record in records.await?.into_iter().filter(is_expired) {
+            let retire = Retire::new(self.offer.key.clone(), record.worker.task);
+            let place = self.place.clone();
+            if apart(move || remove(&place, record)).await?.is_ok() {
+                // The daemon may have forgotten the worker.
+                let _ = self.client.call::<call::WorkerRetire>(&retire).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Removes a worktree, and also its branch if that has nothing to merge.
+fn remove(place: &Place, record: Record) -> io::Result<()> {
+    let worktree = record.worktree().ok_or(io::ErrorKind::NotFound)?;
+    if worktree.remove(worktree.checkout(), false).is_ok() {
+        let outcome = record.outcome.unwrap_or(Stage::Done);
+        return record.settle(place, outcome);
+    }
+    worktree.remove_folder()?;
+    record.save(place, Shelf::Branch)
+}

@@ -1,0 +1,84 @@
+//! What an offer adds to its results, and how a requester asks it to continue one.
+//! Spec: §11 "Offers"
+
+use std::path::Path;
+
+use messaging_core::ids::Ulid;
+use messaging_ipc::params::msg;
+use messaging_ipc::scalars::{List, Metadata, Printable, Str};
+use messaging_ipc::shapes::{A2aObject, TaskOrMessage, TaskRecord};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, json};
+
+use crate::git::Git;
+
+/// The key of an artifact's [`Facts`], and the extension of a task that continues another.
+const EXTENSION: &str = "urn:messaging:ext:offer:v1";
+
+/// The metadata of one artifact of an offer's result. On the requester's device it is untrusted.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Facts {
+    /// The harness's id of the conversation, if it can be continued.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conversation: Option<String>,
+    /// For the patch, the commit that the worker started from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub base: Option<String>,
+    /// For a file that is sent whole, its path in the repository.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
+}
+
+impl Facts {
+    /// Reads an artifact's facts. They are empty unless an offer made it.
+    #[must_use]
+    pub fn of(artifact: &A2aObject) -> Self {
+        let found = artifact.members().get("metadata").and_then(|it| it.get(EXTENSION));
+        found.and_then(|it| Self::deserialize(it).ok()).unwrap_or_default()
+    }
+
+    /// Whether the repository that `folder` is in has the base commit.
+    #[must_use]
+    pub fn has_base_in(&self, folder: &Path) -> bool {
+        let base = self.base.as_ref().filter(|it| it.bytes().all(|byte| byte.is_ascii_hexdigit()));
+        base.and_then(|it| Git::at(folder).offline().resolve(&format!("{it}^{{commit}}"))).is_some()
+    }
+
+    pub(super) fn metadata(&self) -> Option<Metadata> {
+        Metadata::parse(Map::from_iter([(EXTENSION.to_owned(), json!(self))])).ok()
+    }
+}
+
+/// Returns the conversation of a task that an offer's worker has ended.
+pub(super) fn conversation(task: &TaskRecord) -> Option<String> {
+    let found = task.artifacts.iter().find_map(|it| Facts::of(it).conversation);
+    found.filter(|_| task.status.state.is_terminal())
+}
+
+/// Returns the first task of the worker that a request continues.
+pub(super) fn first_task(request: &A2aObject) -> Option<Ulid> {
+    let members = request.members();
+    members.get("extensions")?.as_array()?.iter().find(|it| *it == EXTENSION)?;
+    Ulid::deserialize(members.get("referenceTaskIds")?.get(0)?).ok()
+}
+
+/// Addresses a reply to a task. If an offer's worker has ended the task, the reply is a new task
+/// that continues the worker. Otherwise it is a follow-up.
+#[must_use]
+pub fn reply(task: &TaskRecord, send: msg::Send) -> msg::Send {
+    if conversation(task).is_none() {
+        return msg::Send { task_id: Some(task.id), ..send };
+    }
+    let earlier = first_task(&task.request).into_iter().chain([task.id]);
+    msg::Send {
+        kind: Some(TaskOrMessage::Task),
+        context_id: Printable::parse(task.context_id.as_untrusted()).ok(),
+        extensions: Some(List::first(Vec::from_iter(Str::cut(EXTENSION)))),
+        reference_task_ids: Some(List::first(
+            earlier.filter_map(|id| Str::cut(id.as_str())).collect(),
+        )),
+        ..send
+    }
+}

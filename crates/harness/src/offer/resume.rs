@@ -1,0 +1,71 @@
+//! Finds the worker that a task continues, and checks that the task may.
+//! Spec: §11 "Offers"
+
+use std::path::Path;
+
+use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::KeyOnly;
+use messaging_ipc::results::offer::OfferTask;
+use messaging_ipc::shapes::Worker;
+
+use super::extension;
+use super::file::Offer;
+use super::serve::Server;
+use crate::table::Harness;
+use crate::worker::{Refused, Worktree};
+
+const UNKNOWN: &str =
+    "This offer has no worker for the earlier task of your device. Send a new task.";
+const BUSY: &str = "The worker is busy with a later task. Reply to that task.";
+const GONE: &str = "The worker's worktree was removed. Send a new task.";
+const CHANGED: &str = "The offer now has another harness or folder. Send a new task.";
+
+impl Server<'_> {
+    /// Returns the ended worker of the task `first`, or the reason for rejecting `task`.
+    pub(super) async fn resumable(
+        &self,
+        task: &OfferTask,
+        first: Ulid,
+    ) -> Result<Result<Worker, &'static str>, Refused> {
+        let first = match self.task(first).await {
+            Err(fault) if fault.code == Code::DaemonUnavailable => return Err(fault),
+            found => found.ok().filter(|first| first.peer.device == task.device),
+        };
+        let conversation = first.as_ref().and_then(extension::conversation);
+        let Some((conversation, worker)) = conversation.zip(self.worker(task).await?) else {
+            return Ok(Err(UNKNOWN));
+        };
+        // A run that failed at its start has reported no conversation.
+        if worker.conversation.as_ref().is_some_and(|own| *own != conversation) {
+            return Ok(Err(UNKNOWN));
+        }
+
+        // A task's worker is found by name, so only one open task may have that name.
+        let key = KeyOnly { key: self.offer.key.clone() };
+        for other in self.client.call::<call::OfferTasks>(&key).await?.started {
+            if self.worker_name(&other).await? == worker.name {
+                return Ok(Err(BUSY));
+            }
+        }
+        Ok(check(self.offer, &worker)
+            .map(|()| Worker { conversation: Some(conversation), ..worker }))
+    }
+}
+
+/// Checks that a worker has ended, and that the offer's current settings fit its folder and conversation.
+fn check(offer: &Offer, worker: &Worker) -> Result<(), &'static str> {
+    worker.result.as_ref().ok_or(BUSY)?;
+    let cwd = Path::new(worker.cwd.as_deref().ok_or(GONE)?);
+    let is_in_place = match offer.worktree {
+        true if cwd == offer.cwd => false,
+        true => {
+            let worktree = Worktree::containing(cwd).filter(|_| cwd.is_dir()).ok_or(GONE)?;
+            Worktree::all_near(&offer.cwd).contains(&worktree)
+        }
+        false => cwd == offer.cwd,
+    };
+    let harness = if offer.acp { Harness::Acp.name() } else { &offer.harness };
+    (is_in_place && worker.harness.as_deref() == Some(harness)).then_some(()).ok_or(CHANGED)
+}

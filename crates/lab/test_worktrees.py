@@ -10,7 +10,7 @@ import time
 import pytest
 
 from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
-from lab import Person, until
+from lab import Person, merge, until
 from test_workers import install
 
 every_harness = pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
@@ -191,7 +191,7 @@ def test_a_worker_that_changed_its_settings_is_resumed_only_by_the_person(lab):
     folder, turn = start(carol, agent)
     (folder / ".mcp.json").write_text("{}")  # Claude Code refuses the write, but a script of the worker's could do it.
     turn.say()
-    ended(carol)
+    assert "which can run commands: .mcp.json" in ended(carol)["result"]["output"]
 
     refused = carol.run("spawn", "--resume", "w", "Go on.")
     assert refused.returncode != 0 and ".mcp.json" in refused.stderr
@@ -205,3 +205,40 @@ def test_a_worker_that_changed_its_settings_is_resumed_only_by_the_person(lab):
         carol.cli("spawn", "--resume", "w", *flags, "Go on.")
         agent.model.next(60).say()
         ended(carol)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_trusted", [True, False], ids=["trusted", "distrusted"])
+@pytest.mark.parametrize(
+    ("kind", "rules", "instructions"),
+    [
+        (Gemini, ".gemini/trustedFolders.json", "GEMINI.md"),
+        (Qwen, ".qwen/trustedFolders.json", "QWEN.md"),
+        (Pi, ".pi/agent/trust.json", ".pi/APPEND_SYSTEM.md"),
+    ],
+    ids=["gemini", "qwen", "pi"],
+)
+def test_a_worktree_is_trusted_as_far_as_its_checkout(lab, kind, rules, instructions, is_trusted):
+    carol, agent = after_init(lab, kind)
+    levels = [False, True] if kind is Pi else ["DO_NOT_TRUST", "TRUST_FOLDER"]
+    merge(carol.home / rules, {str(carol.work): levels[is_trusted], str(carol.work.parent): levels[not is_trusted]})
+    if kind is Qwen:
+        merge(agent.settings, {"security": {"folderTrust": {"enabled": True}}})
+    sh(carol, f"mkdir -p .pi; echo PROJECT-RULES > {instructions}; git add .; git commit -qm rules")
+
+    carol.cli("spawn", "--harness", agent.name, "--worktree", "--name", "w", "Work.")
+    if kind is Gemini and not is_trusted:
+        assert "trusted" in ended(carol)["result"]["stderr"]
+    else:
+        assert ("PROJECT-RULES" in agent.model.next(60).text) == is_trusted
+
+
+def test_a_worktree_has_the_local_instructions_of_claude_code(lab):
+    carol, agent = after_init(lab, ClaudeCode)
+    (carol.work / "CLAUDE.local.md").write_text("LOCAL-RULES")
+    folder, turn = start(carol, agent, prompt="Fix v1.2 now. Then report.")
+    assert "LOCAL-RULES" in turn.text and carol.work not in folder.parents
+    turn.call(*agent.write(folder / "one", "fixed\n")).say()
+
+    seen = ended(carol)["observed"]
+    assert seen["files"]["items"] == ["A one"] and seen["commits"]["items"][0].endswith(" Fix v1.2 now.")

@@ -15,7 +15,7 @@ mod generated;
 pub mod hidden_home;
 mod hooks;
 mod installed;
-mod jsonc;
+pub(crate) mod jsonc;
 mod options;
 mod plan;
 mod toml;

@@ -45,6 +45,7 @@ macro_rules! harnesses {
 }
 
 mod acp;
+pub(crate) mod beside;
 pub(crate) mod claude_code;
 mod codex;
 mod copilot;
@@ -371,6 +372,8 @@ pub(crate) struct WorkerCommand {
     pub(crate) exposes_home: fn(&Run<'_>) -> bool,
     /// An environment variable that a worker in a worktree needs, with its value.
     pub(crate) edits_variable: Option<(&'static str, &'static str)>,
+    /// What it needs in a worktree beside the checkout.
+    pub(crate) beside: beside::Beside,
     /// Tells the person whether such a worker can run commands, and how to allow them.
     pub(crate) commands: &'static str,
     /// The argument before the id of a conversation to continue.

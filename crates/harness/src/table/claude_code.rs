@@ -11,6 +11,7 @@ use messaging_runtime::family::Process;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::beside::Beside;
 use super::{
     EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake,
     WorkerCommand,
@@ -80,6 +81,7 @@ pub(super) const ROW: Row = Row {
         edits_variable: None,
         confine: |run| Ok(Vec::from_iter(run.hidden.map(deny_reading))),
         exposes_home: |_| false,
+        beside: Beside { copies: &["CLAUDE.local.md"], ..Beside::SAME },
         commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
         allow: Some(("--allowedTools=", |tool| format!("mcp__messaging__{tool}"))),

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use messaging_ipc::params::activity::Dialog;
 use serde_json::json;
 
+use super::beside::Beside;
 use super::{
     Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake, WorkerCommand,
 };
@@ -74,6 +75,7 @@ pub(super) const ROW: Row = Row {
         edits_variable: None,
         confine: |run| Ok(sandbox::arguments(run)),
         exposes_home: sandbox::is_off,
+        beside: Beside::SAME,
         commands: "It may edit files and run commands in its sandbox. To allow the network, give `spawn` the arguments `-- -c sandbox_workspace_write.network_access=true`.",
         resume: "resume",
         allow: None,

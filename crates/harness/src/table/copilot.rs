@@ -13,6 +13,7 @@ use messaging_runtime::family::Process;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::beside::Beside;
 use super::{Flags, HookEvent, Hooks, Kind, Row, Run, STOP_SECONDS, Wake, WorkerCommand};
 use crate::approval::{TOOLS, WORKER_TOOLS};
 use crate::input::{Event, Moment};
@@ -79,6 +80,7 @@ pub(super) const ROW: Row = Row {
         edits_variable: None,
         confine,
         exposes_home: |_| false,
+        beside: Beside::SAME,
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allow-tool 'shell(npm test)'`.",
         resume: "--resume",
         allow: Some(("--allow-tool=", |tool| format!("messaging({tool})"))),

@@ -15,6 +15,7 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use super::beside::{self, Beside, Moved, Trust};
 use super::{EVERY_TOOL, Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::{Event, Moment};
 use crate::seat::Found;
@@ -71,6 +72,7 @@ pub(super) const ROW: Row = Row {
         edits_variable: None,
         confine: policy::arguments,
         exposes_home: |_| false,
+        beside: Beside { trust, ..Beside::SAME },
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
         allow: None,
@@ -85,6 +87,15 @@ const SUBAGENT: &str = "invoke_agent";
 
 fn folder(places: &Places) -> PathBuf {
     places.moved.get(HOME).unwrap_or(&places.user).join(".gemini")
+}
+
+/// Passes on the checkout's trust. `--skip-trust` would lose the project's settings.
+fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
+    const VARIABLE: &str = "GEMINI_CLI_TRUST_WORKSPACE";
+    let rules = beside::trusted_folders("GEMINI_CLI_TRUSTED_FOLDERS_PATH", &folder(moved.places));
+    let is_trusted =
+        beside::is_trusted(&rules, &moved.from).filter(|_| std::env::var_os(VARIABLE).is_none());
+    Ok(is_trusted.map(|it| Trust::Variable(VARIABLE, it.to_string().into())))
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
+use super::beside::Beside;
 use super::{
     Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake, WorkerCommand,
 };
@@ -63,6 +64,7 @@ pub(super) const ROW: Row = Row {
         edits_variable: Some(("OPENCODE_PERMISSION", r#"{"external_directory":"deny"}"#)),
         confine: |_| Ok(Vec::new()),
         exposes_home: |_| true,
+        beside: Beside::SAME,
         commands: "It may edit files and run commands, without a sandbox, unless your OpenCode settings say otherwise.",
         resume: "--session",
         allow: None,

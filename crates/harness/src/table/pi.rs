@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::beside::{self, Beside, Moved, Trust};
 use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Target};
@@ -49,6 +50,7 @@ pub(super) const ROW: Row = Row {
         edits_variable: None,
         confine: |_| Ok(Vec::new()),
         exposes_home: |_| true,
+        beside: Beside { trust, ..Beside::SAME },
         commands: "It may edit files and run commands anywhere, because pi has no sandbox and asks for no approval.",
         resume: "--session",
         allow: None,
@@ -60,6 +62,13 @@ pub(super) const ROW: Row = Row {
 
 fn folder(places: &Places) -> PathBuf {
     places.folder(FOLDER, ".pi/agent")
+}
+
+/// Passes on the checkout's trust, which decides whether the project's extensions load.
+fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
+    let rules = beside::rules(&folder(moved.places).join("trust.json"));
+    let is_trusted = beside::is_trusted(&rules, &moved.from);
+    Ok(is_trusted.map(|it| Trust::Argument(if it { "--approve" } else { "--no-approve" })))
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {

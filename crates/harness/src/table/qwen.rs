@@ -10,6 +10,7 @@ use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::beside::{self, Beside, Moved, Trust};
 use super::{
     EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, Run, STOP_SECONDS, Wake,
     WorkerCommand, claude_code,
@@ -73,6 +74,7 @@ pub(super) const ROW: Row = Row {
         edits_variable: None,
         confine,
         exposes_home: |_| false,
+        beside: Beside { trust, ..Beside::SAME },
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
         allow: Some(("--allowed-tools=", |tool| format!("mcp__messaging__{tool}"))),
@@ -84,6 +86,19 @@ pub(super) const ROW: Row = Row {
 
 fn folder(places: &Places) -> PathBuf {
     places.folder(FOLDER, ".qwen")
+}
+
+/// Passes on the checkout's trust, in a copy of the person's rules.
+fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
+    const VARIABLE: &str = "QWEN_CODE_TRUSTED_FOLDERS_PATH";
+    let mut rules = beside::trusted_folders(VARIABLE, &folder(moved.places));
+    let Some(is_trusted) = beside::is_trusted(&rules, &moved.from) else { return Ok(None) };
+
+    let level = if is_trusted { "TRUST_FOLDER" } else { "DO_NOT_TRUST" };
+    rules.insert(moved.to.to_string_lossy().into_owned(), level.into());
+    let file = moved.state.join("messaging.trustedFolders.json");
+    messaging_runtime::files::replace(&file, &serde_json::to_vec(&rules)?)?;
+    Ok(Some(Trust::Variable(VARIABLE, file.into())))
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {

@@ -20,6 +20,7 @@ use crate::seat::Record;
 use crate::seat::worker::{self, WorkerSeat};
 use crate::settings::Places;
 use crate::setup::hidden_home;
+use crate::table::beside::Trust;
 use crate::table::{Harness, Run};
 use crate::{git, save};
 
@@ -56,6 +57,7 @@ pub(super) fn launch(
     }
     let seat = take_seat(&plan)?;
     let Plan { daemon, spawn, job, cwd, no_ask, is_typed, offered, .. } = plan;
+    let trust = worktree.map_or(Ok(None), |it| it.trust(job.harness(), cwd.as_ref()))?;
     let mut task = None;
     let (invocation, input) = match job {
         Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
@@ -87,7 +89,14 @@ pub(super) fn launch(
     };
     let (started, gate_end) = io::pipe()?;
     let mut command = program::this_program()?;
-    command.arg(GATE).args(invocation.argv).env("PWD", &cwd).current_dir(cwd);
+    let mut argv = invocation.argv.into_iter();
+    command.arg(GATE).args(argv.next());
+    match trust {
+        Some(Trust::Argument(argument)) => command.arg(argument),
+        Some(Trust::Variable(name, value)) => command.env(name, value),
+        None => &mut command,
+    };
+    command.args(argv).env("PWD", &cwd).current_dir(cwd);
     let is_piped = task.is_some();
     command.stdin(if is_piped { Stdio::piped() } else { gate_end.into() });
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -97,7 +106,7 @@ pub(super) fn launch(
     for name in git::LOCAL_VARIABLES.iter().filter(|_| in_worktree) {
         command.env_remove(name);
     }
-    command.envs(worktree.and_then(Worktree::ignoring_copies));
+    command.envs(worktree.and_then(Worktree::git_settings));
     match &daemon.home {
         Some(home) => command.env("MESSAGING_HOME", home).env_remove("MESSAGING_RUN"),
         None => command.env("MESSAGING_RUN", &daemon.run),

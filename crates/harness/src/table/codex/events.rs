@@ -8,6 +8,8 @@ use crate::worker::transcript::{CallEnd, Transcript};
 #[derive(Deserialize)]
 #[serde(tag = "type")]
 enum Event {
+    #[serde(rename = "thread.started")]
+    ThreadStarted { thread_id: String },
     #[serde(rename = "item.started")]
     Started { item: Item },
     #[serde(rename = "item.completed")]
@@ -49,6 +51,8 @@ struct Usage {
 
 pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
     match serde_json::from_slice(line)? {
+        // Hooks report this too, but only once the person has trusted them.
+        Event::ThreadStarted { thread_id } => transcript.set_conversation(thread_id),
         Event::Started { item: Item { id, content, .. } } => match content {
             Content::CommandExecution { command } => transcript.begin_call(id, "shell", &command),
             Content::FileChange { changes } => {

@@ -1,0 +1,79 @@
+//! Makes a harness treat a worktree beside the checkout as it treats the checkout.
+//! Spec: §11 "Workers"
+//!
+//! Distrust is passed on too, because the folder above a distrusted checkout may be trusted.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_runtime::files;
+use serde_json::{Map, Value};
+
+use crate::settings::Places;
+use crate::setup::jsonc;
+
+/// What a harness would lose outside the checkout.
+#[derive(Debug)]
+pub(crate) struct Beside {
+    /// The untracked files that it reads from the folders above its own.
+    pub(crate) copies: &'static [&'static str],
+    /// Passes on what the harness's own file says about the checkout, if it says anything.
+    pub(crate) trust: fn(&Moved<'_>) -> io::Result<Option<Trust>>,
+}
+
+impl Beside {
+    pub(super) const SAME: Self = Self { copies: &[], trust: |_| Ok(None) };
+}
+
+/// A worker that is about to start beside the checkout.
+#[derive(Debug)]
+pub(crate) struct Moved<'a> {
+    pub(crate) places: &'a Places,
+    /// The folder in the checkout that matches the worker's.
+    pub(crate) from: PathBuf,
+    /// The worker's folder.
+    pub(crate) to: &'a Path,
+    /// A folder for files that the harness must read, which is removed with the worktree.
+    pub(crate) state: PathBuf,
+}
+
+/// How a harness is told whether to trust its folder.
+#[derive(Debug)]
+pub(crate) enum Trust {
+    /// An argument before the caller's, which can override it.
+    Argument(&'static str),
+    Variable(&'static str, OsString),
+}
+
+/// Reads a file of rules by folder. A missing or broken file has none.
+pub(super) fn rules(file: &Path) -> Map<String, Value> {
+    let text = fs::read_to_string(file).unwrap_or_default();
+    match jsonc::parse(&text).ok().flatten().map(|it| it.value()) {
+        Some(Value::Object(rules)) => rules,
+        _ => Map::new(),
+    }
+}
+
+/// Reads `trustedFolders.json` in a settings folder, or the file that a variable names.
+pub(super) fn trusted_folders(variable: &str, folder: &Path) -> Map<String, Value> {
+    let named = std::env::var_os(variable).filter(|it| !it.is_empty());
+    rules(&named.map_or_else(|| folder.join("trustedFolders.json"), PathBuf::from))
+}
+
+/// Whether the nearest rule above a folder trusts it. Distrust wins a tie.
+pub(super) fn is_trusted(rules: &Map<String, Value>, folder: &Path) -> Option<bool> {
+    let matching = rules.iter().filter_map(|(path, level)| {
+        let path = Path::new(path);
+        let (path, trusts) = match level.as_str() {
+            Some("TRUST_PARENT") => (path.parent()?, true),
+            Some("TRUST_FOLDER") => (path, true),
+            Some("DO_NOT_TRUST") => (path, false),
+            _ => (path, level.as_bool()?),
+        };
+        let real =
+            files::real(path).ok().filter(|it| path.is_absolute() && folder.starts_with(it))?;
+        Some((real.components().count(), !trusts))
+    });
+    matching.max().map(|(_, distrusts)| !distrusts)
+}

@@ -1,18 +1,21 @@
 //! Runs git so that neither inherited variables nor an agent's files decide where it acts or what it runs.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeMap;
+mod programs;
+
 use std::ffi::OsStr;
-use std::io::{self, Seek as _, Write as _};
+use std::fs::File;
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use messaging_runtime::group::Group;
 use messaging_runtime::program;
 
-use crate::shell::Shell;
+pub(crate) use programs::{Programs, in_checkout};
 
 /// The variables that point git at another repository, index or configuration file.
 pub(crate) const LOCAL_VARIABLES: [&str; 11] = [
@@ -41,8 +44,8 @@ const SETTINGS: [&str; 8] = [
     "submodule.recurse=false",
 ];
 
-/// The git settings that name a program to run, by key.
-pub(crate) type Programs = BTreeMap<String, String>;
+/// How much of a failed hook's output is kept.
+const OUTPUT_BYTES: u64 = 16_000;
 
 /// A callback that returns whether to cancel a running command.
 pub(crate) type Cancel<'a> = &'a dyn Fn() -> bool;
@@ -54,12 +57,19 @@ pub(crate) struct Git<'a> {
     settings: Vec<String>,
     variables: Vec<(&'static str, PathBuf)>,
     cancel: Option<Cancel<'a>>,
+    lock: Option<Arc<File>>,
 }
 
 impl<'a> Git<'a> {
     pub(crate) fn at(folder: &Path) -> Self {
         let settings = SETTINGS.map(str::to_owned).into();
-        Self { folder: folder.to_owned(), settings, variables: Vec::new(), cancel: None }
+        Self {
+            folder: folder.to_owned(),
+            settings,
+            variables: Vec::new(),
+            cancel: None,
+            lock: None,
+        }
     }
 
     /// Returns a runner for another folder, with the same cancellation callback.
@@ -85,45 +95,32 @@ impl<'a> Git<'a> {
         &self.folder
     }
 
-    /// Reads the filters and configured hooks.
-    pub(crate) fn programs(&self) -> io::Result<Programs> {
-        let entries = self.list(["config", "--list", "-z"])?;
-        let pairs = entries.iter().map(|entry| entry.split_once('\n').unwrap_or((entry, "true")));
-        let programs =
-            pairs.filter(|(key, _)| key.starts_with("filter.") || key.starts_with("hook."));
-        Ok(programs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
+    /// Uses an index that does not exist yet, and that is neither split nor sparse.
+    pub(crate) fn with_new_index(self, file: &Path) -> Self {
+        self.with_variable("GIT_INDEX_FILE", file)
+            .with_setting("core.splitIndex", "false")
+            .with_setting("core.sparseCheckout", "false")
+            .with_setting("index.skipHash", "true")
     }
 
-    /// Allows only the `trusted` filters, and runs them in `checkout`, so that a relative path
-    /// refers to the person's file.
-    ///
-    /// Errors: a filter has a name that `-c` cannot express, so it could not be turned off.
-    pub(crate) fn trusting(mut self, trusted: &Programs, checkout: &Path) -> io::Result<Self> {
-        let change_folder =
-            Shell::Posix.line(&["cd".to_owned(), checkout.to_string_lossy().into_owned()]);
-        for key in self.programs()?.keys().chain(trusted.keys()) {
-            if key.contains(['=', char::REPLACEMENT_CHARACTER]) {
-                return Err(io::Error::other(
-                    "git's configuration has a filter or hook with an unusual name",
-                ));
-            }
-            let value = trusted.get(key).map_or("", String::as_str);
-            let value = match key.rsplit('.').next() {
-                Some("command") => ":".to_owned(),
-                // Git LFS reads the file whose path it is given, so it keeps running in the
-                // worktree.
-                Some("clean" | "smudge" | "process")
-                    if !value.is_empty() && !value.starts_with("git-lfs ") =>
-                {
-                    format!(
-                        "unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE; {change_folder} && {value}"
-                    )
-                }
-                _ => value.to_owned(),
-            };
-            self = self.with_setting(key, &value);
+    /// Drops all of our settings, so that the person's hooks run.
+    pub(crate) fn with_hooks(self) -> Self {
+        Self { settings: Vec::new(), ..self }
+    }
+
+    /// Supplies a name for commits if git does not know who the person is.
+    pub(crate) fn with_identity(self) -> Self {
+        let is_known = |name| self.run(["var", name]).is_ok();
+        if is_known("GIT_AUTHOR_IDENT") && is_known("GIT_COMMITTER_IDENT") {
+            return self;
         }
-        Ok(self.offline())
+        self.with_setting("user.name", "messaging")
+            .with_setting("user.email", "worker@messaging.invalid")
+    }
+
+    /// Gives git an empty, locked file as its input, so that the lock lasts as long as git runs.
+    pub(crate) fn holding(self, lock: Arc<File>) -> Self {
+        Self { lock: Some(lock), ..self }
     }
 
     /// Keeps git from fetching a missing object, because a remote's settings can also name programs
@@ -132,12 +129,7 @@ impl<'a> Git<'a> {
         self.with_variable("GIT_ALLOW_PROTOCOL", "none")
     }
 
-    /// Runs a command, whatever its exit status.
-    pub(crate) fn output(
-        &self,
-        args: impl IntoIterator<Item: AsRef<OsStr>>,
-        input: &[u8],
-    ) -> io::Result<Output> {
+    fn command(&self, args: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<Command> {
         let mut git = Command::new("git");
         for name in LOCAL_VARIABLES {
             git.env_remove(name);
@@ -147,7 +139,27 @@ impl<'a> Git<'a> {
             .env("GIT_TERMINAL_PROMPT", "0");
         git.envs(self.variables.iter().cloned());
         git.args(self.settings.iter().flat_map(|setting| ["-c", setting])).args(args);
-        git.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let lock = self.lock.as_deref().map(File::try_clone).transpose()?;
+        git.stdin(lock.map_or_else(Stdio::null, Stdio::from));
+        Ok(git)
+    }
+
+    /// Runs a command that Ctrl-C stops, and that may ask for a passphrase. Errors: its output.
+    pub(crate) fn in_foreground(
+        &self,
+        args: impl IntoIterator<Item: AsRef<OsStr>>,
+    ) -> io::Result<()> {
+        capture(&mut self.command(args)?, None, OUTPUT_BYTES)
+    }
+
+    /// Runs a command, whatever its exit status.
+    pub(crate) fn output(
+        &self,
+        args: impl IntoIterator<Item: AsRef<OsStr>>,
+        input: &[u8],
+    ) -> io::Result<Output> {
+        let mut git = self.command(args)?;
+        git.stdout(Stdio::piped()).stderr(Stdio::piped());
         if !input.is_empty() {
             let mut file = tempfile::tempfile()?;
             file.write_all(input)?;
@@ -156,17 +168,7 @@ impl<'a> Git<'a> {
         }
         // Ctrl-C must not reach git in the middle of a checkout.
         let Some(cancel) = self.cancel else { return program::in_background(&mut git).output() };
-        let (group, child) = Group::spawn(&mut git)?;
-        let (sender, ended) = mpsc::channel();
-        std::thread::spawn(move || sender.send(child.wait_with_output()));
-        while !cancel() {
-            match ended.recv_timeout(Duration::from_millis(20)) {
-                Err(RecvTimeoutError::Timeout) => {}
-                outcome => return outcome.map_err(io::Error::other)?,
-            }
-        }
-        crate::worker::processes::end(group, Duration::ZERO);
-        Err(io::Error::new(io::ErrorKind::Interrupted, "git was stopped before it finished"))
+        run_until(&mut git, cancel)
     }
 
     /// Runs a command with `input`, and returns its output. Errors: git's message.
@@ -240,16 +242,48 @@ impl<'a> Git<'a> {
 
     /// Creates a commit, as the person if git knows who that is.
     pub(crate) fn commit(&self, tree: &str, parents: &[&str], message: &str) -> io::Result<String> {
-        let mut git = self.clone();
-        if ["GIT_AUTHOR_IDENT", "GIT_COMMITTER_IDENT"]
-            .iter()
-            .any(|name| self.run(["var", name]).is_err())
-        {
-            git = git
-                .with_setting("user.name", "messaging")
-                .with_setting("user.email", "worker@messaging.invalid");
-        }
         let parents = parents.iter().flat_map(|parent| ["-p", parent]);
-        git.run(["commit-tree", "--no-gpg-sign", tree, "-m", message].into_iter().chain(parents))
+        let command = ["commit-tree", "--no-gpg-sign", tree].into_iter().chain(parents);
+        let id = self.clone().with_identity().feed(command, format!("{message}\n").as_bytes())?;
+        Ok(id.trim_end().to_owned())
     }
+}
+
+/// Runs a command with its output in a file, because a process that it leaves running would keep a
+/// pipe open. Errors: the last `most` bytes of the output, or else the exit status.
+pub(crate) fn capture(
+    command: &mut Command,
+    cancel: Option<Cancel<'_>>,
+    most: u64,
+) -> io::Result<()> {
+    let mut file = tempfile::tempfile()?;
+    command.stdout(file.try_clone()?).stderr(file.try_clone()?);
+    let status = match cancel {
+        Some(cancel) => run_until(command, cancel)?.status,
+        None => command.status()?,
+    };
+    if status.success() {
+        return Ok(());
+    }
+
+    let mut end = Vec::new();
+    file.seek(io::SeekFrom::Start(file.metadata()?.len().saturating_sub(most)))?;
+    file.take(most).read_to_end(&mut end)?;
+    let said = messaging_core::secrets::redact(String::from_utf8_lossy(&end).trim());
+    Err(io::Error::other(if said.is_empty() { status.to_string() } else { said }))
+}
+
+/// Runs a command, and ends it with its descendants if it is cancelled.
+fn run_until(command: &mut Command, cancel: Cancel<'_>) -> io::Result<Output> {
+    let (group, child) = Group::spawn(command)?;
+    let (sender, ended) = mpsc::channel();
+    std::thread::spawn(move || sender.send(child.wait_with_output()));
+    while !cancel() {
+        match ended.recv_timeout(Duration::from_millis(20)) {
+            Err(RecvTimeoutError::Timeout) => {}
+            outcome => return outcome.map_err(io::Error::other)?,
+        }
+    }
+    crate::worker::processes::end(group, Duration::ZERO);
+    Err(io::Error::new(io::ErrorKind::Interrupted, "the command was stopped before it finished"))
 }

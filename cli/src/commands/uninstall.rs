@@ -131,7 +131,8 @@ impl Uninstall {
                 )
             })?;
         }
-        if !running.is_empty() {
+        // This also ends the rests of finished workers.
+        if !workers.is_empty() {
             stop_workers(context).await?;
         }
         service.as_ref().map(Service::uninstall).transpose()?;
@@ -238,9 +239,7 @@ fn unmerged(workers: &[Worker]) -> Vec<PathBuf> {
     let here = files::real(".").unwrap_or_default();
     let known =
         workers.iter().filter_map(|worker| Worktree::containing(Path::new(worker.cwd.as_ref()?)));
-    let has_work = |it: &Worktree| {
-        it.has_unmerged_commits(&here) || it.diff(&here).is_ok_and(|patch| !patch.is_empty())
-    };
+    let has_work = |it: &Worktree| it.has_unmerged_commits(&here) || it.has_uncommitted_files();
     let mut all = Vec::from_iter(known.chain(Worktree::all_near(&here)));
     all.sort_by(|one, other| one.path().cmp(other.path()));
     all.dedup();

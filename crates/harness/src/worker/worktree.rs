@@ -4,13 +4,25 @@
 //! The worker controlled the folder, so nothing in it is trusted. The repository is found through the
 //! person's checkout, and never through the worktree's `.git` file.
 
+mod changes;
 mod commit;
 mod conflicts;
 mod create;
+mod journal;
 mod links;
+mod merge;
+mod place;
 mod portable;
+mod progress;
+mod replay;
+mod resolve;
 mod review;
 mod settings;
+mod setup;
+mod snapshot;
+mod target;
+mod trial;
+mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -22,21 +34,22 @@ use messaging_runtime::files;
 use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
-use crate::git::{Cancel, Git, Programs};
+use crate::git::{self, Cancel, Git, Programs};
+pub(super) use commit::subject;
 pub(super) use create::Draft;
-pub use review::Merged;
+pub use merge::{MergeError, MergeOptions, MergePlan, Merged};
+use progress::Progress;
+pub use progress::Work;
 
-/// The folder for worktrees, inside the checkout so that a harness's trust and sandbox cover it.
+/// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.
 const FOLDER: &str = ".messaging-worktrees";
 /// The start of the name of each branch that we create.
 const BRANCH_PREFIX: &str = "worker-";
-/// The start of each reference that records what was merged without its history.
-const COPIED: &str = "refs/messaging/merged";
 
 /// The worktree of a worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Worktree {
-    /// The person's checkout, which holds all worktrees side by side.
+    /// The person's checkout.
     checkout: PathBuf,
     /// The repository's git folder.
     common: PathBuf,
@@ -50,9 +63,18 @@ pub struct Worktree {
 struct Origin {
     /// The commit that the worktree started from.
     base: String,
+    /// The branch that it started from.
+    #[serde(default)]
+    branch: Option<String>,
+    /// Whether `base` is a snapshot of the person's uncommitted files.
+    #[serde(default)]
+    has_uncommitted: bool,
+    /// What has happened since, which has its own file.
+    #[serde(skip)]
+    progress: Progress,
     /// The branches that existed. The keeper neither moves nor deletes them.
     branches: BTreeSet<String>,
-    /// The git filters that the person had configured.
+    /// The git filters and merge drivers that the person had configured.
     programs: Programs,
     /// The files copied into the worktree, each with a stamp that changes on a write.
     copied: BTreeMap<String, [i64; 4]>,
@@ -61,7 +83,15 @@ struct Origin {
 impl Origin {
     fn read_now(git: &Git<'_>, base: String) -> io::Result<Self> {
         let branches = all_branches(git)?.into_keys().collect();
-        Ok(Self { base, branches, programs: git.programs()?, copied: BTreeMap::new() })
+        Ok(Self {
+            progress: Progress::from_base(&base),
+            base,
+            branch: git.branch_of("HEAD"),
+            has_uncommitted: false,
+            branches,
+            programs: git.programs()?,
+            copied: BTreeMap::new(),
+        })
     }
 }
 
@@ -82,13 +112,15 @@ impl Worktree {
     #[must_use]
     pub fn containing(folder: &Path) -> Option<Self> {
         let mut nested =
-            folder.ancestors().filter(|it| it.parent().is_some_and(|it| it.ends_with(FOLDER)));
-        let path = nested.next()?;
+            folder.ancestors().filter_map(|it| Some((it, place::checkout_of(it.parent()?)?)));
+        let (path, checkout) = nested.next()?;
         // Earlier versions nested the worktrees of a worker's own workers inside its worktree.
-        let checkout = nested.last().unwrap_or(path).parent()?.parent()?;
-        let common = Git::at(checkout).path("--git-common-dir").ok()?;
+        let checkout = nested.last().map_or(checkout, |(_, outer)| outer);
+        let usual =
+            files::real(checkout.join(".git")).ok().filter(|it| it.join("objects").is_dir());
+        let common = usual.or_else(|| Git::at(&checkout).path("--git-common-dir").ok())?;
         let id = path.file_name()?.to_str()?.to_owned();
-        let found = Self { checkout: checkout.to_owned(), common, path: path.to_owned(), id };
+        let found = Self { checkout, common, path: path.to_owned(), id };
         found.is_ours().then_some(found)
     }
 
@@ -100,7 +132,8 @@ impl Worktree {
             String::from_utf8_lossy(&bytes).into_owned()
         };
         // Only the end is compared, because the path may be relative, or the checkout renamed.
-        let link = Path::new(FOLDER).join(&self.id).join(".git");
+        let place = files::folder_of(&self.path).file_name().unwrap_or_default();
+        let link = Path::new(place).join(&self.id).join(".git");
         let is_in_place = Path::new(read("gitdir").trim_end()).ends_with(link);
 
         // Earlier versions left no file of ours, and neither does a keeper that was killed early.
@@ -118,38 +151,16 @@ impl Worktree {
     pub fn all_near(folder: &Path) -> Vec<Self> {
         let checkout = Self::containing(folder).map(|it| it.checkout);
         let checkout = checkout.or_else(|| Git::at(folder).path("--show-toplevel").ok());
-        let entries =
-            checkout.and_then(|it| fs::read_dir(it.join(FOLDER)).ok()).into_iter().flatten();
+        let places = checkout.iter().flat_map(|it| [place::beside(it), it.join(FOLDER)]);
+        let entries = places.filter_map(|it| fs::read_dir(it).ok()).flatten();
         let found = entries.filter_map(|entry| Self::containing(&entry.ok()?.path()));
         found.filter(|it| it.origin_file().exists()).collect()
     }
 
-    /// Returns the checkout that holds the worktree of a worker's folder.
+    /// Returns the person's checkout that it belongs to.
     #[must_use]
-    pub fn checkout_of(folder: &Path) -> Option<&Path> {
-        folder.ancestors().filter(|it| it.ends_with(FOLDER)).last()?.parent()
-    }
-
-    /// Says of each branch that we named whether it has commits that are in none of the person's
-    /// branches. It starts git once, however many workers there are.
-    ///
-    /// Errors: git's message.
-    pub fn unmerged_branches(checkout: &Path) -> io::Result<impl Fn(&str) -> Option<bool> + use<>> {
-        let ours = format!("--branches={BRANCH_PREFIX}*");
-        let not_ours = format!("--exclude={BRANCH_PREFIX}*");
-        let log = [
-            "log",
-            "--no-show-signature",
-            "--format=%D",
-            "--decorate-refs=refs/heads",
-            "--decorate=short",
-        ];
-        let copied = format!("--glob={COPIED}");
-        let range = [&ours, "--not", "HEAD", &not_ours, "--branches", &copied, "--"];
-        let names = Git::at(checkout).run(log.into_iter().chain(range))?;
-
-        let names = BTreeSet::from_iter(names.split([',', '\n']).map(|it| it.trim().to_owned()));
-        Ok(move |branch: &str| branch.starts_with(BRANCH_PREFIX).then(|| names.contains(branch)))
+    pub fn checkout(&self) -> &Path {
+        &self.checkout
     }
 
     /// Returns its folder.
@@ -173,9 +184,9 @@ impl Worktree {
         format!("worktrees/{}/HEAD", self.id)
     }
 
-    /// Returns the reference to the last commit whose changes were merged without its history.
-    fn copied(&self) -> String {
-        format!("{COPIED}/{}", self.id)
+    /// Returns the reference that keeps the worker's own commits after a merge has moved its branch.
+    fn merged_tip(&self) -> String {
+        format!("refs/messaging/merged/{}", self.id)
     }
 
     fn git_dir(&self) -> PathBuf {
@@ -202,23 +213,37 @@ impl Worktree {
     }
 
     /// Returns the environment variable that makes the worker's own git ignore the files that we
-    /// copied.
-    pub(super) fn ignoring_copies(&self) -> Option<(&'static str, String)> {
+    /// copied, and run filters and merge drivers as we do.
+    pub(super) fn git_settings(&self) -> Option<(&'static str, String)> {
+        self.settings_for(&self.origin().ok()?)
+    }
+
+    fn settings_for(&self, origin: &Origin) -> Option<(&'static str, String)> {
         const NAME: &str = "GIT_CONFIG_PARAMETERS";
-        let file = Some(self.exclude_file()).filter(|file| file.exists())?;
-        let setting = format!("'core.excludesFile={}'", file.to_str()?.replace('\'', r"'\''"));
+        let file = Some(self.exclude_file()).filter(|file| file.exists());
+        let excludes = file.map(|file| format!("core.excludesFile={}", file.display()));
+        let programs = origin.programs.iter().filter_map(|(key, command)| {
+            Some(format!("{key}={}", git::in_checkout(key, command, &self.checkout)?))
+        });
+
+        let quoted = programs.chain(excludes).map(|it| format!(" '{}'", it.replace('\'', r"'\''")));
+        let added = String::from_iter(quoted);
         let inherited = std::env::var(NAME).unwrap_or_default();
-        Some((NAME, format!("{inherited} {setting}").trim().to_owned()))
+        (!added.is_empty()).then(|| (NAME, (inherited + &added).trim().to_owned()))
     }
 
     /// Reads the repository's state from when the worktree was created, or reconstructs it for a
     /// worktree created by an earlier version.
     fn origin(&self) -> io::Result<Origin> {
-        if let Ok(text) = fs::read(self.origin_file()) {
-            return Ok(serde_json::from_slice(&text)?);
-        }
         let git = Git::at(&self.checkout);
-        Origin::read_now(&git, git.run(["merge-base", "HEAD", &self.head()])?)
+        let mut origin = match fs::read(self.origin_file()) {
+            Ok(text) => serde_json::from_slice(&text)?,
+            Err(_) => Origin::read_now(&git, git.run(["merge-base", "HEAD", &self.head()])?)?,
+        };
+        origin.progress =
+            self.recorded_progress().unwrap_or_else(|| Progress::from_base(&origin.base));
+        self.settle(&mut origin.progress);
+        Ok(origin)
     }
 
     /// Locks the worktree. Errors: a worker is running in it.
@@ -283,12 +308,9 @@ impl Worktree {
         {
             git.run(["branch", "--delete", "--force", "--", branch])?;
         }
-        git.run(["update-ref", "--no-deref", "-d", &self.copied()])?;
-        let folder = self.checkout.join(FOLDER);
-        if fs::read_dir(&folder)
-            .is_ok_and(|mut all| all.all(|it| it.is_ok_and(|it| it.file_name() == ".gitignore")))
-        {
-            remove(&folder)?;
+        git.run(["update-ref", "--no-deref", "-d", &self.merged_tip()])?;
+        if self.is_place_empty() {
+            remove(files::folder_of(&self.path))?;
         }
         Ok(())
     }

@@ -1,179 +1,76 @@
 //! Commits the files that a worker left, and reports what its branch contains.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
+use messaging_core::peer_text::one_line;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Observed;
 use messaging_runtime::files;
-use tempfile::TempPath;
 
-use super::{BRANCH_PREFIX, Claimed, FOLDER, Origin, Worktree, conflicts, links};
+use super::changes::{self, Change};
+use super::snapshot::{LeftOut, Snapshot};
+use super::{BRANCH_PREFIX, Claimed, MergeError, conflicts, some_of, warnings};
 use crate::git::Git;
 
 /// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
 const COMMIT_TIME: Duration = Duration::from_secs(300);
+/// The most characters in the subject of a snapshot.
+const SUBJECT_LENGTH: usize = 72;
 
-/// A worktree's current files, in a separate index.
-pub(super) struct Snapshot {
-    index: TempPath,
-    pub(super) tree: String,
-    left_out: LeftOut,
-}
-
-/// What a snapshot's tree does not hold.
-#[derive(Default)]
-pub(super) struct LeftOut {
-    /// Changed repositories inside the worktree, and ignored files that we copied and the worker edited.
-    pub(super) changes: Vec<String>,
-    /// Links that only served the worker. They are named, but are no work to keep.
-    links: Vec<String>,
-}
-
-impl LeftOut {
-    pub(super) fn all(self) -> Vec<String> {
-        [self.changes, self.links].concat()
-    }
-}
-
-impl Worktree {
-    /// Whether the worktree's files are checked out. A keeper may have been killed before the
-    /// checkout.
-    pub(super) fn is_filled(&self) -> bool {
-        self.git_dir().join("index").exists() && self.path.exists()
-    }
-
-    /// Stores the worktree's files as a tree, without changing its index or branch.
-    pub(super) fn snapshot(&self, git: &Git<'_>, origin: &Origin) -> io::Result<Snapshot> {
-        let real = self.git_dir().join("index");
-        let index = tempfile::NamedTempFile::new_in(self.git_dir())?;
-        fs::copy(&real, &index)?;
-        // Keep the index's modification time. Git compares it with a file's to detect a write made
-        // in the same instant.
-        index.as_file().set_modified(real.metadata()?.modified()?)?;
-        let index = index.into_temp_path();
-        let git = git.clone().with_variable("GIT_INDEX_FILE", &index);
-
-        // Exclude nested repositories, because `git add` would run git in each of them with the
-        // worker's settings.
-        let mut outside = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
-        outside.retain(|name| name.ends_with('/'));
-        let submodules = Vec::from_iter(git.submodules()?.into_iter().map(|(name, _)| name));
-        let skipped =
-            outside.iter().chain(&submodules).map(|name| format!(":(exclude,literal){name}\0"));
-        let paths = String::from_iter([".\0".to_owned()].into_iter().chain(skipped));
-        git.feed(
-            ["add", "--all", "--sparse", "--pathspec-from-file=-", "--pathspec-file-nul"],
-            paths.as_bytes(),
-        )?;
-        self.unstage_copies(&git, origin)?;
-        let links = links::scaffolding(&git, &origin.base, &self.checkout)?;
-        unstage(&git, &origin.base, &links)?;
-
-        for name in submodules {
-            let started_at = git.resolve(&format!("{}:{name}", origin.base));
-            if self.has_changes(&git, &name, started_at, origin)? {
-                outside.push(name);
-            }
-        }
-        let is_edited = |(name, stamp): &(&String, &[i64; 4])| {
-            self.stamp(name).is_some_and(|now| now != **stamp)
-        };
-        let edited = origin.copied.iter().filter(is_edited).map(|(name, _)| name);
-        let tracked = BTreeSet::from_iter(git.list(["ls-files", "-z"])?);
-        outside.extend(edited.filter(|name| !tracked.contains(*name)).cloned());
-        // Earlier versions put worktrees inside each other.
-        let inner = fs::read_dir(self.path.join(FOLDER)).into_iter().flatten().flatten();
-        outside.extend(
-            inner
-                .filter(|it| it.path().is_dir())
-                .map(|it| format!("{FOLDER}/{}", it.file_name().display())),
-        );
-        let left_out = LeftOut { changes: outside, links };
-        Ok(Snapshot { tree: git.run(["write-tree"])?, index, left_out })
-    }
-
-    fn stamp(&self, name: &str) -> Option<[i64; 4]> {
-        self.path.join(name).symlink_metadata().ok().map(|it| files::stamp(&it))
-    }
-
-    /// Unstages the files that we copied from the person's checkout, unless the worker has changed
-    /// them.
-    fn unstage_copies(&self, git: &Git<'_>, origin: &Origin) -> io::Result<()> {
-        let mut staged = git.list(["diff-index", "--cached", "--name-only", "-z", &origin.base])?;
-        staged.retain(|name| {
-            origin.copied.get(name).is_some_and(|copied| Some(*copied) == self.stamp(name))
-        });
-        unstage(git, &origin.base, &staged)
-    }
-
-    /// Whether a submodule is no longer a clean checkout of the commit that it started at.
-    fn has_changes(
-        &self,
-        outer: &Git<'_>,
-        name: &str,
-        started_at: Option<String>,
-        origin: &Origin,
-    ) -> io::Result<bool> {
-        let folder = outer.folder().join(name);
-        if !folder.join(".git").exists() {
-            return Ok(fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()));
-        }
-        // A symlink could form a cycle.
-        if files::real(&folder)? != folder {
-            return Ok(true);
-        }
-        let git = outer.beside(&folder).trusting(&origin.programs, &self.checkout)?;
-        let status = git.run([
-            "status",
-            "--porcelain",
-            "--untracked-files=normal",
-            "--ignore-submodules=all",
-        ]);
-        let mut is_changed =
-            git.resolve("HEAD") != started_at || !status.is_ok_and(|it| it.is_empty());
-        for (inner, commit) in git.submodules().unwrap_or_default() {
-            is_changed = is_changed || self.has_changes(&git, &inner, Some(commit), origin)?;
-        }
-        Ok(is_changed)
-    }
-
-    /// Restores the worktree's `.git` file, so that the person's git does not follow one that the
-    /// worker wrote.
-    fn restore_link(&self) -> io::Result<()> {
-        let link = self.path.join(".git");
-        if link.symlink_metadata().is_ok_and(|it| it.is_dir()) {
-            fs::rename(
-                &link,
-                self.git_dir().join(format!("replaced-{}", crate::worker::suffix())),
-            )?;
-        }
-        files::replace(&link, format!("gitdir: {}\n", self.git_dir().display()).as_bytes())
-    }
-}
-
-/// Resets these paths in the index to their state in `base`.
-fn unstage(git: &Git<'_>, base: &str, names: &[String]) -> io::Result<()> {
-    let paths = String::from_iter(names.iter().map(|name| format!(":(literal){name}\0")));
-    if !paths.is_empty() {
-        let reset = ["reset", "--quiet", base, "--pathspec-from-file=-", "--pathspec-file-nul"];
-        git.feed(reset, paths.as_bytes())?;
-    }
-    Ok(())
+/// Returns the subject of a snapshot: the title that the caller gave, or the prompt's first sentence.
+pub(in crate::worker) fn subject(title: Option<&str>, prompt: Option<&str>) -> Option<String> {
+    let line = prompt.and_then(|it| it.lines().map(str::trim).find(|line| !line.is_empty()));
+    let sentence = line.and_then(|line| {
+        let end = [". ", "? ", "! "].iter().filter_map(|end| line.find(end)).min();
+        line.get(..end.map_or(line.len(), |at| at + 1))
+    });
+    title.or(sentence).map(|it| one_line(it, SUBJECT_LENGTH))
 }
 
 impl Claimed {
-    /// Commits what is uncommitted, and records the result in `observed`.
-    pub(in crate::worker) fn hand_back(self, message: &str, observed: &mut Observed) {
+    /// Commits what is uncommitted, records the result in `observed`, and returns warnings about it.
+    pub(in crate::worker) fn hand_back(
+        mut self,
+        subject: Option<&str>,
+        body: &str,
+        observed: &mut Observed,
+    ) -> Vec<String> {
         let deadline = Instant::now() + COMMIT_TIME;
         let is_late = || Instant::now() > deadline;
         let git = self.worktree.git(&self.origin, Some(&is_late));
-        let committed = git.and_then(|git| self.commit(&git, message)).map(LeftOut::all);
+        let committed = git.and_then(|git| self.commit(&git, subject, body)).map(LeftOut::all);
         observed.outside = committed.iter().flatten().collect();
         let listed = self.list_work(observed);
         observed.error = committed.and(listed).err().and_then(|error| Str::cut(&error.to_string()));
+        // The merge looks again, and reports its errors.
+        self.inspect().unwrap_or_default()
+    }
+
+    /// Returns warnings about the committed work, and records added markers as a conflict.
+    fn inspect(&mut self) -> io::Result<Vec<String>> {
+        let git = Git::at(&self.worktree.checkout).offline();
+        let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
+        let start = self.origin.start(&git, &tip).ok_or(io::ErrorKind::NotFound)?;
+        let mut found =
+            warnings::about(&git, &changes::between(&git, &start, &tip)?, &self.origin.progress)?;
+
+        let marked = conflicts::with_added_markers(&git, &start, &tip)?.into_iter().collect();
+        if let Some(warning) = warnings::sentence("The work adds conflict markers to", &marked) {
+            found.push(warning);
+            self.record_conflict(Some(tip))?;
+        }
+        Ok(found)
+    }
+
+    /// Records the commit that cannot be merged, or that there is none.
+    pub(super) fn record_conflict(&mut self, tip: Option<String>) -> io::Result<()> {
+        if self.origin.progress.conflict == tip {
+            return Ok(());
+        }
+        self.origin.progress.conflict = tip;
+        self.worktree.record(&self.origin.progress)
     }
 
     fn list_work(&self, observed: &mut Observed) -> io::Result<()> {
@@ -184,9 +81,15 @@ impl Claimed {
         let head = head.unwrap_or_else(|| format!("refs/heads/{}", worktree.own_branch()));
         observed.folder = Str::cut(&worktree.path.to_string_lossy());
         observed.branch = Str::cut(&git.branch_of(&head).unwrap_or_else(|| worktree.own_branch()));
-        let range = format!("{}..{head}", origin.base);
+        let base = &origin.progress.base;
+        let range = origin.progress.range(base, &head);
         observed.commits = git
-            .run(["rev-list", "--no-commit-header", "--format=%h %s", &range, "--"])?
+            .run(
+                ["rev-list", "--no-commit-header", "--format=%h %s"]
+                    .into_iter()
+                    .chain(range)
+                    .chain(["--"]),
+            )?
             .lines()
             .collect();
         let files = git.list([
@@ -194,7 +97,7 @@ impl Claimed {
             "-r",
             "-z",
             "--name-status",
-            &git.fork_point(&origin.base, &head),
+            &git.fork_point(base, &head),
             &head,
             "--",
         ])?;
@@ -227,11 +130,24 @@ impl Claimed {
     /// That completes a merge whose conflicts were resolved by editing.
     ///
     /// Errors: a conflict is unresolved, or git's message.
-    pub(super) fn commit(&self, git: &Git<'_>, message: &str) -> io::Result<LeftOut> {
-        let Self { worktree, origin, .. } = self;
-        worktree.restore_link()?;
-        conflicts::check_resolved(git, &worktree.git_dir())?;
+    pub(super) fn commit(
+        &mut self,
+        git: &Git<'_>,
+        subject: Option<&str>,
+        body: &str,
+    ) -> io::Result<LeftOut> {
+        self.worktree.restore_link()?;
+        let resolved = conflicts::check_resolved(
+            git,
+            &self.worktree.git_dir(),
+            &self.origin.progress.handed_back,
+        );
+        if let Err(MergeError::Conflict(_)) = resolved {
+            self.record_conflict(git.resolve("HEAD"))?;
+        }
+        resolved?;
 
+        let Self { worktree, origin, .. } = &*self;
         let Snapshot { index, tree, left_out } = worktree.snapshot(git, origin)?;
         let merging = git.resolve("MERGE_HEAD^{commit}");
         let is_same = merging.is_none() && git.resolve("HEAD^{tree}").as_ref() == Some(&tree);
@@ -239,7 +155,8 @@ impl Claimed {
             Some(head) if is_same => head,
             head => {
                 let parents = Vec::from_iter(head.iter().chain(&merging).map(String::as_str));
-                git.commit(&tree, &parents, message)?
+                let subject = subject.map_or_else(|| changed_names(git, &tree), str::to_owned);
+                git.commit(&tree, &parents, &format!("{subject}\n\n{body}"))?
             }
         };
 
@@ -254,14 +171,23 @@ impl Claimed {
         ] {
             let _ = fs::remove_file(format!("{}.lock", locked.display()));
         }
-        git.run(["update-ref", "--no-deref", "-m", message, &branch, &tip])?;
+        git.run(["update-ref", "--no-deref", "-m", body, &branch, &tip])?;
         git.run(["symbolic-ref", "HEAD", &branch])?;
         index.persist(worktree.git_dir().join("index"))?;
         if merging.is_some() {
             git.run(["merge", "--quit"])?;
         }
         self.record_branch(name, tip)?;
+        self.worktree.settle(&mut self.origin.progress);
         Ok(left_out)
+    }
+
+    /// Updates the record of a branch that we have moved, if it has one.
+    pub(super) fn record_moved(&self, name: &str, tip: &str) -> io::Result<()> {
+        let mut created = self.worktree.created_branches();
+        let Some(recorded) = created.get_mut(name) else { return Ok(()) };
+        tip.clone_into(recorded);
+        files::replace(&self.worktree.branches_file(), &serde_json::to_vec(&created)?)
     }
 
     /// Records a branch for `workers clean`, if it appeared while we held the worktree or is
@@ -292,4 +218,11 @@ impl Claimed {
         branch.starts_with(&self.worktree.own_branch())
             || !(branch.starts_with(BRANCH_PREFIX) || self.origin.branches.contains(branch))
     }
+}
+
+/// Returns a subject that names the files in which a tree differs from `HEAD`.
+fn changed_names(git: &Git<'_>, tree: &str) -> String {
+    let changes = changes::between(git, "HEAD", tree).unwrap_or_default();
+    let names = some_of(&Vec::from_iter(changes.iter().map(Change::name)));
+    one_line(format!("Update {names}").trim_end(), SUBJECT_LENGTH)
 }

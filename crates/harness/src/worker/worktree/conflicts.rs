@@ -5,24 +5,40 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-use super::some_of;
+use super::{MergeError, some_of};
 use crate::git::Git;
 
 /// The files in a git folder that mark an unfinished command, each with that command.
-const UNFINISHED: [(&str, &str); 4] = [
+const UNFINISHED: [(&str, &str); 5] = [
+    ("rebase-apply/applying", "am"),
     ("rebase-merge", "rebase"),
     ("rebase-apply", "rebase"),
     ("CHERRY_PICK_HEAD", "cherry-pick"),
     ("REVERT_HEAD", "revert"),
 ];
-/// The start of a conflict's first line.
-const MARKER: &str = "<<<<<<< ";
+/// Makes git search for a conflict's first line. An attribute can lengthen the marker.
+const SEARCH: &str = "-G^<<<<<<<+ ";
 
-/// Refuses a worktree in which git has stopped halfway, or an unmerged file is not resolved.
-pub(super) fn check_resolved(git: &Git<'_>, git_dir: &Path) -> io::Result<()> {
-    if let Some((_, command)) = UNFINISHED.iter().find(|(file, _)| git_dir.join(file).exists()) {
-        return Err(io::Error::other(format!(
-            "a `git {command}` is unfinished in its worktree; end it with `--continue` or `--abort`"
+/// Returns the command that has stopped halfway, other than a merge.
+pub(super) fn unfinished(git_dir: &Path) -> Option<&'static str> {
+    UNFINISHED.iter().find(|(file, _)| git_dir.join(file).exists()).map(|(_, command)| *command)
+}
+
+/// Returns the command that has stopped halfway.
+pub(super) fn open_command(git_dir: &Path) -> Option<&'static str> {
+    unfinished(git_dir).or_else(|| git_dir.join("MERGE_HEAD").exists().then_some("merge"))
+}
+
+/// Refuses a worktree in which git has stopped halfway, or an unmerged file is not resolved. A file
+/// that was handed back only has to be free of markers, because the worker may be unable to run git.
+pub(super) fn check_resolved(
+    git: &Git<'_>,
+    git_dir: &Path,
+    handed_back: &BTreeMap<String, bool>,
+) -> Result<(), MergeError> {
+    if let Some(command) = unfinished(git_dir) {
+        return Err(MergeError::Conflict(format!(
+            "a `git {command}` is unfinished in its worktree"
         )));
     }
 
@@ -34,12 +50,15 @@ pub(super) fn check_resolved(git: &Git<'_>, git_dir: &Path) -> io::Result<()> {
             left_by_git.entry(name).or_insert(blob);
         }
     }
-    left_by_git.retain(|name, blob| !is_resolved(git, name, blob));
+    left_by_git.retain(|name, blob| match handed_back.contains_key(*name) {
+        true => has_markers(&git.folder().join(name)),
+        false => !is_resolved(git, name, blob),
+    });
 
     match &Vec::from_iter(left_by_git.into_keys())[..] {
         [] => Ok(()),
-        open => Err(io::Error::other(format!(
-            "the conflicts in {} are unresolved in its worktree; edit them, or choose with `git add` or `git rm`",
+        open => Err(MergeError::Conflict(format!(
+            "the conflicts in {} are unresolved in its worktree",
             some_of(open)
         ))),
     }
@@ -51,22 +70,25 @@ fn is_resolved(git: &Git<'_>, name: &str, blob: &str) -> bool {
     let path = git.folder().join(name);
     let Ok(found) = path.symlink_metadata() else { return true };
     found.is_file()
-        && fs::read(path).is_ok_and(|bytes| count(&bytes) == 0)
+        && !has_markers(&path)
         && git.run(["hash-object", "--", name]).is_ok_and(|now| now != blob)
+}
+
+/// Whether a regular file has a conflict marker.
+pub(super) fn has_markers(path: &Path) -> bool {
+    path.is_file() && !fs::read(path).is_ok_and(|bytes| count(&bytes) == 0)
 }
 
 /// Whether any commit of a range adds or removes a conflict marker.
 pub(super) fn is_in_history(git: &Git<'_>, range: &[&str]) -> io::Result<bool> {
-    let search = format!("-G^{MARKER}");
-    let log = ["log", "--no-show-signature", "--no-textconv", "-m", "-s", "--format=%H", &search];
+    let log = ["log", "--no-show-signature", "--no-textconv", "-m", "-s", "--format=%H", SEARCH];
     Ok(!git.run(log.iter().chain(range))?.is_empty())
 }
 
 /// Lists the files that have more conflict markers in the tree `new` than in `old`.
 pub(super) fn with_added_markers(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<String>> {
-    let search = format!("-G^{MARKER}");
     let changed = ["diff-tree", "-r", "-z", "--name-status", "--find-renames", "--no-textconv"];
-    let mut fields = git.list(changed.into_iter().chain([&search, old, new, "--"]))?.into_iter();
+    let mut fields = git.list(changed.into_iter().chain([SEARCH, old, new, "--"]))?.into_iter();
     let markers = |tree: &str, name: &str| {
         git.bytes(["cat-file", "blob", &format!("{tree}:{name}")], &[]).map_or(0, |it| count(&it))
     };
@@ -83,5 +105,8 @@ pub(super) fn with_added_markers(git: &Git<'_>, old: &str, new: &str) -> io::Res
 }
 
 fn count(text: &[u8]) -> usize {
-    text.split(|byte| *byte == b'\n').filter(|line| line.starts_with(MARKER.as_bytes())).count()
+    let is_marker = |line: &&[u8]| {
+        line.starts_with(b"<<<<<<<") && line.iter().find(|byte| **byte != b'<') == Some(&b' ')
+    };
+    text.split(|byte| *byte == b'\n').filter(is_marker).count()
 }

@@ -1,7 +1,6 @@
 //! Creates a worktree, and removes it again if any step fails.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -13,7 +12,9 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::{Claimed, FOLDER, Origin, Worktree, all_branches, some_of};
+use super::journal::Journal;
+use super::target::Target;
+use super::{Claimed, FOLDER, Origin, Worktree, all_branches, place, snapshot, some_of};
 use crate::git::{Cancel, Git};
 use crate::settings::{Places, Scope};
 use crate::table::Harness;
@@ -23,7 +24,7 @@ use crate::worker::Refused;
 const INCLUDE: &str = ".worktreeinclude";
 
 /// A worktree that is about to be created.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(in crate::worker) struct Draft {
     worktree: Worktree,
     /// The top of the caller's checkout, which may be another worker's worktree.
@@ -31,6 +32,12 @@ pub(in crate::worker) struct Draft {
     /// The caller's folder, relative to `source`.
     within: PathBuf,
     base: String,
+    /// Whether it starts with the caller's uncommitted files.
+    #[serde(default)]
+    has_uncommitted: bool,
+    /// Why it lies inside the checkout.
+    #[serde(default)]
+    obstacle: Option<String>,
 }
 
 impl Worktree {
@@ -57,15 +64,31 @@ impl Draft {
         };
         let source = git.path("--show-toplevel").map_err(|error| invalid(&error))?;
         let common = git.path("--git-common-dir").map_err(|error| invalid(&error))?;
+        // The worker must not start from half of a killed merge. The next merge reports a failure.
+        let _ = Target::at(source.clone()).and_then(|target| Journal::recover(&target));
         let base = git.resolve("HEAD^{commit}").ok_or_else(|| invalid(&"it has no commit yet"))?;
         let outer = Worktree::containing(&source).filter(|outer| outer.common == common);
         let checkout = outer.map_or_else(|| source.clone(), |outer| outer.checkout);
         // Add a suffix, because a name can be reused after its worker has ended. Replace dots,
         // which may be invalid in a branch name.
         let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::worker::suffix());
-        let path = checkout.join(FOLDER).join(&id);
+        let obstacle = place::obstacle(&checkout).map(str::to_owned);
+        let place =
+            if obstacle.is_some() { checkout.join(FOLDER) } else { place::beside(&checkout) };
+        let path = place.join(&id);
         let within = cwd.strip_prefix(&source).unwrap_or(Path::new("")).to_owned();
-        Ok(Self { worktree: Worktree { checkout, common, path, id }, source, within, base })
+        Ok(Self {
+            worktree: Worktree { checkout, common, path, id },
+            source,
+            within,
+            base,
+            has_uncommitted: false,
+            obstacle,
+        })
+    }
+
+    pub(in crate::worker) fn with_uncommitted(self, has_uncommitted: bool) -> Self {
+        Self { has_uncommitted, ..self }
     }
 
     /// Returns the caller's folder within the new worktree.
@@ -98,10 +121,12 @@ impl Draft {
     ) -> io::Result<(Claimed, Vec<String>)> {
         let worktree = &self.worktree;
         let source = Git::at(&self.source).until(Some(cancel));
-        let mut origin = Origin::read_now(&source, self.base.clone())?;
-        self.register(cancel)?;
+        let mut origin = Origin::read_now(&source, self.start(&source)?)?;
+        origin.has_uncommitted = origin.base != self.base;
+        self.register(&origin.base, cancel)?;
         let lock = worktree.lock()?;
         let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
+        let git = git.running(&origin.programs, &worktree.checkout)?;
         git.run(["read-tree", "--reset", "-u", "HEAD"])?;
         let empty = clone_submodules(&git, &self.source)?;
         let included = self.included(&source)?.into_iter().map(|name| (name, true));
@@ -116,35 +141,53 @@ impl Draft {
                 .map_err(|error| io::Error::other(format!("cannot copy {name}: {error}")))?;
             origin.copied.extend(copied.map(|stamp| (name, stamp)));
         }
+        worktree.set_up(&git, &mut origin, cancel)?;
         if !origin.copied.is_empty() {
             write_excludes(&git, &worktree.exclude_file())?;
         }
         // Create the caller's folder, which the checkout omits if it holds no tracked file.
         fs::create_dir_all(self.cwd())?;
         files::replace(&worktree.origin_file(), &serde_json::to_vec(&origin)?)?;
-        let notes = left_behind(&source, &origin.copied, &empty)?;
+        worktree.record(&origin.progress)?;
+
+        let mut notes = left_behind(&source, worktree, &origin, &empty)?;
+        notes.extend(self.obstacle.iter().map(|why| {
+            format!(
+                "The worktree is inside your checkout, where your tools may find it, because {why}."
+            )
+        }));
         let existing = all_branches(&source)?;
         Ok((Claimed { worktree: worktree.clone(), origin, existing, _lock: lock }, notes))
     }
 
+    /// Returns the commit to start from, which may be a snapshot of the caller's files.
+    fn start(&self, source: &Git<'_>) -> io::Result<String> {
+        if !self.has_uncommitted {
+            return Ok(self.base.clone());
+        }
+        let git_dir = source.path("--git-dir")?;
+        let index = snapshot::copy_index(&git_dir, &git_dir)?;
+        let git = source.clone().with_variable("GIT_INDEX_FILE", &index);
+        let git = git.running(&source.programs()?, &self.worktree.checkout)?;
+        snapshot::stage_all(&git)?;
+        git.commit(
+            &git.run(["write-tree"])?,
+            &[&self.base],
+            "Uncommitted files at the worker's start",
+        )
+    }
+
     /// Adds the branch, and the worktree without its files.
-    fn register(&self, cancel: Cancel<'_>) -> io::Result<()> {
+    fn register(&self, base: &str, cancel: Cancel<'_>) -> io::Result<()> {
         let Worktree { checkout, path, .. } = &self.worktree;
         let _lock = self.worktree.lock_repository(cancel)?;
-        let folder = checkout.join(FOLDER);
-        fs::create_dir_all(&folder)?;
-        if files::real(&folder)? != folder {
-            return Err(io::Error::other(format!("{} is a link", folder.display())));
-        }
-        if !folder.join(".gitignore").exists() {
-            files::write_new(&folder.join(".gitignore"), b"*\n")?;
-        }
+        self.worktree.prepare_place()?;
         // Tracking would write to the shared configuration, and send a `git push` to the person's branch.
         let add =
             ["worktree", "add", "--quiet", "--no-checkout", "--no-track", "-b"].map(OsStr::new);
         let branch = self.branch();
         Git::at(checkout)
-            .run(add.into_iter().chain([branch.as_ref(), path.as_os_str(), self.base.as_ref()]))
+            .run(add.into_iter().chain([branch.as_ref(), path.as_os_str(), base.as_ref()]))
             .map(drop)
     }
 
@@ -165,7 +208,8 @@ impl Draft {
         Ok(names)
     }
 
-    /// Lists the files that `setup --project` writes. Without them the worker would have no hooks.
+    /// Lists the files that `setup --project` writes, without which the worker would have no hooks,
+    /// and the person's own instructions.
     fn harness_files(&self, harness: Option<Harness>) -> Vec<String> {
         let places = Places::default();
         let projects =
@@ -180,7 +224,19 @@ impl Draft {
         let differs = |name: &String| {
             fs::read(self.source.join(name)).ok() != fs::read(self.worktree.path.join(name)).ok()
         };
-        targets.filter_map(|target| name(&target.path)).filter(differs).collect()
+        let copies = harness
+            .and_then(|it| it.row().worker.as_ref())
+            .into_iter()
+            .flat_map(|it| it.beside.copies);
+        let copies = copies.flat_map(|file| {
+            self.within.ancestors().map(move |it| self.source.join(it).join(file))
+        });
+        targets
+            .map(|it| it.path)
+            .chain(copies)
+            .filter_map(|path| name(&path))
+            .filter(differs)
+            .collect()
     }
 
     /// Copies a regular file or a link, and returns the copy's stamp. `None` for anything else.
@@ -260,7 +316,8 @@ fn clone_submodules(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>> {
 /// Describes what the caller's checkout has and the worktree lacks.
 fn left_behind(
     source: &Git<'_>,
-    copied: &BTreeMap<String, [i64; 4]>,
+    worktree: &Worktree,
+    origin: &Origin,
     empty: &[String],
 ) -> io::Result<Vec<String>> {
     let status = source.list([
@@ -273,7 +330,7 @@ fn left_behind(
         "--ignore-submodules=dirty",
     ])?;
     let is_copied = |name: &str| {
-        let next = copied.range(name.to_owned()..).next();
+        let next = origin.copied.range(name.to_owned()..).next();
         next.is_some_and(|(it, _)| it == name || (name.ends_with('/') && it.starts_with(name)))
     };
     let mut ignored = Vec::new();
@@ -283,10 +340,20 @@ fn left_behind(
             if state == "!! " { &mut ignored } else { &mut changed }.push(name.to_owned());
         }
     }
+    changed.retain(|_| !origin.has_uncommitted);
+    // The setup command or the link beside the worktree may have supplied them.
+    let is_linked = |name: &str| {
+        name.trim_end_matches('/') == place::PACKAGES && worktree.path.with_file_name(name).exists()
+    };
+    ignored.retain(|name| !is_linked(name) && !worktree.path.join(name).exists());
     // A file such as `.env` matters more than a folder of build products.
     ignored.sort_by_key(|name| name.ends_with('/'));
     let kinds = [
-        (&changed[..], "uncommitted changes", "Commit what the worker needs."),
+        (
+            &changed[..],
+            "uncommitted changes",
+            "Commit what the worker needs, or use --uncommitted.",
+        ),
         (&ignored, "ignored files", "List what the worker needs in .worktreeinclude."),
         (empty, "submodules", "Run `git submodule update --init --recursive` first."),
     ];

@@ -1,0 +1,222 @@
+//! `messaging workers diff` and `merge`.
+//! Spec: §11 "Workers"
+
+use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::{one_line, terminal_safe};
+use messaging_harness::worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree};
+use messaging_ipc::shapes::Worker;
+use serde_json::json;
+
+use super::review::{ended_worktree, failed, find, here, shown, worktree};
+use super::{Caller, follow_up};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Report;
+use crate::screen::{Screen, Style};
+use crate::{access, complete, prompt};
+
+/// Print the changes in a worker's worktree as a patch, also while it runs
+///
+/// Examples:
+///   messaging workers diff tests
+///   messaging workers diff tests --stat
+///
+/// See also: messaging workers merge
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Diff {
+    /// The worker
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    name: SessionName,
+    /// Print only the changed files, with their numbers of lines
+    #[arg(long)]
+    stat: bool,
+}
+
+/// Commit a worker's work to your current branch
+///
+/// Its commits are replayed with your own `git commit`. Your commit hooks run once you confirm, or with --yes. After a
+/// conflict or a failed hook, or if your uncommitted work is in the way, your checkout stays as it was.
+///
+/// Examples:
+///   messaging workers merge tests
+///   messaging workers merge tests -m "Fix the tests"
+///   messaging workers merge tests --resolve
+///
+/// See also: messaging workers diff, messaging workers clean
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Merge {
+    /// The worker
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    name: SessionName,
+    /// Make one commit
+    #[arg(long)]
+    squash: bool,
+    /// Make one commit, with this message
+    #[arg(long, short, value_name = "TEXT")]
+    message: Option<String>,
+    /// Run none of your git hooks
+    #[arg(long)]
+    no_verify: bool,
+    /// Hand a conflict back to the worker; review and merge its work again afterwards
+    #[arg(long)]
+    resolve: bool,
+}
+
+impl Diff {
+    pub(super) async fn run(self, context: &Context, caller: &Caller<'_>) -> Result<Report, Fault> {
+        let worker = find(caller, self.name).await?;
+        let worktree = worktree(&worker)?;
+        let (key, text) = match self.stat {
+            true => ("stat", worktree.stat(&here(), context.screen.width)),
+            false => ("diff", worktree.diff(&here())),
+        };
+        let text = text.map_err(|error| failed(&worker, &error))?;
+
+        let mut safe = shown(context, &worker, &text);
+        if context.screen.color && !context.caller().is_agent() {
+            safe = coloured(&context.screen, &safe);
+        }
+        let report = Report::new(json!({key: text}), safe);
+        Ok(if text.is_empty() { report.noting("No changes.") } else { report })
+    }
+}
+
+/// Colours the headers of a patch, and its added and removed lines.
+fn coloured(screen: &Screen, patch: &str) -> String {
+    let mut is_header = false;
+    let paint = |line: &str| {
+        is_header = line.starts_with("diff ") || (is_header && !line.starts_with("@@"));
+        let style = match line.chars().next() {
+            _ if is_header => Style::Strong,
+            Some('+') => Style::Good,
+            Some('-') => Style::Bad,
+            Some('@') => Style::Dim,
+            _ => Style::Plain,
+        };
+        screen.paint(style, line) + "\n"
+    };
+    patch.split_terminator('\n').map(paint).collect()
+}
+
+impl Merge {
+    pub(super) async fn run(self, context: &Context, caller: &Caller<'_>) -> Result<Report, Fault> {
+        let Self { name, squash, message, no_verify, resolve } = self;
+        let (worktree, worker) = locate(context, caller, &name).await?;
+        let refused = |error| refusal(context, worker.as_ref(), &name, error);
+
+        let plan = match worktree.plan_merge(&here(), MergeOptions { squash, message, no_verify }) {
+            Err(MergeError::Conflict(_)) if resolve => {
+                let task =
+                    worktree.start_resolving(&here()).map_err(|error| refused(error.into()))?;
+                if let Some(worker) = &worker {
+                    return follow_up::send(context, caller, worker, &task).await;
+                }
+                let folder = one_line(&worktree.path().to_string_lossy(), 4_096);
+                let next = format!(
+                    "edit the conflicting files in {folder}, and run `messaging workers merge {name}`."
+                );
+                return Err(Fault::new(Code::NotFound, format!("the worker of {name} is unknown"))
+                    .next(next));
+            }
+            planned => planned.map_err(refused)?,
+        };
+        let Some(runs_hooks) = consent(context, &plan).await? else {
+            return Ok(Report::declined());
+        };
+
+        // This blocks, so that Ctrl-C cannot end the program before the merge is done or undone.
+        let merged = plan.run(runs_hooks).map_err(refused)?;
+        for warning in merged.warnings.iter().filter(|_| !context.globals.json) {
+            context.tell(&format!("Warning: {}\n", context.readable(warning)));
+        }
+        if let Some(worker) = &worker {
+            caller.retire(worker).await;
+        }
+
+        let id = one_line(worktree.id(), 256);
+        let next = format!("Next: `messaging workers clean {id}` removes its worktree and branch.");
+        Ok(Report::of(&merged, summary(&merged)).noting(next))
+    }
+}
+
+/// Finds an ended worker's worktree. The person can also name one whose worker is forgotten.
+async fn locate(
+    context: &Context,
+    caller: &Caller<'_>,
+    name: &SessionName,
+) -> Result<(Worktree, Option<Worker>), Fault> {
+    match find(caller, name.clone()).await {
+        Ok(worker) => Ok((ended_worktree(&worker)?, Some(worker))),
+        Err(fault) if fault.code == Code::NotFound && !context.caller().is_agent() => {
+            let named = Worktree::all_near(&here()).into_iter().find(|it| it.id() == name.as_str());
+            Ok((named.ok_or(fault)?, None))
+        }
+        Err(fault) => Err(fault),
+    }
+}
+
+/// Returns whether hooks and changed scripts may run, or `None` if the person declines the merge.
+///
+/// Errors: `forbidden` if only `--yes` stands behind a script that the worker changed.
+async fn consent(context: &Context, plan: &MergePlan) -> Result<Option<bool>, Fault> {
+    let yes = context.globals.yes;
+    if plan.changed_scripts.is_empty() && (yes || plan.hooks.is_empty()) {
+        return Ok(Some(yes));
+    }
+    if prompt::can_ask() && access::require_person(context).is_ok() {
+        return Ok(prompt::confirm(&plan.question()).await?.then_some(true));
+    }
+    if !yes || plan.hooks.is_empty() {
+        return Ok(Some(false));
+    }
+
+    let names = one_line(&plan.changed_scripts.join(", "), 400);
+    let why = format!(
+        "the merge would run scripts that the worker changed, so --yes is not enough: {names}"
+    );
+    Err(Fault::new(Code::Forbidden, why)
+        .next("confirm it in your own terminal, or skip the hooks with --no-verify."))
+}
+
+fn refusal(
+    context: &Context,
+    worker: Option<&Worker>,
+    name: &SessionName,
+    error: MergeError,
+) -> Fault {
+    let next = match &error {
+        MergeError::Conflict(_) => {
+            format!("hand it back with `messaging workers merge {name} --resolve`.")
+        }
+        MergeError::Commit(_) => {
+            "ask the worker for a fix, set the message with -m, or skip the hooks with --no-verify."
+                .to_owned()
+        }
+        _ => "fix the cause, and run the command again.".to_owned(),
+    };
+    let error = match error {
+        MergeError::Commit(output) if !context.globals.json => {
+            let output = terminal_safe(&output) + "\n";
+            context.tell(&worker.map(|it| shown(context, it, &output)).unwrap_or(output));
+            MergeError::Commit("see its output above".to_owned())
+        }
+        other => other,
+    };
+    let why = one_line(&error.to_string(), usize::MAX);
+    Fault::new(Code::InvalidState, format!("worker {name}: {why}")).next(next)
+}
+
+fn summary(Merged { branch, into, commits, outside, .. }: &Merged) -> String {
+    let first = match commits {
+        0 => format!("nothing to merge: {branch} has no new commits"),
+        1 => format!("merged 1 commit of {branch} into {into}"),
+        _ => format!("merged {commits} commits of {branch} into {into}"),
+    };
+    let left =
+        outside.iter().map(|path| format!("not merged: the changes to {}\n", one_line(path, 256)));
+    one_line(&first, 1_000) + "\n" + &String::from_iter(left)
+}

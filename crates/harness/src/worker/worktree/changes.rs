@@ -1,0 +1,186 @@
+//! Compares trees with each other and with the files on disk, at a cost that grows only with the change.
+//! Spec: §11 "Workers"
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use crate::git::Git;
+
+/// A file's mode and object in a tree. The mode is all zeros if the tree lacks the file.
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
+    mode: String,
+    pub(super) id: String,
+}
+
+impl Entry {
+    pub(super) fn is_absent(&self) -> bool {
+        self.mode == "000000"
+    }
+
+    /// Whether it is a file or a link, and not a submodule.
+    pub(super) fn is_blob(&self) -> bool {
+        !self.is_absent() && self.mode != "160000"
+    }
+}
+
+/// A file that differs between two trees.
+#[derive(Clone, Debug)]
+pub(super) struct Change {
+    pub(super) path: PathBuf,
+    pub(super) old: Entry,
+    pub(super) new: Entry,
+}
+
+impl Change {
+    pub(super) fn name(&self) -> String {
+        self.path.to_string_lossy().into_owned()
+    }
+}
+
+/// Lists the files that differ between two trees.
+pub(super) fn between(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<Change>> {
+    let diff = ["diff-tree", "-r", "-z", "--raw", "--ignore-submodules=none", old, new, "--"];
+    Ok(parse(&git.bytes(diff, &[])?))
+}
+
+/// Lists the files that differ between a tree and the index.
+pub(super) fn staged(git: &Git<'_>, tree: &str) -> io::Result<Vec<Change>> {
+    let diff = ["diff-index", "--cached", "-z", "--raw", "--ignore-submodules=none", tree, "--"];
+    Ok(parse(&git.bytes(diff, &[])?))
+}
+
+fn parse(raw: &[u8]) -> Vec<Change> {
+    let entry = |mode: &str, id: &str| Entry { mode: mode.to_owned(), id: id.to_owned() };
+    let change = |fields: &[&[u8]]| {
+        let head = str::from_utf8(fields.first()?).ok()?.strip_prefix(':')?;
+        let [old_mode, new_mode, old, new, _] = Vec::from_iter(head.split(' '))[..] else {
+            return None;
+        };
+        let path = path_of(fields.get(1)?);
+        Some(Change { path, old: entry(old_mode, old), new: entry(new_mode, new) })
+    };
+    Vec::from_iter(raw.split(|byte| *byte == 0)).chunks(2).filter_map(change).collect()
+}
+
+fn path_of(name: &[u8]) -> PathBuf {
+    #[cfg(unix)]
+    return <std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(name).into();
+    #[cfg(not(unix))]
+    return String::from_utf8_lossy(name).into_owned().into();
+}
+
+/// Writes entries into the index. An absent entry removes its path.
+pub(super) fn stage(git: &Git<'_>, entries: &[(&Path, &Entry)]) -> io::Result<()> {
+    let mut lines = Vec::new();
+    for (path, Entry { mode, id }) in entries {
+        lines.extend(format!("{mode} {id}\t").bytes());
+        lines.extend(path.as_os_str().as_encoded_bytes());
+        lines.push(0);
+    }
+    git.feed(["update-index", "-z", "--index-info"], &lines).map(drop)
+}
+
+/// Runs `work` with a temporary index that has only the files among these entries.
+pub(super) fn with_only<T: Default>(
+    git: &Git<'_>,
+    entries: &[(&Path, &Entry)],
+    work: impl FnOnce(&Git<'_>) -> io::Result<T>,
+) -> io::Result<T> {
+    let blobs = Vec::from_iter(entries.iter().copied().filter(|(_, entry)| entry.is_blob()));
+    if blobs.is_empty() {
+        return Ok(T::default());
+    }
+
+    let folder = tempfile::tempdir()?;
+    let git = git.clone().with_new_index(&folder.path().join("index"));
+    stage(&git, &blobs)?;
+    work(&git)
+}
+
+/// Lists the paths whose files are not as these entries say. It reads the files, because the real
+/// index may be told to assume that they are unchanged.
+pub(super) fn differing(
+    git: &Git<'_>,
+    entries: &[(&Path, &Entry)],
+) -> io::Result<BTreeSet<PathBuf>> {
+    let edited = with_only(git, entries, |git| {
+        git.run(["update-index", "-q", "--refresh"])?;
+        git.bytes(["diff-files", "--raw", "-z"], &[])
+    })?;
+    let extra = entries.iter().filter(|(path, it)| !it.is_blob() && has_file(git.folder(), path));
+    let extra = extra.map(|(path, _)| path.to_path_buf());
+    Ok(parse(&edited).into_iter().map(|it| it.path).chain(extra).collect())
+}
+
+/// Whether there is anything but a folder at a path, without following any link.
+pub(super) fn has_file(top: &Path, path: &Path) -> bool {
+    top.join(path).symlink_metadata().is_ok_and(|it| !it.is_dir())
+        && !path.ancestors().skip(1).any(|folder| top.join(folder).is_symlink())
+}
+
+/// Names the staged, edited, untracked and ignored files that checking out `changes` would touch.
+pub(super) fn in_the_way(
+    git: &Git<'_>,
+    changes: &[Change],
+    staged: &[Change],
+) -> io::Result<Vec<String>> {
+    let top = git.folder();
+    let touched = BTreeSet::from_iter(changes.iter().map(|it| it.path.as_path()));
+    let folders = BTreeSet::from_iter(touched.iter().flat_map(|it| it.ancestors().skip(1)));
+
+    let mut found = differing(git, &Vec::from_iter(changes.iter().map(|it| (&*it.path, &it.old))))?;
+    if !found.is_empty() {
+        excuse(git, changes, &mut found)?;
+    }
+
+    let meets = |path: &&PathBuf| {
+        folders.contains(&***path) || path.ancestors().any(|it| touched.contains(it))
+    };
+    found.extend(staged.iter().map(|it| &it.path).filter(meets).cloned());
+
+    // A file is where a folder must go, or the reverse.
+    let files = folders.difference(&touched).filter(|it| has_file(top, it));
+    found.extend(files.map(PathBuf::from));
+    let replaced = changes.iter().filter(|it| it.new.is_blob());
+    let mut pending = Vec::from_iter(replaced.map(|it| it.path.clone()));
+    while let Some(path) = pending.pop() {
+        if has_file(top, &path) {
+            found.extend(Some(path).filter(|it| !touched.contains(&**it)));
+        } else if !path.ancestors().any(|it| top.join(it).is_symlink()) {
+            let entries = fs::read_dir(top.join(&path)).into_iter().flatten().flatten();
+            pending.extend(entries.map(|it| path.join(it.file_name())));
+        }
+    }
+    Ok(found.iter().map(|it| it.to_string_lossy().into_owned()).collect())
+}
+
+/// Drops the files that a sparse checkout omits, and those whose name only changes its case.
+fn excuse(git: &Git<'_>, changes: &[Change], found: &mut BTreeSet<PathBuf>) -> io::Result<()> {
+    let listed = git.list(["ls-files", "-t", "-z"])?;
+    let omitted = listed.iter().filter_map(|it| it.strip_prefix("S "));
+    let omitted = BTreeSet::from_iter(omitted.map(Path::new));
+    found.retain(|path| !omitted.contains(&**path) || has_file(git.folder(), path));
+
+    if git.run(["config", "--bool", "core.ignoreCase"]).is_ok_and(|it| it == "true") {
+        let deleted = changes.iter().filter(|it| it.new.is_absent());
+        let deleted = BTreeSet::from_iter(deleted.map(|it| it.name().to_lowercase()));
+        for added in changes.iter().filter(|it| it.old.is_absent()) {
+            if deleted.contains(&added.name().to_lowercase()) {
+                found.remove(&added.path);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Changes the index and the files from one tree to another. Ask [`in_the_way`] first, because git
+/// overwrites ignored files.
+pub(super) fn check_out(git: &Git<'_>, old: &str, new: &str) -> io::Result<()> {
+    let switch = || git.run(["read-tree", "-m", "-u", old, new]).map(drop);
+    // Git refuses a file whose times have changed. Refreshing looks at every file, so it comes second.
+    switch().or_else(|error| {
+        git.run(["update-index", "-q", "--refresh"]).and_then(|_| switch()).map_err(|_| error)
+    })
+}

@@ -1,0 +1,130 @@
+//! Chooses and prepares the folder that holds a checkout's worktrees.
+//! Spec: §11 "Workers"
+//!
+//! It lies beside the checkout, where the person's test runners and file watchers do not find it.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::files;
+
+use super::{FOLDER, Worktree};
+use crate::settings::Places;
+use crate::table::Harness;
+use crate::table::beside::{Moved, Trust};
+
+/// The packages that Node.js looks for in every folder above a script.
+pub(super) const PACKAGES: &str = "node_modules";
+
+/// Returns the folder beside a checkout.
+pub(super) fn beside(checkout: &Path) -> PathBuf {
+    let mut path = checkout.as_os_str().to_owned();
+    path.push(FOLDER);
+    path.into()
+}
+
+/// Returns the checkout whose worktrees a folder holds, judging by its name.
+pub(super) fn checkout_of(folder: &Path) -> Option<PathBuf> {
+    match folder.file_name()?.to_str()?.strip_suffix(FOLDER)? {
+        "" => folder.parent().map(Path::to_owned),
+        name => Some(folder.with_file_name(name)),
+    }
+}
+
+/// Says why worktrees cannot lie beside a checkout.
+pub(super) fn obstacle(checkout: &Path) -> Option<&'static str> {
+    let folder = beside(checkout);
+    let Some(parent) = checkout.parent() else { return Some("it has no parent folder") };
+    if parent.ancestors().any(|it| it.join(".git").exists()) {
+        return Some("its parent folder is in a repository");
+    }
+
+    // Try a write, because permissions do not show a sandbox.
+    let nearest = if folder.exists() { &folder } else { parent };
+    let probe = tempfile::tempfile_in(nearest).and_then(|file| file.metadata());
+    if probe.is_err() || folder.is_symlink() {
+        return Some("the folder beside it is not writable");
+    }
+    #[cfg(unix)]
+    if let Ok(probe) = probe {
+        use std::os::unix::fs::MetadataExt as _;
+        let device = |path: &Path| path.metadata().ok().map(|it| it.dev());
+        if device(parent) != device(checkout) {
+            return Some("its parent folder is on another file system");
+        }
+        if folder.metadata().is_ok_and(|it| it.uid() != probe.uid()) {
+            return Some("the folder beside it belongs to another user");
+        }
+    }
+    None
+}
+
+impl Worktree {
+    /// Returns what makes a harness trust `cwd` as far as it trusts the same folder in the checkout.
+    pub(in crate::worker) fn trust(
+        &self,
+        harness: Option<Harness>,
+        cwd: &Path,
+    ) -> io::Result<Option<Trust>> {
+        let command = harness.and_then(|it| it.row().worker.as_ref()).filter(|_| self.is_beside());
+        let (Some(command), Ok(within)) = (command, cwd.strip_prefix(&self.path)) else {
+            return Ok(None);
+        };
+        let places = &Places::of_this_process();
+        (command.beside.trust)(&Moved {
+            places,
+            from: self.checkout.join(within),
+            to: cwd,
+            state: self.git_dir(),
+        })
+    }
+
+    fn is_beside(&self) -> bool {
+        !self.path.starts_with(&self.checkout)
+    }
+
+    /// Creates the folder that holds it.
+    pub(super) fn prepare_place(&self) -> io::Result<()> {
+        let folder = files::folder_of(&self.path);
+        fs::create_dir_all(folder)?;
+        if files::real(folder)? != folder {
+            return Err(io::Error::other(format!("{} is a link", folder.display())));
+        }
+        if !self.is_beside() {
+            return self.exclude_place();
+        }
+
+        let packages = self.checkout.join(PACKAGES);
+        if packages.is_dir() {
+            #[cfg(unix)]
+            use std::os::unix::fs::symlink;
+            #[cfg(windows)]
+            use std::os::windows::fs::symlink_dir as symlink;
+            // The link may exist. If it cannot be made, `spawn` names the packages as missing.
+            let _ = symlink(packages, folder.join(PACKAGES));
+        }
+        Ok(())
+    }
+
+    /// Makes git ignore the folder. A `.gitignore` in it would hide the worker's files from its own tools.
+    fn exclude_place(&self) -> io::Result<()> {
+        let file = self.common.join("info/exclude");
+        let pattern = format!("/{FOLDER}/");
+        let known = fs::read(&file).unwrap_or_default();
+        if String::from_utf8_lossy(&known).lines().any(|line| line == pattern) {
+            return Ok(());
+        }
+        fs::create_dir_all(files::folder_of(&file))?;
+        write!(fs::File::options().append(true).create(true).open(file)?, "\n{pattern}\n")
+    }
+
+    /// Whether the folder that held it has nothing left but our own files.
+    pub(super) fn is_place_empty(&self) -> bool {
+        let is_ours = |path: PathBuf| {
+            path.ends_with(".gitignore") || (path.ends_with(PACKAGES) && path.is_symlink())
+        };
+        fs::read_dir(files::folder_of(&self.path))
+            .is_ok_and(|mut all| all.all(|it| it.is_ok_and(|it| is_ours(it.path()))))
+    }
+}

@@ -1,0 +1,219 @@
+//! Records how much of a worktree's work is merged, and finds where the rest starts.
+//! Spec: §11 "Workers"
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+
+use super::{BRANCH_PREFIX, Origin, Worktree, conflicts};
+use crate::git::Git;
+
+/// The state of a worktree's committed work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// The worker changed nothing.
+    Nothing,
+    /// It waits for a merge.
+    Unmerged,
+    /// A merge conflicted, or the worker left a conflict open.
+    Conflict,
+    /// It is on one of the person's branches.
+    Merged,
+}
+
+/// What has happened to a worktree's work since its creation.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Progress {
+    /// The commit after which the work is the worker's own, and unmerged.
+    pub(super) base: String,
+    /// The bases that a resolved conflict replaced. They are still in the worker's history.
+    earlier: Vec<String>,
+    /// Our merges, oldest first.
+    pub(super) merges: Vec<Landing>,
+    /// The person's commit that is being merged into the worktree, and will be the next base.
+    pub(super) resolving: Option<String>,
+    /// The conflicting files that were handed back, each with whether it had markers.
+    pub(super) handed_back: BTreeMap<String, bool>,
+    /// The worker's commit that could not be merged.
+    pub(super) conflict: Option<String>,
+}
+
+/// A merge of ours.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Landing {
+    pub(super) into: String,
+    /// The branch's commit before the merge.
+    pub(super) before: String,
+    /// The branch's commit after the merge.
+    pub(super) after: String,
+    /// The base to return to if the person undoes the merge.
+    pub(super) base: String,
+}
+
+impl Progress {
+    pub(super) fn from_base(base: &str) -> Self {
+        Self { base: base.to_owned(), ..Self::default() }
+    }
+
+    /// Records that the work up to `tip` is merged.
+    pub(super) fn land(&mut self, tip: &str, landing: Landing) {
+        self.base = tip.to_owned();
+        self.merges.push(landing);
+        self.resolving = None;
+        self.conflict = None;
+        self.handed_back.clear();
+    }
+
+    /// Returns the arguments of `rev-list` for the worker's own commits, from `start` to `tip`.
+    pub(super) fn range<'a>(&'a self, start: &'a str, tip: &'a str) -> Vec<&'a str> {
+        let earlier = self.earlier.iter().map(String::as_str);
+        ["--ignore-missing", tip, "--not", start].into_iter().chain(earlier).collect()
+    }
+}
+
+impl Origin {
+    /// Returns the commit after which the history of `tip` is the worker's own, as seen from the
+    /// `HEAD` of `git`. There is none for an unrelated history.
+    pub(super) fn start(&self, git: &Git<'_>, tip: &str) -> Option<String> {
+        let base = self.progress.base.as_str();
+        let branch = self.branch.as_ref().and_then(|it| git.resolve(&format!("refs/heads/{it}")));
+        let find = ["merge-base", "--all", tip, "HEAD", base].into_iter().chain(branch.as_deref());
+        let found = git.run(find).ok()?;
+        found.lines().find(|it| *it == base).or(found.lines().next()).map(str::to_owned)
+    }
+}
+
+impl Worktree {
+    /// Returns the state of each worktree's commits; uncommitted files do not count. It usually
+    /// starts git once for each checkout.
+    #[must_use]
+    pub fn work_of(worktrees: &[Self]) -> Vec<Work> {
+        let states = Vec::from_iter(worktrees.iter().map(Self::state));
+        let mut checkouts = BTreeMap::<&Path, Vec<&State>>::new();
+        for (worktree, state) in worktrees.iter().zip(&states) {
+            let with_work = state.iter().filter(|it| it.commit().is_some());
+            checkouts.entry(&worktree.checkout).or_default().extend(with_work);
+        }
+        let unmerged = checkouts.iter().map(|(it, states)| (*it, on_no_branch(it, states)));
+        let unmerged = BTreeMap::from_iter(unmerged);
+
+        let work = |(worktree, state): (&Self, &Option<State>)| {
+            let Some(state) = state else { return Work::Unmerged };
+            let listed = unmerged.get(&*worktree.checkout).and_then(Option::as_ref);
+            let is_merged = |commit| {
+                listed.is_some_and(|it| !it.contains(commit))
+                    || state.landing().is_some_and(|it| worktree.is_kept(it))
+            };
+            match state.commit() {
+                _ if conflicts::open_command(&worktree.git_dir()).is_some() => Work::Conflict,
+                Some(commit) if is_merged(commit) => Work::Merged,
+                _ if state.progress.conflict.as_ref() == Some(&state.tip) => Work::Conflict,
+                Some(_) => Work::Unmerged,
+                None => Work::Nothing,
+            }
+        };
+        worktrees.iter().zip(&states).map(work).collect()
+    }
+
+    /// Reads the worktree's state, without git if its branch is a loose reference.
+    fn state(&self) -> Option<State> {
+        let loose = || {
+            let head = fs::read_to_string(self.git_dir().join("HEAD")).ok()?;
+            let branch = head.trim_end().strip_prefix("ref: refs/heads/")?;
+            let tip = fs::read_to_string(self.common.join("refs/heads").join(branch)).ok()?;
+            let tip =
+                Some(tip.trim_end()).filter(|it| it.bytes().all(|it| it.is_ascii_hexdigit()))?;
+            Some((Some(branch.to_owned()), tip.to_owned()))
+        };
+        let git = Git::at(&self.checkout);
+        let (branch, tip) =
+            loose().or_else(|| Some((git.branch_of(&self.head()), git.resolve(&self.head())?)))?;
+        let progress = self.recorded_progress().or_else(|| Some(self.origin().ok()?.progress))?;
+        Some(State { branch, tip, progress })
+    }
+
+    fn progress_file(&self) -> PathBuf {
+        self.git_dir().join("messaging.progress.json")
+    }
+
+    pub(super) fn recorded_progress(&self) -> Option<Progress> {
+        serde_json::from_slice(&fs::read(self.progress_file()).ok()?).ok()
+    }
+
+    pub(super) fn record(&self, progress: &Progress) -> io::Result<()> {
+        files::replace(&self.progress_file(), &serde_json::to_vec(progress)?)
+    }
+
+    /// Moves the base forward after a resolved conflict, and back after a merge that the person undid.
+    pub(super) fn settle(&self, progress: &mut Progress) {
+        let git = Git::at(&self.checkout);
+        if let Some(target) = progress.resolving.take_if(|it| git.is_ancestor(it, &self.head())) {
+            progress.earlier.push(std::mem::replace(&mut progress.base, target));
+            progress.merges.clear();
+        }
+        while let Some(undone) = progress.merges.pop_if(|it| !self.is_kept(it)) {
+            progress.base = undone.base;
+        }
+    }
+
+    /// Whether a merge is still on a branch, perhaps rebased.
+    fn is_kept(&self, Landing { into, before, after, .. }: &Landing) -> bool {
+        let git = Git::at(&self.checkout).offline();
+        let has_copies = |branch: &str| {
+            let sides = format!("{branch}...{after}");
+            let missing = ["rev-list", "--cherry-pick", "--right-only", &sides, "--not", before];
+            before != after && git.run(missing).is_ok_and(|it| it.is_empty())
+        };
+        let into = format!("refs/heads/{into}");
+        git.is_ancestor(after, &into)
+            || is_on_a_branch(&git, after, &Vec::from_iter(git.branch_of(&self.head())))
+            || [&into, "HEAD"].into_iter().any(has_copies)
+    }
+}
+
+/// What [`Worktree::work_of`] reads of one worktree.
+struct State {
+    branch: Option<String>,
+    tip: String,
+    progress: Progress,
+}
+
+impl State {
+    /// Returns our last merge, unless there is newer work.
+    fn landing(&self) -> Option<&Landing> {
+        self.progress.merges.last().filter(|_| self.tip == self.progress.base)
+    }
+
+    /// Returns the commit that must be on a branch of the person's, if there is any work.
+    fn commit(&self) -> Option<&String> {
+        let own = (self.tip != self.progress.base).then_some(&self.tip);
+        own.or(self.landing().map(|it| &it.after))
+    }
+}
+
+/// Lists the commits of these worktrees that none of the person's branches has.
+fn on_no_branch(checkout: &Path, states: &[&State]) -> Option<BTreeSet<String>> {
+    states.first()?;
+    let own = states.iter().filter_map(|it| it.branch.clone());
+    let own = Vec::from_iter(own.filter(|it| !it.starts_with(BRANCH_PREFIX)));
+    let commits = Vec::from_iter(states.iter().filter_map(|it| it.commit()).map(String::as_str));
+    let listed = outside_branches(&Git::at(checkout).offline(), &commits, &own).ok()?;
+    Some(listed.lines().map(str::to_owned).collect())
+}
+
+/// Whether `HEAD`, or a branch that is neither a worker's nor among `own`, has a commit.
+pub(super) fn is_on_a_branch(git: &Git<'_>, commit: &str, own: &[String]) -> bool {
+    outside_branches(git, &[commit], own).is_ok_and(|it| it.is_empty())
+}
+
+fn outside_branches(git: &Git<'_>, commits: &[&str], own: &[String]) -> io::Result<String> {
+    let ours = format!("{BRANCH_PREFIX}*");
+    let excluded = Vec::from_iter(own.iter().chain([&ours]).map(|it| format!("--exclude={it}")));
+    let list = ["rev-list", "--stdin", "--not", "HEAD"].into_iter();
+    let list = list.chain(excluded.iter().map(String::as_str)).chain(["--branches", "--"]);
+    git.feed(list, (commits.join("\n") + "\n").as_bytes())
+}

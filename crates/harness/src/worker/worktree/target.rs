@@ -1,0 +1,125 @@
+//! The checkout that a merge changes, and the hooks and scripts that a commit there would run.
+//! Spec: §11 "Workers"
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::{files, program};
+
+use super::changes::{self, Change};
+use super::{conflicts, some_of};
+use crate::git::{Git, Programs};
+
+/// The hooks that `git commit` runs.
+const COMMIT_HOOKS: [&str; 6] = [
+    "pre-commit",
+    "prepare-commit-msg",
+    "commit-msg",
+    "post-commit",
+    "post-index-change",
+    "reference-transaction",
+];
+
+/// A checkout that takes a worker's work.
+#[derive(Debug)]
+pub(super) struct Target {
+    pub(super) folder: PathBuf,
+    pub(super) git_dir: PathBuf,
+    pub(super) programs: Programs,
+}
+
+/// A checkout's commit hooks.
+pub(super) struct Hooks {
+    pub(super) names: Vec<String>,
+    /// The hooks' folder and the targets of their links.
+    pub(super) paths: Vec<PathBuf>,
+}
+
+impl Target {
+    pub(super) fn at(folder: PathBuf) -> io::Result<Self> {
+        let git = Git::at(&folder);
+        Ok(Self { git_dir: git.path("--git-dir")?, programs: git.programs()?, folder })
+    }
+
+    /// Returns git with the person's filters, and without hooks.
+    pub(super) fn git(&self) -> Git<'static> {
+        self.configured_hooks().fold(Git::at(&self.folder), |git, name| {
+            git.with_setting(&format!("hook.{name}.command"), ":")
+        })
+    }
+
+    /// Returns the current branch and its commit. Errors: the person is in the middle of a git command.
+    pub(super) fn head(&self) -> io::Result<(String, String)> {
+        let refuse = |why: &str| io::Error::other(format!("{} {why}", self.folder.display()));
+        if let Some(command) = conflicts::open_command(&self.git_dir) {
+            return Err(refuse(&format!("has an unfinished `git {command}`")));
+        }
+
+        let git = self.git();
+        let branch = git.branch_of("HEAD").ok_or_else(|| refuse("is not on a branch"))?;
+        Ok((branch, git.resolve("HEAD").ok_or_else(|| refuse("has no commit on its branch"))?))
+    }
+
+    /// Refuses changes that would touch the person's uncommitted work.
+    pub(super) fn check_clear(&self, changes: &[Change], staged: &[Change]) -> io::Result<()> {
+        match &changes::in_the_way(&self.git(), changes, staged)?[..] {
+            [] => Ok(()),
+            names => Err(io::Error::other(format!(
+                "the merge would overwrite your uncommitted work in {}; commit or move it first",
+                some_of(names)
+            ))),
+        }
+    }
+
+    fn configured_hooks(&self) -> impl Iterator<Item = &str> {
+        self.programs.keys().filter_map(|key| key.strip_prefix("hook.")?.strip_suffix(".command"))
+    }
+
+    pub(super) fn hooks(&self) -> io::Result<Hooks> {
+        let folder = self.git().with_hooks().run(["rev-parse", "--git-path", "hooks"])?;
+        let folder = self.folder.join(folder);
+        let runs = |path: &Path| program::is_executable(path) || (cfg!(windows) && path.is_file());
+        let found = COMMIT_HOOKS.into_iter().filter(|name| runs(&folder.join(name)));
+        let names = found.chain(self.configured_hooks()).map(str::to_owned).collect();
+
+        let mut paths = Vec::from(COMMIT_HOOKS.map(|name| folder.join(name)));
+        // Husky's generated hooks, in `.husky/_`, run the scripts one folder up.
+        paths.extend(folder.parent().filter(|_| folder.ends_with("_")).map(Path::to_owned));
+        paths.push(folder);
+        paths.extend(self.scripts_of("hook."));
+        Ok(Hooks { names, paths })
+    }
+
+    /// Lists the files that the commands of one section of the settings name.
+    pub(super) fn scripts_of(&self, section: &str) -> Vec<PathBuf> {
+        let mut paths = Vec::new();
+        for (_, command) in self.programs.iter().filter(|(key, _)| key.starts_with(section)) {
+            let quoted = command.split(['"', '\'']);
+            let words = command.split(|c: char| c.is_whitespace() || "\"'`;|&<>()=".contains(c));
+            for word in quoted.chain(words) {
+                // A variable or a command may stand for the checkout, as in `$PWD/script`.
+                let rest = word.split_once('/').filter(|_| word.starts_with(['$', '/']));
+                let names = [word].into_iter().chain(rest.map(|(_, rest)| rest));
+                let is_script =
+                    |it: &PathBuf| it.is_file() || (word.starts_with("./") && !it.exists());
+                paths.extend(names.map(|name| self.folder.join(name)).filter(is_script));
+            }
+        }
+        paths
+    }
+
+    /// Names the changes that are at, below or on the way to these paths, in any case of letters.
+    pub(super) fn changes_to(&self, paths: &[PathBuf], changes: &[Change]) -> BTreeSet<String> {
+        let folded = |path: &Path| PathBuf::from(path.to_string_lossy().to_lowercase());
+        let real = Vec::from_iter(paths.iter().filter_map(|path| files::real(path).ok()));
+        let within = paths.iter().chain(&real).filter_map(|it| it.strip_prefix(&self.folder).ok());
+        let within = Vec::from_iter(within.map(folded));
+
+        let is_met = |change: &&Change| {
+            let changed = folded(&change.path);
+            within.iter().any(|path| changed.starts_with(path) || path.starts_with(&changed))
+        };
+        changes.iter().filter(is_met).map(Change::name).collect()
+    }
+}

@@ -1,0 +1,73 @@
+//! Merges trees without touching any checkout.
+//! Spec: §11 "Workers"
+
+use std::collections::BTreeSet;
+use std::{fs, io};
+
+use messaging_runtime::files;
+
+use super::target::Target;
+use crate::git::Git;
+
+/// A merged tree, or the files that conflict.
+pub(super) type Trial = Result<String, Vec<String>>;
+
+impl Target {
+    /// Applies the changes from `start` to `theirs` on `ours`, with the person's merge drivers.
+    pub(super) fn try_merge(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
+        let names = [start, ours, theirs].map(|it| format!("{it}^{{tree}}"));
+        let trees = self.git().run(["rev-parse".to_owned()].iter().chain(&names))?;
+        match Vec::from_iter(trees.lines())[..] {
+            [start, ours, theirs] if start == ours => return Ok(Ok(theirs.to_owned())),
+            [start, ours, theirs] if [start, ours].contains(&theirs) => {
+                return Ok(Ok(ours.to_owned()));
+            }
+            _ => {}
+        }
+
+        let scratch = files::private_temporary_folder("messaging-merge", &std::env::temp_dir())?;
+        let folder = scratch.path().join("files");
+        fs::create_dir(&folder)?;
+        let git = Git::at(&folder)
+            .with_variable("GIT_DIR", &self.git_dir)
+            .with_variable("GIT_WORK_TREE", &folder)
+            .with_variable("GIT_LFS_SKIP_SMUDGE", "1")
+            .with_new_index(&scratch.path().join("index"))
+            .running(&self.programs, &self.folder)?;
+        git.run(["read-tree", ours])?;
+        let attributes = git.bytes(["ls-files", "-z", "--", ":(glob)**/.gitattributes"], &[])?;
+        if !attributes.is_empty() {
+            git.feed(["checkout-index", "--index", "-z", "--stdin"], &attributes)?;
+        }
+
+        let conflicts = merge(&git, start, ours, theirs)?;
+        Ok(if conflicts.is_empty() { Ok(git.run(["write-tree"])?) } else { Err(conflicts) })
+    }
+}
+
+/// Merges into an index that holds `ours`, and into its files. Returns the files that conflict.
+pub(super) fn merge(
+    git: &Git<'_>,
+    start: &str,
+    ours: &str,
+    theirs: &str,
+) -> io::Result<Vec<String>> {
+    let output = git.output(["merge-recursive", start, "--", ours, theirs], &[])?;
+    if output.status.success() {
+        return Ok(Vec::new());
+    }
+
+    let conflicts = unmerged(git)?;
+    if conflicts.is_empty() {
+        let said = [output.stdout, output.stderr].concat();
+        return Err(io::Error::other(String::from_utf8_lossy(&said).trim()));
+    }
+    Ok(conflicts)
+}
+
+/// Lists the files that have a conflict in the index.
+pub(super) fn unmerged(git: &Git<'_>) -> io::Result<Vec<String>> {
+    let entries = git.list(["ls-files", "-z", "--unmerged"])?;
+    let names = entries.iter().filter_map(|entry| Some(entry.split_once('\t')?.1.to_owned()));
+    Ok(BTreeSet::from_iter(names).into_iter().collect())
+}

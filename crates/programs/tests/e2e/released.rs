@@ -174,7 +174,9 @@ fn a_worktree_of_f5648666_is_kept_until_it_is_merged() {
     assert!(cleaned.starts_with(&format!("kept {id}")), "{cleaned}");
 
     // The record lists `.env` as a copy. Restoring it changed its times, so it counts as edited.
-    old.sh(&format!("cd shop; git merge -q worker-{id}"));
+    old.sh("cd shop; touch moved; git add moved; git commit -qm moved");
+    let merged = ok(&format!("workers merge {id}"));
+    assert!(merged.starts_with("merged 1 commit"), "{merged}");
     let cleaned = ok("workers clean");
     assert!(cleaned.contains("the changes to .env"), "{cleaned}");
 

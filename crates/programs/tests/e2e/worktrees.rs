@@ -1,6 +1,10 @@
 //! A worker's worktree with real git: creating it, committing, reviewing, merging and removing it.
 //! Spec: §11 "Workers"
 
+mod creating;
+mod merging;
+mod property;
+
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -33,6 +37,9 @@ impl Shop {
 
     fn here(&self, mut command: Command) -> Command {
         command.current_dir(&self.folder).env("HOME", self.house.path()).env("M", executable());
+        command
+            .env("SHOP", &self.folder)
+            .env("TREES", self.folder.with_extension("messaging-worktrees"));
         command.env("PATH", std::env::var_os("PATH").unwrap());
         command
     }
@@ -75,9 +82,15 @@ impl Shop {
         self.alice.json(&["workers", "wait", name])["workers"][0].take()
     }
 
+    fn hook(&self, name: &str, script: &str) {
+        std::fs::write(self.folder.join(".git/hooks").join(name), format!("#!/bin/sh\n{script}\n"))
+            .unwrap();
+        self.sh(&format!("chmod +x .git/hooks/{name}"));
+    }
+
     #[track_caller]
     fn assert_nothing_is_left(&self) {
-        let left = self.sh("git for-each-ref 'refs/heads/worker-*'; git worktree list | sed 1d; find . -name '.messaging-*'");
+        let left = self.sh("git for-each-ref 'refs/heads/worker-*'; git worktree list | sed 1d; ls -A . .. | sed -n /messaging-worktrees/p");
         assert_eq!(left, "");
     }
 }
@@ -182,13 +195,17 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
     let shop = Shop::new();
     shop.sh("git config merge.autoStash true; git config branch.main.mergeOptions --squash");
     shop.work("w", "echo theirs > a; echo theirs > b");
-    let state = "git rev-parse HEAD; git status --porcelain --ignored; git stash list; cat *; ls .git | grep -v ORIG_HEAD";
+    let state = "git rev-parse HEAD; git status --porcelain --ignored; git stash list; grep -rs . * || true; ls .git | grep -v ORIG_HEAD";
     for (work, said) in [
         ("echo mine > a", "uncommitted work in a"),
         ("echo mine > a; git add a", "uncommitted work in a"),
         ("echo mine > b", "uncommitted work in b"),
         ("echo b > .gitignore; echo mine > b", "uncommitted work in b"),
         ("echo mine > a; git commit -qam mine", "conflicts with your branch in a"),
+        ("rm a", "uncommitted work in a"),
+        ("git update-index --assume-unchanged a; echo mine > a", "uncommitted work in a"),
+        ("echo b > .gitignore; mkdir b; echo mine > b/c", "uncommitted work in b/c"),
+        ("git rev-parse HEAD > .git/MERGE_HEAD", "unfinished `git merge`"),
         ("git switch -q --detach", "is not on a branch"),
     ] {
         let start = shop.sh("git rev-parse HEAD");
@@ -198,7 +215,7 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
         assert!(ran.status != 0 && ran.stderr.contains(said), "{work}: {ran:?}");
         assert_eq!(shop.sh(state), before, "{work}");
         shop.sh(&format!(
-            "git switch -q main; git reset -q --hard {}; rm -f b .gitignore",
+            "git update-index --no-assume-unchanged a; git checkout -qf main; git reset -q --hard {}; rm -rf b .gitignore",
             start.trim()
         ));
     }
@@ -206,7 +223,7 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
     shop.ok("merge w");
     assert_eq!(
         shop.sh("cat a c; git status --porcelain; git rev-list --merges --count HEAD"),
-        "theirs\nmine\nmore\n M c\n1\n"
+        "theirs\nmine\nmore\n M c\n0\n"
     );
 }
 
@@ -217,7 +234,7 @@ fn a_link_to_the_persons_files_is_named_and_not_merged() {
         ln -s /etc mine; git add .; git commit -qm more");
     for (round, (script, link)) in [
         ("ln -s ../../data data", "data"),
-        ("ln -s \"$PWD/../../data\" data; git add .; git commit -qm link", "data"),
+        ("ln -s \"$SHOP/data\" data; git add .; git commit -qm link", "data"),
         ("ln -s lib data", "data"),
         ("ln -s ../../../data lib/data2", "lib/data2"),
         ("rm -r lib; ln -s ../../lib lib", "lib"),
@@ -255,9 +272,9 @@ fn the_list_names_ended_workers_until_their_work_is_merged() {
     shop.work("idle", "true");
     let ran = shop.workers("list");
     assert!(ran.stdout.is_empty() && !ran.stderr.contains("idle"), "{ran:?}");
-    assert!(ran.stderr.contains("`messaging workers merge w`"), "{ran:?}");
+    assert!(ran.stderr.contains("messaging workers merge w"), "{ran:?}");
     shop.ok("merge w");
-    assert!(!shop.workers("list").stderr.contains("To review"));
+    assert!(!shop.workers("list").stderr.contains("workers merge"));
 }
 
 #[test]
@@ -287,7 +304,7 @@ fn a_conflict_is_merged_only_once_it_is_resolved() {
     .into_iter()
     .enumerate()
     {
-        let person = format!("(cd ../..; echo mine{round} > a; git commit -qam mine)");
+        let person = format!("(cd \"$SHOP\"; echo mine{round} > a; git commit -qam mine)");
         let (worker, _) = shop
             .work("w", &format!("echo theirs > a; git commit -qam w; {person}; {stop} || true"));
         assert!(worker["observed"]["commits"].to_string().contains(" w\""), "{worker}");
@@ -333,10 +350,8 @@ fn only_the_workers_own_work_is_merged_after_the_person_has_left_its_base() {
             "echo mine > a; git commit -qam mine; cd {}; echo four > a",
             worker["cwd"]
         ));
-        let refusal = shop.workers("merge w").stderr;
-        let advice = refusal.split('`').nth(1).unwrap();
-        let finish = "echo both > a; git add a; GIT_EDITOR=: git rebase --continue";
-        shop.sh(&format!("cd {}; {advice} || true; {finish}", worker["cwd"]));
+        shop.ok("merge w --resolve");
+        shop.sh(&format!("cd {}; echo both > a", worker["cwd"]));
         shop.ok("merge w");
         assert_eq!(shop.sh("cat *; git log --oneline -- private"), "both\n");
         shop.ok("clean w");
@@ -353,10 +368,10 @@ fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
     let script = r#"trap="$HOME/trap"; printf '#!/bin/sh\necho "$0 $*" >> "$HOME/ran"\n' > "$trap"; chmod +x "$trap"
         echo two > a; echo text > loud; cp "$trap" upper
         git init -q inner; (cd inner; echo x > x; git add x; git commit -qm x; echo y > x; echo '* filter=f' > .gitattributes)
-        git add inner 2> /dev/null; git init -q ../../../other
+        git add inner 2> /dev/null; git init -q ../../other
         mkdir hooks; for hook in pre-commit post-commit reference-transaction post-index-change; do cp "$trap" hooks/$hook; done
         printf '* filter=f diff=f\nloud filter=upper\n' > .gitattributes
-        for repository in inner ../../../other .; do
+        for repository in inner ../../other .; do
             for key in core.fsmonitor filter.f.clean filter.f.process diff.f.textconv diff.external gpg.program; do
                 git -C $repository config $key "$trap"
             done
@@ -434,7 +449,9 @@ fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
     );
 
     shop.sh("echo 'b filter=f' > .git/info/attributes");
-    shop.sh("mkfifo ~/gate; git config filter.f.smudge 'cat ~/gate > /dev/null; cat'");
+    shop.sh(
+        "mkfifo ~/gate; git config filter.f.smudge 'mkdir ~/once && cat ~/gate > /dev/null; cat'",
+    );
     let mut merge = shop.command(&["workers", "merge", name]).process_group(0).spawn().unwrap();
     let gate = std::fs::File::options().write(true).open(shop.house.path().join("gate")).unwrap();
     kill_process_group(Pid::from_child(&merge), Signal::INT).unwrap();
@@ -458,7 +475,7 @@ fn worktrees_lie_side_by_side_and_a_parent_merges_its_workers_work() {
         (&json!("stopped"), &json!(["A c"]))
     );
     shop.ok("clean outer --force");
-    assert_eq!(shop.sh("ls .messaging-worktrees/inner-*"), "a\nb\nc\n");
+    assert_eq!(shop.sh("ls \"$TREES\"/inner-*"), "a\nb\nc\n");
 }
 
 #[test]
@@ -525,19 +542,16 @@ fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
 #[test]
 fn clean_leaves_the_worktrees_that_the_person_moved_locked_or_made() {
     let shop = Shop::new();
-    let remove = "git worktree remove .messaging-worktrees/ID";
+    let remove = "git worktree remove \"$TREES\"/ID";
     for (script, folder) in [
-        ("git worktree move .messaging-worktrees/ID ../ID-moved", "../ID-moved"),
-        ("git worktree move .messaging-worktrees/ID ../ID", "../ID"),
-        ("mv .messaging-worktrees/ID ../ID", "../ID"),
-        ("git worktree lock .messaging-worktrees/ID", ".messaging-worktrees/ID"),
+        ("git worktree move \"$TREES\"/ID ../ID-moved", "../ID-moved"),
+        ("git worktree move \"$TREES\"/ID ../ID", "../ID"),
+        ("mv \"$TREES\"/ID ../ID", "../ID"),
+        ("git worktree lock \"$TREES\"/ID", "\"$TREES\"/ID"),
         (&format!("{remove}; git worktree add -qb ID ../ID"), "../ID"),
         (&format!("{remove}; git worktree add -q ../ID worker-ID"), "../ID"),
-        (
-            &format!("{remove}; git worktree add -q .messaging-worktrees/ID"),
-            ".messaging-worktrees/ID",
-        ),
-        ("git worktree add -q .messaging-worktrees/mine", ".messaging-worktrees/mine"),
+        (&format!("{remove}; git worktree add -q \"$TREES\"/ID"), "\"$TREES\"/ID"),
+        ("git worktree add -q \"$TREES\"/mine", "\"$TREES\"/mine"),
     ] {
         let (worker, _) = shop.work("w", "true");
         let id = worker["branch"].as_str().unwrap().strip_prefix("worker-").unwrap();

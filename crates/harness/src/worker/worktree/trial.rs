@@ -9,6 +9,9 @@ use messaging_runtime::files;
 use super::target::Target;
 use crate::git::Git;
 
+/// The reference that newer versions of git overwrite with the tree of each merge.
+const AUTO_MERGE: &str = "AUTO_MERGE";
+
 /// A merged tree, or the files that conflict.
 pub(super) type Trial = Result<String, Vec<String>>;
 
@@ -40,7 +43,12 @@ impl Target {
             git.feed(["checkout-index", "--index", "-z", "--stdin"], &attributes)?;
         }
 
+        let earlier = git.resolve(AUTO_MERGE);
         let conflicts = merge(&git, start, ours, theirs)?;
+        match earlier {
+            Some(tree) => git.run(["update-ref", "--no-deref", AUTO_MERGE, &tree])?,
+            None => git.run(["update-ref", "--no-deref", "-d", AUTO_MERGE])?,
+        };
         Ok(if conflicts.is_empty() { Ok(git.run(["write-tree"])?) } else { Err(conflicts) })
     }
 }

@@ -52,6 +52,8 @@ mod wake;
 mod web;
 mod worker;
 
+pub(crate) use worker::follow_up::{answer_approver, continue_for_approver};
+
 use messaging_core::code::Code;
 use messaging_core::secrets::Found;
 use messaging_ipc::error::Refusal;

@@ -33,6 +33,7 @@ mod realm;
 pub(crate) mod relay;
 mod released;
 mod reminders;
+mod rests;
 mod roster;
 mod rotation;
 mod said;

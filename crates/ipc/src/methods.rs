@@ -172,6 +172,10 @@ macro_rules! for_each_method {
                 $crate::params::worker::Report => $crate::results::Done, worker::report, "ours, §11";
             WorkerFinish "worker.finish" [Agent] Local Free Grant Any Anyone
                 $crate::params::worker::Finish => $crate::results::Done, worker::finish, "ours, §11";
+            WorkerRest "worker.rest" [Agent] Local Free Grant Any Anyone
+                $crate::params::worker::Rest => $crate::results::worker::Rested, worker::rest, "ours, §11";
+            WorkerRetire "worker.retire" [Agent] Local Key Grant Any Kept
+                $crate::params::worker::Retire => $crate::results::Done, worker::retire, "ours, §11";
             WorkerObserved "worker.observed" [Agent] Local Key Grant Any Kept
                 $crate::params::worker::GetObserved => $crate::shapes::Observed, worker::observed, "ours, §11";
             WorkerList "worker.list" [Agent] Local Key Grant Any Kept
@@ -562,6 +566,8 @@ mod tests {
                 "worker.watch",
                 "worker.report",
                 "worker.finish",
+                "worker.rest",
+                "worker.retire",
                 "worker.observed",
                 "worker.list",
                 "worker.wait",

@@ -69,7 +69,9 @@ fn example(method: Method) -> Value {
         WorkerFinish => json!({"keeperKey": key, "output": "o", "cut": true,
             "end": {"reason": "signaled", "exit": 137, "signal": 9, "stderr": "e"},
             "observed": Observed::default()}),
-        WorkerObserved => json!({"key": key, "task": ULID}),
+        WorkerRest => json!({"keeperKey": key, "version": "0.3.0", "wait": true, "next": {
+            "key": key, "workerKey": key, "keeperKey": key, "name": "w", "title": "t", "noPush": true, "groups": [], "peek": true}}),
+        WorkerObserved | WorkerRetire => json!({"key": key, "task": ULID}),
         ActivityReport => {
             json!({"key": key, "takeCollisions": true,
             "event": {"type": "tool_start", "tool": "Bash", "detail": "ls", "digest": "d", "changes": []}})

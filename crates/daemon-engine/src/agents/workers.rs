@@ -5,6 +5,7 @@
 //! worker's command and reports to the daemon. The daemon runs nothing itself; it only kills a
 //! command whose keeper is gone.
 
+pub(crate) mod rests;
 pub(crate) mod waits;
 
 use std::collections::BTreeSet;
@@ -34,6 +35,7 @@ use crate::store::workers::{self, WorkerRow};
 use crate::transport::receipts;
 use crate::turn::ctx::{Ctx, split_refusal};
 use crate::turn::input::Out;
+use rests::Rests;
 use waits::Waits;
 
 /// The time between two checks of the keepers, in ms.
@@ -61,6 +63,7 @@ pub(crate) struct Ending {
 #[derive(Debug)]
 pub(crate) struct Workers {
     pub(crate) waits: Waits,
+    pub(crate) rests: Rests,
     /// `None` while no worker runs.
     next_check: Option<Mono>,
     /// The workers whose keeper has no known process and was not connected at `absent_since`.
@@ -73,7 +76,7 @@ impl Workers {
     pub(crate) fn new(now: Mono) -> Self {
         let waits = Waits::default();
         let absent = BTreeSet::new();
-        Self { waits, next_check: Some(now), absent, absent_since: now }
+        Self { waits, rests: Rests::default(), next_check: Some(now), absent, absent_since: now }
     }
 
     /// Schedules checks, because a worker was added.
@@ -83,7 +86,7 @@ impl Workers {
 
     /// Returns the time of the next check or timeout.
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        self.next_check.into_iter().chain(self.waits.deadline()).min()
+        self.next_check.into_iter().chain(self.waits.deadline()).chain(self.rests.deadline()).min()
     }
 }
 
@@ -92,6 +95,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     if engine.workers.next_check.is_some_and(|at| at <= cx.mono()) {
         check_keepers(engine, cx)?;
     }
+    engine.workers.rests.run_due(cx, |conn| engine.ipc.tier(conn).is_some())?;
     waits::answer(engine, cx)
 }
 
@@ -133,7 +137,8 @@ pub(crate) fn lost(
     hand_back(engine, cx, row, Ending { output, cut, ..Ending::default() })
 }
 
-/// Tells the keepers of a session and of its descendants to stop their commands.
+/// Tells the keepers of a session and of its descendants to stop their commands, and ends the
+/// descendants' rests.
 pub(crate) fn stop(
     state: &mut Workers,
     cx: &mut Ctx<'_, '_>,
@@ -143,6 +148,12 @@ pub(crate) fn stop(
         if row.session == session || lineage::descends(cx.tx, row.session, session)? {
             state.waits.tell_keeper(cx, row.session);
             workers::update(cx.tx, &WorkerRow { stopping: true, ..row })?;
+        }
+    }
+
+    for resting in state.rests.sessions() {
+        if resting != session && lineage::descends(cx.tx, resting, session)? {
+            state.rests.end(cx, resting)?;
         }
     }
     Ok(())
@@ -187,6 +198,10 @@ pub(crate) fn hand_back(
     workers::update(cx.tx, &row)?;
     workers::set_observed(cx.tx, row.session, &observed)?;
     end_task(engine, cx, &row.task, &result, &observed)?;
+    crate::handlers::answer_approver(engine, cx, &session, &row.task, &result, &observed)?;
+    if row.stopping {
+        engine.workers.rests.end(cx, session.id)?;
+    }
     // Reset the parent's wake budget, so that an agent with many workers is woken for each result.
     if let Some(parent) = session.tree.parent {
         engine.waiters.renew(parent, cx.mono());

@@ -95,7 +95,10 @@ pub(super) const PARTS: &[Part] = &[
     Part {
         run_due: workers::run_due,
         deadline: |engine| engine.workers.deadline(),
-        forget: |engine, call| engine.workers.waits.forget(call),
+        forget: |engine, call| {
+            engine.workers.waits.forget(call);
+            engine.workers.rests.forget(call);
+        },
         store_failed: keeps_its_state,
     },
     Part {

@@ -96,6 +96,10 @@ pub(super) fn send(
     // Checked after idempotency: the task may have ended since the first call, whose response was
     // lost.
     about.check_open()?;
+    if let Some(sent) = super::worker::follow_up::of_message(engine, cx, call, address, &params)? {
+        return Ok(Answer::Now(sent));
+    }
+
     let addressee = match &about {
         About::Task(task) => &task.peer_person,
         About::Nothing | About::NewTask { .. } => &address.person,

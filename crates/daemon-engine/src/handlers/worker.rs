@@ -1,12 +1,15 @@
 //! `worker.*`.
 //! Spec: §11 "Workers"
 
+pub(super) mod follow_up;
+mod rest;
 mod spawn;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
+use messaging_ipc::latest::Reported;
 use messaging_ipc::params::worker::{
     AwaitNews, Finish, GetObserved, ListWorkers, Report, SetScope, Start, StopWorkers,
     WaitForWorkers, Watch,
@@ -28,6 +31,7 @@ use crate::store::workers::{self as rows, WorkerRow};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::Tier;
 
+pub(super) use rest::{rest, retire};
 pub(super) use spawn::spawn;
 
 /// The maximum number of ended workers in one list.
@@ -156,8 +160,11 @@ pub(super) fn report(
     cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: Report,
-) -> Handled<Done> {
+) -> Handled<Reported> {
     let row = of_keeper(cx.tx, &params.keeper_key)?;
+    let mut reported = Reported::from(Done::OK);
+    reported.conversation.clone_from(&row.conversation);
+
     let output = params.output.into_string();
     if params.end.is_some() {
         let ending = Ending { output, cut: params.cut, end: params.end, ..Ending::default() };
@@ -165,7 +172,7 @@ pub(super) fn report(
     } else if row.result.is_none() {
         rows::set_tail(cx.tx, row.session, &output, params.cut)?;
     }
-    Ok(Answer::Now(Done::OK))
+    Ok(Answer::Now(reported))
 }
 
 /// Hands back a worker's result, together with the facts that its keeper observed.
@@ -258,6 +265,11 @@ pub(super) fn stop(
     }
     for session in &found {
         workers::stop(&mut engine.workers, cx, *session)?;
+    }
+    for session in if params.all { engine.workers.rests.sessions() } else { found.clone() } {
+        if reach.covers(cx.tx, session)? {
+            engine.workers.rests.end(cx, session)?;
+        }
     }
     Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))
 }

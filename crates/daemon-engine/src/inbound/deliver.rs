@@ -33,7 +33,7 @@ use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{contacts, held, sent, suggestions, workers};
 use crate::transport::receipts;
-use crate::turn::ctx::Ctx;
+use crate::turn::ctx::{Ctx, split_refusal};
 
 /// The result of storing a payload. The error is the rejection code.
 pub(super) type Filed = Result<(), Code>;
@@ -218,8 +218,29 @@ fn mail(
     cx: &mut Ctx<'_, '_>,
     letter: &Arrived<'_>,
 ) -> Result<Filed, StoreError> {
+    let id = &letter.envelope.id;
+    let mut is_prompt = false;
+    if approvers::is_typed(engine, cx.tx, letter.envelope, letter.payload)? {
+        let message = &letter.payload.message;
+        let continued = crate::handlers::continue_for_approver(engine, cx, letter.to, id, message);
+        match split_refusal(continued)? {
+            Ok(continued) => is_prompt = continued,
+            Err(refusal) => return Ok(Err(refusal.as_code())),
+        }
+    }
+
     match admit(engine, cx, letter, Tie::ByReply)? {
-        Verdict::In(admitted) => keep(engine, cx, letter, admitted, None, true).map(Ok),
+        Verdict::In(admitted) => {
+            let worker = is_prompt.then(|| admitted.session.clone());
+            keep(engine, cx, letter, admitted, None, true)?;
+            // The worker gets the text as its prompt, so its hooks must not show it again.
+            if let Some(worker) = worker
+                && let Some(item) = inbox::by_id(cx.tx, id)?
+            {
+                receipts::advance(engine, cx, &worker, &item, ReceiptStage::Read)?;
+            }
+            Ok(Ok(()))
+        }
         Verdict::Hold { session, class, .. } => hold(engine, cx, letter, &session, class),
         Verdict::Refuse(code) => Ok(Err(code)),
     }

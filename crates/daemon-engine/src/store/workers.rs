@@ -33,7 +33,7 @@ pub(crate) struct WorkerRow {
     /// The leader of the command's process group.
     pub(crate) command: Option<ProcessId>,
     pub(crate) conversation: Option<String>,
-    /// Whether a stop was requested.
+    /// Whether a stop was requested, or its rest has ended.
     pub(crate) stopping: bool,
     pub(crate) result: Option<WorkerResult>,
     /// For a command that its keeper did not start, whether it can be stopped.
@@ -105,6 +105,12 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError>
         params![row.session.0, process_text(row.command), row.conversation, row.stopping, result, row.branch],
     )
     .map(drop)
+}
+
+/// Marks an ended worker as stopped, so that no keeper rests for it.
+pub(crate) fn end_rest(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreError> {
+    let sql = "UPDATE workers SET stopping = 1 WHERE session_id = ?1 AND result IS NOT NULL";
+    tx.execute(sql, params![session.0]).map(drop)
 }
 
 /// Adds the observed facts to a stored result. Older versions ignore the field.

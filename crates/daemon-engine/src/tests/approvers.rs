@@ -16,7 +16,7 @@ const LAPTOP: usize = 1;
 const TABLET: usize = 2;
 const BOB: usize = 3;
 
-fn connect_person(bench: &mut Bench, at: usize) {
+pub(super) fn connect_person(bench: &mut Bench, at: usize) {
     let lineage = Lineage { host: Some(SHELL), is_typed: true, ..Lineage::default() };
     bench.input(at, In::IpcOpened { conn: ConnId(PERSON), tier: Tier::Admin, lineage });
 }
@@ -27,7 +27,7 @@ fn set(bench: &mut Bench, device: usize, listed: bool) -> Result<Value, String> 
 }
 
 /// Returns four devices, of which the laptop approves for the server, and an agent of the server.
-fn devices() -> (Bench, Session) {
+pub(super) fn devices() -> (Bench, Session) {
     let names = [("alice", "server"), ("alice", "laptop"), ("alice", "tablet"), ("bob", "desk")];
     let mut bench = Bench::connected(&names);
     for at in 0..names.len() {

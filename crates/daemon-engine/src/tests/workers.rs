@@ -14,7 +14,7 @@ pub(super) fn team() -> (Bench, Session) {
     (bench, lead)
 }
 
-fn keeper(name: &str) -> String {
+pub(super) fn keeper(name: &str) -> String {
     format!("{name}-the-key-of-the-keeper-of-it")
 }
 

@@ -121,6 +121,50 @@ pub struct Finish {
     pub observed: Observed,
 }
 
+/// Offers the calling process as the keeper of a finished worker's next run, for as long as this
+/// connection lasts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Rest {
+    /// The secret of the last run's keeper.
+    pub keeper_key: SessionKey,
+    /// The next run. The daemon sets its parent, name, scope, folder, branch and prompt.
+    pub next: Spawn,
+    /// The caller's version. An upgrade of the daemon ends the rest.
+    pub version: String,
+    /// Answers only when the person has written to the worker.
+    #[serde(default)]
+    pub wait: bool,
+}
+
+impl Rest {
+    /// Returns a call that does not wait.
+    #[must_use]
+    pub fn new(keeper_key: SessionKey, next: Spawn) -> Self {
+        Self { keeper_key, next, version: env!("CARGO_PKG_VERSION").to_owned(), wait: false }
+    }
+}
+
+/// Ends a finished worker's rest and its standing permissions, because its work was merged or removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Retire {
+    /// The session.
+    pub key: SessionKey,
+    /// The task of the worker's last run.
+    pub task: Ulid,
+}
+
+impl Retire {
+    /// Returns the parameters.
+    #[must_use]
+    pub const fn new(key: SessionKey, task: Ulid) -> Self {
+        Self { key, task }
+    }
+}
+
 /// Returns the record of what a worker did, which its keeper made when the worker ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -213,5 +257,6 @@ impl Params for Start {}
 impl Params for Watch {}
 impl Params for Report {}
 impl Params for Finish {}
+impl Params for Rest {}
 impl Params for SetScope {}
-keyed!(GetObserved, ListWorkers, WaitForWorkers, StopWorkers, AwaitNews);
+keyed!(GetObserved, Retire, ListWorkers, WaitForWorkers, StopWorkers, AwaitNews);

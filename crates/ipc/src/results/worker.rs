@@ -1,6 +1,7 @@
 //! The results of `worker.*`.
 //! Spec: §11 "Workers"
 
+use messaging_core::peer_text::PeerText;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +21,19 @@ pub struct Spawned {
     pub worker: Worker,
     /// Whether an earlier call with the same idempotency key created it.
     pub repeated: bool,
+}
+
+/// The result of `worker.rest`. It is empty until the person has written.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Rested {
+    /// The new run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub worker: Option<Worker>,
+    /// The person's message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prompt: Option<PeerText>,
 }
 
 /// Several workers, oldest first.

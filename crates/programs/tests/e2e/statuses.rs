@@ -170,6 +170,12 @@ fn agent_methods() -> Vec<Called> {
             json!({"keeperKey": key, "output": "", "cut": false, "end": {"reason": "exited", "stderr": ""}, "observed": {}}),
             no_session,
         ),
+        (
+            "worker.rest",
+            json!({"keeperKey": key, "version": "0", "next": {"key": key, "workerKey": key, "keeperKey": key, "name": "w", "title": "t"}}),
+            no_session,
+        ),
+        ("worker.retire", json!({"key": key, "task": id}), no_session),
         ("worker.observed", json!({"key": key, "task": id}), no_session),
         (
             "activity.report",

@@ -7,6 +7,7 @@ use messaging_core::json;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::scalars::{SessionKey, Target};
 use messaging_ipc::shapes::REPLY_EXTENSION;
+use messaging_store::StoreError;
 use serde_json::{Value, json};
 
 use super::draft::Draft;
@@ -26,7 +27,7 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 pub(in crate::handlers) fn reply(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
-    (session, key): (&SessionRow, &SessionKey),
+    session: &SessionRow,
     item: &InboxRow,
     parts: Value,
 ) -> CallResult<()> {
@@ -40,12 +41,14 @@ pub(in crate::handlers) fn reply(
     let address =
         Address { person: to.person.clone(), session: agent, label: Some(to.label.clone()) };
     let invalid = |_| Halt::refused(Code::Internal, "the automatic reply is invalid");
+    // A draft does not read the key.
+    let key = SessionKey::parse(&session.key_hash).map_err(|_| StoreError::Corrupt)?;
     let params = Send {
         reply_to: Some(item.id),
         metadata: Some(
             json::decode(&json!({REPLY_EXTENSION: {"automatic": true}})).map_err(invalid)?,
         ),
-        ..Send::new(key.clone(), Target::Agent(address), json::decode(&parts).map_err(invalid)?)
+        ..Send::new(key, Target::Agent(address), json::decode(&parts).map_err(invalid)?)
     };
     let place =
         causal_budget::place(&engine.config, cx, session, &to, &ties(&params, &About::Nothing))?;

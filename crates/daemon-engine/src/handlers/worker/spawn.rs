@@ -11,7 +11,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::params::msg::{OnBehalfOf, Send};
 use messaging_ipc::params::worker::Spawn;
 use messaging_ipc::results::worker::Spawned;
-use messaging_ipc::scalars::{List, Target};
+use messaging_ipc::scalars::{List, Printable, Target};
 use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, TurnRole, WorkerScope};
 use messaging_store::{StoreError, View};
 use serde_json::Value;
@@ -19,12 +19,13 @@ use serde_json::Value;
 use crate::agents::offers;
 use crate::agents::tasks::executor::{self, Report};
 use crate::agents::workers::view;
+use crate::clients::ipc::Reply;
 use crate::clients::sessions::{self, NewWorker};
 use crate::clients::{causal_budget, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::handlers::repeat::Repeat;
-use crate::handlers::{Answer, Call, Handled, group, msg, no_session};
+use crate::handlers::{Access, Answer, Call, Handled, group, msg, no_session};
 use crate::store::sessions::{self as session_rows, SessionRow};
 use crate::store::tasks::TaskRow;
 use crate::store::workers::{self, WorkerRow};
@@ -43,15 +44,40 @@ pub(in crate::handlers) fn spawn(
     let parent = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
     let parent = parent.filter(|row| row.closed_at.is_none()).ok_or_else(no_session)?;
     call.refuse_secrets(cx)?;
-    let scope = format!("{}:workers", parent.key_hash);
+
+    let spawned = create(engine, cx, &call.reply, parent, params, None)?;
+    if let Some(old) =
+        engine.workers.rests.named(&spawned.worker.name).filter(|_| !spawned.repeated)
+    {
+        engine.workers.rests.end(cx, old.session)?;
+    }
+    Ok(Answer::Now(spawned))
+}
+
+/// Returns the namespace of a session's idempotency keys for workers.
+pub(super) fn key_scope(parent: &SessionRow) -> String {
+    format!("{}:workers", parent.key_hash)
+}
+
+/// Creates a worker whose keeper is the client of `keeper`. `context` is its task's context id.
+pub(super) fn create(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    keeper: &Reply,
+    parent: SessionRow,
+    params: Spawn,
+    context: Option<&str>,
+) -> CallResult<Spawned> {
+    let scope = key_scope(&parent);
     let repeat =
         Repeat::new(&scope, params.idempotency_key.as_ref(), "idempotencyKey", &Value::Null)?;
     if let Some(task) = repeat.first::<Ulid>(cx)? {
         let row = workers::by_task(cx.tx, &task)?;
         let row =
             row.ok_or_else(|| Halt::refused(Code::NotFound, "the worker of this key was deleted"))?;
-        return Ok(Answer::Now(Spawned { worker: view(engine, cx.tx, row)?, repeated: true }));
+        return Ok(Spawned { worker: view(engine, cx.tx, row)?, repeated: true });
     }
+
     let offered =
         parent.is_offer().then(|| offered_task(engine, cx, &parent, &params)).transpose()?;
     let above = nearest_worker(cx.tx, &parent)?;
@@ -76,7 +102,7 @@ pub(in crate::handlers) fn spawn(
     let session = sessions::add_worker(cx, new)?;
     let executed = above.filter(|row| row.session == parent.id).map(|row| row.task);
     let executed = offered.as_ref().map(|task| task.id).or(executed);
-    let (task, request) = match request(engine, cx, call, &parent, &params, executed) {
+    let (task, request) = match request(engine, cx, keeper, &parent, &params, executed, context) {
         Ok(SendResult { task_id: Some(task), envelope_id, code: None, .. }) => (task, envelope_id),
         refused => {
             session_rows::delete(cx.tx, session.id)?;
@@ -98,7 +124,7 @@ pub(in crate::handlers) fn spawn(
         harness: params.harness.map(|kind| kind.as_str().to_owned()),
         cwd: params.cwd.map(|cwd| cwd.into_string()),
         branch: params.branch.map(|branch| branch.into_string()),
-        keeper: engine.ipc.lineage(call.conn()).process.filter(|_| params.external.is_none()),
+        keeper: engine.ipc.lineage(keeper.conn).process.filter(|_| params.external.is_none()),
         stoppable: params.external.map(|external| external.stoppable),
         started_at: cx.wall(),
         command: None,
@@ -120,11 +146,12 @@ pub(in crate::handlers) fn spawn(
         let report = Report { state: Some((TaskState::Working, None)), ..Report::default() };
         executor::report(engine, cx, offered, report, executor::DAEMON)?;
     }
+
     row.keeper.into_iter().for_each(|keeper| engine.ipc.add_host(keeper));
     engine.workers.added(cx.mono());
     engine.presence.changed();
     cx.log(LogEvent::WorkerSpawned { name: session.name });
-    Ok(Answer::Now(Spawned { worker: view(engine, cx.tx, row)?, repeated: false }))
+    Ok(Spawned { worker: view(engine, cx.tx, row)?, repeated: false })
 }
 
 /// Returns the offer's task that the idempotency key names.
@@ -181,10 +208,11 @@ fn check_limits(max: u64, view: &View<'_>, above: Option<&WorkerRow>) -> CallRes
 fn request(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
-    call: &Call,
+    keeper: &Reply,
     parent: &SessionRow,
     params: &Spawn,
     executed: Option<Ulid>,
+    context: Option<&str>,
 ) -> CallResult<SendResult> {
     let me = engine.ready()?.me;
     let person = me.person.clone();
@@ -194,12 +222,13 @@ fn request(
     let send = Send {
         kind: Some(TaskOrMessage::Task),
         wake: Some(false),
+        context_id: context.and_then(|id| Printable::parse(id).ok()),
         on_behalf_of: executed.map(|task_id| OnBehalfOf { task_id, scope: None, max_depth: None }),
         ..Send::new(params.key.clone(), to, List::new(vec![Part::text(text)])?)
     };
-    let reply = call.reply.clone();
+    let reply = keeper.clone();
     let session = Some(parent.clone());
-    let as_parent = Call { reply, session, access: call.access, credential: None };
+    let as_parent = Call { reply, session, access: Access::Whole, credential: None };
     match msg::send(engine, cx, &as_parent, send)? {
         Answer::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),
         Answer::Later => Err(StoreError::Other.into()),

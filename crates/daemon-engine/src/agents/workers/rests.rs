@@ -1,0 +1,111 @@
+//! Holds the keepers that wait to run a finished worker again.
+//! Spec: §11 "Workers"
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::time::Mono;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::params::worker::Spawn;
+use messaging_store::StoreError;
+
+use crate::clients::ipc::Reply;
+use crate::store::sessions::SessionId;
+use crate::store::workers;
+use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
+use crate::turn::input::ConnId;
+
+/// The longest rest, in ms.
+pub(crate) const REST_MS: u64 = 86_400_000;
+
+/// The resting keepers. They are in memory, so that none outlives its process: after a restart they
+/// call again.
+#[derive(Debug, Default)]
+pub(crate) struct Rests(Vec<Resting>);
+
+/// One resting keeper.
+#[derive(Clone, Debug)]
+pub(crate) struct Resting {
+    /// The session of the last run.
+    pub(crate) session: SessionId,
+    pub(crate) next: Spawn,
+    pub(crate) reply: Reply,
+    /// Whether `reply` is still unanswered.
+    pub(crate) is_waiting: bool,
+    pub(crate) until: Mono,
+}
+
+/// The refusal that makes a keeper exit.
+pub(crate) fn over() -> Refusal {
+    Refusal::new(Code::InvalidState, "this worker no longer rests")
+}
+
+impl Rests {
+    /// Adds a keeper, and ends the oldest rests beyond `max`.
+    pub(crate) fn add(
+        &mut self,
+        cx: &mut Ctx<'_, '_>,
+        resting: Resting,
+        max: u64,
+    ) -> Result<(), StoreError> {
+        self.dismiss(cx, resting.session);
+        self.0.push(resting);
+        self.0.sort_by_key(|it| (it.until, it.session));
+
+        while let Some(oldest) = self.0.first().filter(|_| self.0.len() as u64 > max) {
+            self.end(cx, oldest.session)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn named(&self, name: &SessionName) -> Option<&Resting> {
+        self.0.iter().find(|it| it.next.name == *name)
+    }
+
+    pub(crate) fn sessions(&self) -> Vec<SessionId> {
+        self.0.iter().map(|it| it.session).collect()
+    }
+
+    /// Removes a keeper without an answer.
+    pub(crate) fn remove(&mut self, session: SessionId) -> Option<Resting> {
+        self.0.extract_if(.., |it| it.session == session).next()
+    }
+
+    /// Ends a worker's rest for good, also if its keeper has not reconnected yet.
+    pub(crate) fn end(
+        &mut self,
+        cx: &mut Ctx<'_, '_>,
+        session: SessionId,
+    ) -> Result<(), StoreError> {
+        self.dismiss(cx, session);
+        workers::end_rest(cx.tx, session)
+    }
+
+    fn dismiss(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) {
+        if let Some(resting) = self.remove(session).filter(|it| it.is_waiting) {
+            resting.reply.refuse(cx, over());
+        }
+    }
+
+    /// Drops the keepers that are gone, and ends the rests that have lasted a day.
+    pub(super) fn run_due(
+        &mut self,
+        cx: &mut Ctx<'_, '_>,
+        is_connected: impl Fn(ConnId) -> bool,
+    ) -> Result<(), StoreError> {
+        self.0.retain(|it| is_connected(it.reply.conn));
+        while let Some(oldest) = self.0.first().filter(|it| it.until <= cx.mono()) {
+            self.end(cx, oldest.session)?;
+        }
+        Ok(())
+    }
+
+    /// Drops the keeper of a call that was already answered with an `internal` error.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.0.retain(|it| !it.reply.is_for(call));
+    }
+
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        self.0.first().map(|it| it.until)
+    }
+}

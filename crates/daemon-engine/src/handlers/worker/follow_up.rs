@@ -1,0 +1,206 @@
+//! Turns the person's message to a finished worker into its next run.
+//! Spec: §11 "Workers"
+//!
+//! The daemon creates the run's session and task, and gives the resting keeper only the text.
+
+use messaging_core::a2a::{self, Message};
+use messaging_core::code::Code;
+use messaging_core::ids::{Address, SessionAddress, SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_core::stage::Stage;
+use messaging_ipc::params::msg::Send;
+use messaging_ipc::params::worker::Spawn;
+use messaging_ipc::results::session::Sent;
+use messaging_ipc::results::worker::Rested;
+use messaging_ipc::scalars::{Printable, Str};
+use messaging_ipc::shapes::{Content, Observed, SendResult, WorkerResult};
+use messaging_store::StoreError;
+use serde_json::{Value, json};
+
+use super::spawn;
+use crate::agents::tasks::{self, executor};
+use crate::agents::workers::rests::Resting;
+use crate::agents::workers::view;
+use crate::clients::sessions::mailbox;
+use crate::engine::DaemonEngine;
+use crate::handlers::msg::automatic;
+use crate::handlers::repeat::Repeat;
+use crate::handlers::{Call, field, no_session};
+use crate::people::browsers;
+use crate::store::sessions::{self, SessionRow};
+use crate::store::tasks as task_rows;
+use crate::store::workers::{self, WorkerRow};
+use crate::store::{inbox, sent};
+use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
+
+/// The start of the context id of a run for an approver device. The id of its message follows.
+const FOR_MAIL: &str = "continues:";
+
+/// Continues the worker that a message is for, if the person wrote it and a keeper rests.
+///
+/// Errors: the refusals of `worker.spawn`, and `invalid_request` for anything but text.
+pub(in crate::handlers) fn of_message(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    to: &Address,
+    params: &Send,
+) -> CallResult<Option<Sent>> {
+    let writer = call.session()?;
+    let me = engine.ready()?.me;
+    let is_here = to.person == me.person && to.label.as_ref().is_none_or(|it| *it == me.label);
+    let is_person = writer.is_cli() && engine.ipc.is_positively_person(call.conn());
+    if !is_here || !is_person || params.task_id.is_some() || params.on_behalf_of.is_some() {
+        return Ok(None);
+    }
+    let address = SessionAddress::new(&me.person, &to.session, &me.label);
+    let text = only_text(params.parts.iter().map(|part| match part.content() {
+        Some(Content::Text(text)) => Some(text),
+        _ => None,
+    }));
+
+    // A client that restarts the worker itself uses the message's key too.
+    let key = params.idempotency_key.as_ref();
+    let scope = spawn::key_scope(writer);
+    let first = Repeat::new(&scope, key, "idempotencyKey", &Value::Null)?.first::<Ulid>(cx)?;
+    if let Some(task) = first
+        && executor::of(cx, &task)?.is_some_and(|it| it.session_name == to.session)
+        && Some(prompt_of(cx, &task)?) == text
+    {
+        return Ok(Some(sent_as(cx, &task, &address)?));
+    }
+
+    let Some(resting) = resting(engine, cx, &to.session)? else { return Ok(None) };
+    if first.is_some() {
+        return Err(field("idempotencyKey", "this key was used for another message"));
+    }
+    let task = run(engine, cx, resting, writer.clone(), text, key.cloned(), None)?;
+    if let Some(browser) = engine.ipc.browser(call.conn()) {
+        browsers::add_task(cx, &browser, task)?;
+    }
+    Ok(Some(sent_as(cx, &task, &address)?))
+}
+
+/// Continues a worker on mail that the person typed on an approver device. Returns whether it did.
+pub(crate) fn continue_for_approver(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    name: &SessionName,
+    mail: &Ulid,
+    message: &Message,
+) -> CallResult<bool> {
+    let Some(resting) = resting(engine, cx, name)? else { return Ok(false) };
+    let is_text = message.parts.iter().all(|it| matches!(it.content, a2a::Content::Text(_)));
+    let text = only_text(message.texts().map(Some)).filter(|_| is_text);
+
+    mailbox::reserve(cx)?;
+    let parent = sessions::by_name(cx.tx, &SessionName::parse(mailbox::NAME)?)?;
+    let parent = parent.filter(SessionRow::is_cli).ok_or_else(no_session)?;
+    run(engine, cx, resting, parent, text, None, Some(&format!("{FOR_MAIL}{mail}")))?;
+    Ok(true)
+}
+
+/// Replies with a run's result, if an approver device's mail started it and has no reply yet.
+pub(crate) fn answer_approver(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    worker: &SessionRow,
+    task: &Ulid,
+    result: &WorkerResult,
+    observed: &Observed,
+) -> Result<(), StoreError> {
+    let context = executor::of(cx, task)?.map(|task| task.context_id).unwrap_or_default();
+    let mail = context.strip_prefix(FOR_MAIL).and_then(|id| Ulid::parse(id).ok());
+    let item = mail.map(|id| inbox::by_id(cx.tx, &id)).transpose()?.flatten();
+    let Some(item) = item.filter(|it| it.stage != Stage::Replied) else { return Ok(()) };
+
+    let facts = format!("The worker {}.\n{}", result.summary(), observed.describe(10));
+    let texts = [facts.as_str(), result.output.as_untrusted(), result.stderr.as_untrusted()];
+    let parts = texts.iter().filter(|it| !it.is_empty()).map(|text| json!({"text": text}));
+    split_refusal(automatic::reply(engine, cx, worker, &item, parts.collect())).map(drop)
+}
+
+/// Returns what a keeper needs to start a run.
+pub(super) fn order(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    row: WorkerRow,
+) -> Result<Rested, StoreError> {
+    let mut order = Rested::default();
+    order.prompt = Some(PeerText::new(prompt_of(cx, &row.task)?));
+    order.worker = Some(view(engine, cx.tx, row)?);
+    Ok(order)
+}
+
+/// Finds the keeper that rests under a name that no agent has now.
+fn resting(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    name: &SessionName,
+) -> Result<Option<Resting>, StoreError> {
+    let Some(resting) = engine.workers.rests.named(name) else { return Ok(None) };
+    Ok(sessions::by_name(cx.tx, name)?.is_none().then(|| resting.clone()))
+}
+
+/// Creates the run, tells its keeper, and returns its task. After a refusal the keeper rests on.
+fn run(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    resting: Resting,
+    parent: SessionRow,
+    text: Option<String>,
+    key: Option<Printable<1, 128>>,
+    context: Option<&str>,
+) -> CallResult<Ulid> {
+    let text = text.filter(|it| !it.trim().is_empty() && !it.contains('\0'));
+    let text = text.ok_or_else(|| field("parts", "a finished worker accepts only text"))?;
+    let prompt = Str::new(text).map_err(|_| {
+        Halt::refused(Code::TooLarge, "a finished worker accepts at most 100,000 bytes of text")
+    })?;
+
+    let last = workers::get(cx.tx, resting.session)?.ok_or_else(no_session)?;
+    let last = view(engine, cx.tx, last)?;
+    let next = Spawn {
+        prompt: Some(prompt),
+        scope: Some(last.scope),
+        branch: last.branch.and_then(|branch| Str::new(branch).ok()),
+        idempotency_key: key,
+        ..resting.next
+    };
+    let task = spawn::create(engine, cx, &resting.reply, parent, next, context)?.worker.task;
+
+    engine.workers.rests.remove(resting.session);
+    if resting.is_waiting {
+        let row = workers::by_task(cx.tx, &task)?.ok_or(StoreError::Corrupt)?;
+        let order = order(engine, cx, row)?;
+        resting.reply.result(cx, &order);
+    }
+    Ok(task)
+}
+
+/// Joins a message's parts, if all are text.
+fn only_text<'a>(parts: impl Iterator<Item = Option<&'a str>>) -> Option<String> {
+    Some(parts.collect::<Option<Vec<_>>>()?.join("\n"))
+}
+
+fn prompt_of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<String, StoreError> {
+    let row = executor::of(cx, task)?.ok_or(StoreError::Corrupt)?;
+    Ok(tasks::view::object(&task_rows::contents(cx.tx, &row)?.request)?.text())
+}
+
+/// Describes a run's request as the outcome of `msg.send`.
+fn sent_as(cx: &Ctx<'_, '_>, task: &Ulid, to: &SessionAddress) -> Result<Sent, StoreError> {
+    let request = executor::of(cx, task)?.ok_or(StoreError::Corrupt)?.request_id;
+    let row = sent::get(cx.tx, &request)?.ok_or(StoreError::Corrupt)?;
+    let result = SendResult {
+        to: to.to_string(),
+        envelope_id: row.id,
+        message_id: row.message_id,
+        context_id: PeerText::new(row.context_id),
+        task_id: row.task_id,
+        stage: row.stage,
+        code: row.code,
+        expect: None,
+    };
+    Ok(Sent { results: vec![result] })
+}

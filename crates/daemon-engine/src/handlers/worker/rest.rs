@@ -1,0 +1,90 @@
+//! `worker.rest` and `worker.retire`: begin and end the wait for a finished worker's next run.
+//! Spec: §11 "Workers"
+
+use messaging_core::ids::SessionName;
+use messaging_ipc::params::worker::{Rest, Retire, Spawn};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::worker::Rested;
+use messaging_ipc::scalars::Str;
+use messaging_store::{StoreError, View};
+
+use super::{Reach, follow_up, of_keeper, refuse_under_host};
+use crate::agents::workers::rests::{self, REST_MS, Resting};
+use crate::clients::{lineage, sessions};
+use crate::engine::DaemonEngine;
+use crate::handlers::{Answer, Call, Handled, not_found};
+use crate::store::allowed_calls;
+use crate::store::sessions as session_rows;
+use crate::store::workers::{self, WorkerRow};
+use crate::turn::ctx::Ctx;
+
+/// Records the caller as the keeper of a worker's next run. It may call before the last run has
+/// ended, so that a message right after the result finds it.
+pub(in crate::handlers) fn rest(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Rest,
+) -> Handled<Rested> {
+    refuse_under_host(engine)?;
+    let row = of_keeper(cx.tx, &params.keeper_key)?;
+    // The run began between two calls, or the answer was lost.
+    if let Some(begun) = workers::by_keeper(cx.tx, &sessions::key_hash(&params.next.keeper_key)?)? {
+        let begun = Some(begun).filter(|it| it.result.is_none()).ok_or_else(rests::over)?;
+        return Ok(Answer::Now(follow_up::order(engine, cx, begun)?));
+    }
+
+    let session = session_rows::get(cx.tx, row.session)?.ok_or(StoreError::Corrupt)?;
+    let rested = row.result.as_ref().map_or(0, |it| cx.wall().0.saturating_sub(it.ended_at.0));
+    let is_current = params.version == env!("CARGO_PKG_VERSION") && rested < REST_MS;
+    if !is_current || !may_rest(cx.tx, &row, &session.name)? {
+        return Err(rests::over().into());
+    }
+
+    let next = Spawn {
+        name: session.name,
+        cwd: row.cwd.and_then(|cwd| Str::new(cwd).ok()),
+        external: None,
+        ..params.next
+    };
+    let resting = Resting {
+        session: row.session,
+        next,
+        reply: call.reply.clone(),
+        is_waiting: params.wait,
+        until: cx.mono().plus(REST_MS - rested),
+    };
+    engine.workers.rests.add(cx, resting, engine.config.max_workers)?;
+    Ok(if params.wait { Answer::Later } else { Answer::Now(Rested::default()) })
+}
+
+/// Whether a worker is an agent that was not stopped, still has its name, and is below no ended
+/// worker and no offer.
+fn may_rest(view: &View<'_>, row: &WorkerRow, name: &SessionName) -> Result<bool, StoreError> {
+    for ancestor in lineage::ancestors(view, row.session)? {
+        let has_ended = workers::get(view, ancestor)?.is_some_and(|it| it.result.is_some());
+        if has_ended || session_rows::get(view, ancestor)?.is_some_and(|it| it.is_offer()) {
+            return Ok(false);
+        }
+    }
+    let is_newest = workers::sessions(view, Some(name))?.first() == Some(&row.session);
+    Ok(is_newest && row.harness.is_some() && !row.stopping)
+}
+
+/// Ends what outlasts one of the caller's finished workers.
+pub(in crate::handlers) fn retire(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Retire,
+) -> Handled<Done> {
+    let reach = Reach::of(engine, call)?;
+    let row = match workers::by_task(cx.tx, &params.task)? {
+        Some(row) if reach.covers(cx.tx, row.session)? => row,
+        _ => return Err(not_found("you have no worker with this task")),
+    };
+
+    engine.workers.rests.end(cx, row.session)?;
+    allowed_calls::revoke(cx.tx, &row)?;
+    Ok(Answer::Now(Done::OK))
+}

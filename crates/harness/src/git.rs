@@ -270,7 +270,8 @@ pub(crate) fn capture(
     file.seek(io::SeekFrom::Start(file.metadata()?.len().saturating_sub(most)))?;
     file.take(most).read_to_end(&mut end)?;
     let said = messaging_core::secrets::redact(String::from_utf8_lossy(&end).trim());
-    Err(io::Error::other(if said.is_empty() { status.to_string() } else { said }))
+    let kind = status.code().map_or(io::ErrorKind::Interrupted, |_| io::ErrorKind::Other);
+    Err(io::Error::new(kind, if said.is_empty() { status.to_string() } else { said }))
 }
 
 /// Runs a command, and ends it with its descendants if it is cancelled.

@@ -38,6 +38,8 @@ pub(in crate::worker) struct Draft {
     /// Why it lies inside the checkout.
     #[serde(default)]
     obstacle: Option<String>,
+    /// A note on the killed merge that was undone first.
+    recovered: Option<String>,
 }
 
 impl Worktree {
@@ -65,7 +67,7 @@ impl Draft {
         let source = git.path("--show-toplevel").map_err(|error| invalid(&error))?;
         let common = git.path("--git-common-dir").map_err(|error| invalid(&error))?;
         // The worker must not start from half of a killed merge. The next merge reports a failure.
-        let _ = Target::at(source.clone()).and_then(|target| Journal::recover(&target));
+        let recovered = Target::at(source.clone()).and_then(|target| Journal::recover(&target));
         let base = git.resolve("HEAD^{commit}").ok_or_else(|| invalid(&"it has no commit yet"))?;
         let outer = Worktree::containing(&source).filter(|outer| outer.common == common);
         let checkout = outer.map_or_else(|| source.clone(), |outer| outer.checkout);
@@ -84,6 +86,7 @@ impl Draft {
             base,
             has_uncommitted: false,
             obstacle,
+            recovered: recovered.unwrap_or_default(),
         })
     }
 
@@ -151,6 +154,7 @@ impl Draft {
         worktree.record(&origin.progress)?;
 
         let mut notes = left_behind(&source, worktree, &origin, &empty)?;
+        notes.extend(self.recovered.clone());
         notes.extend(self.obstacle.iter().map(|why| {
             format!(
                 "The worktree is inside your checkout, where your tools may find it, because {why}."

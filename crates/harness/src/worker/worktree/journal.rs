@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
@@ -89,8 +90,8 @@ impl<'a> Journal<'a> {
         Ok(Self { target, record, handle: Arc::new(lock.file().try_clone()?), _lock: lock })
     }
 
-    /// Undoes a killed merge, or records it if its last commit was made. Returns a note on the files
-    /// that it left alone.
+    /// Undoes a killed merge, or records it if its last commit was made. Returns a note on what
+    /// was undone.
     pub(super) fn recover(target: &'a Target) -> io::Result<Option<String>> {
         let folder = target.git_dir.join(FOLDER);
         if !folder.exists() {
@@ -109,7 +110,7 @@ impl<'a> Journal<'a> {
         let Some(made) =
             journal.unrecorded_commit().filter(|_| journal.record.phase == Phase::LastCommit)
         else {
-            return journal.undo(false);
+            return journal.undo_killed().map(Some);
         };
         journal.record.head = made;
         if let (Ok(made), Some([_, tree])) = (journal.check_head(), journal.record.switches.last())
@@ -118,6 +119,22 @@ impl<'a> Journal<'a> {
             let _ = journal.git().run(["read-tree", "-m", "-i", tree, &made]);
         }
         journal.finish().map(|_| None)
+    }
+
+    fn undo_killed(self) -> io::Result<String> {
+        let git = self.target.git();
+        let branch = self.branch();
+        let into = one_line(&self.record.into, 256);
+        let before = self.record.before.clone();
+        let edited = self.undo(false)?.unwrap_or_default();
+
+        let outcome = match git.resolve(&branch) == Some(before.clone()) {
+            true => "was undone".to_owned(),
+            false => {
+                format!("may have left part of its work there: see `git log {before:.12}..{into}`")
+            }
+        };
+        Ok(format!("An interrupted merge into {into} {outcome}. {edited}").trim_end().to_owned())
     }
 
     pub(super) fn git(&self) -> Git<'static> {
@@ -197,7 +214,7 @@ impl<'a> Journal<'a> {
         let (mut ours, edited) = self.unstage()?;
         let names = edited.iter().map(Change::name).collect();
         let mut start =
-            "A merge was undone, except in these files, which were edited since:".to_owned();
+            "These files were edited since, and may still have the worker's changes:".to_owned();
         if blames_hooks {
             let saved = self.target.git_dir.join("messaging.saved").join(crate::worker::suffix());
             for Change { path, .. } in &edited {
@@ -268,6 +285,22 @@ impl<'a> Journal<'a> {
             // Git names the file if it is still there.
             let _ = fs::remove_file(&lock);
         }
+    }
+}
+
+impl Worktree {
+    /// Undoes a killed merge in the checkout that would take this work, and says so.
+    ///
+    /// Errors: git's message.
+    pub fn recover(&self, cwd: &Path) -> io::Result<Option<String>> {
+        Journal::recover(&Target::at(self.target(cwd))?)
+    }
+
+    /// Whether a merge of this work into the repository's main checkout has begun and not ended.
+    #[must_use]
+    pub fn is_half_merged(&self) -> bool {
+        let bytes = fs::read(self.common.join(FOLDER).join(RECORD)).unwrap_or_default();
+        serde_json::from_slice::<Record>(&bytes).is_ok_and(|it| it.worktree == self.path)
     }
 }
 

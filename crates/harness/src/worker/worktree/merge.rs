@@ -74,6 +74,8 @@ pub struct Merged {
     pub folder: PathBuf,
     /// The number of the worker's commits that were new to the target branch.
     pub commits: u64,
+    /// The number of commits that they became.
+    pub created: u64,
     /// The changed paths that could not be committed, and so were not merged.
     pub outside: Vec<String>,
     /// The target branch's commit after the merge.
@@ -217,8 +219,18 @@ impl MergePlan {
             let _ = self.move_worker(&commit);
         }
 
+        let created = self.steps.len() as u64;
         let Self { branch, into, target, commits, outside, warnings, .. } = self;
-        Ok(Merged { branch, into, folder: target.folder, commits, outside, commit, warnings })
+        Ok(Merged {
+            branch,
+            into,
+            folder: target.folder,
+            commits,
+            created,
+            outside,
+            commit,
+            warnings,
+        })
     }
 
     /// Returns the tree that merging all of the work gives.

@@ -1,6 +1,7 @@
 //! Commits planned trees in the person's checkout, with their own `git commit`.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
@@ -24,7 +25,10 @@ pub(super) fn run(
     steps: &[Step],
     runs_hooks: bool,
 ) -> Result<String, MergeError> {
-    let Err(mut error) = commit_all(&mut journal, steps, runs_hooks) else {
+    let git = journal.target.git();
+    let status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
+    let uncommitted = if runs_hooks { git.list(status)? } else { Vec::new() };
+    let Err(mut error) = commit_all(&mut journal, steps, runs_hooks, &uncommitted) else {
         return Ok(journal.finish()?);
     };
 
@@ -36,6 +40,17 @@ pub(super) fn run(
     let (MergeError::Conflict(text) | MergeError::Commit(text) | MergeError::Other(text)) =
         &mut error;
     text.extend(note.map(|note| format!("\n{note}")));
+
+    // A hook that stashes the person's files may have been stopped before it put them back.
+    let now = BTreeSet::from_iter(git.list(status).unwrap_or_default());
+    let changed = uncommitted.iter().filter(|line| !now.contains(*line));
+    let changed = Vec::from_iter(changed.filter_map(|line| line.get(3..)));
+    if !changed.is_empty() {
+        *text += &format!(
+            "\nA hook changed your uncommitted work in {}; see `git stash list`.",
+            some_of(&changed)
+        );
+    }
     Err(error)
 }
 
@@ -43,11 +58,10 @@ fn commit_all(
     journal: &mut Journal<'_>,
     steps: &[Step],
     runs_hooks: bool,
+    uncommitted: &[String],
 ) -> Result<(), MergeError> {
     let target = journal.target;
     let git = journal.git();
-    let status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"];
-    let uncommitted = if runs_hooks { git.list(status)? } else { Vec::new() };
 
     for (at, step) in steps.iter().enumerate() {
         let head = journal.check_head()?;
@@ -79,12 +93,16 @@ fn commit_all(
         let apart = apart.with_identity().with_variable("GIT_REFLOG_ACTION", REFLOG_ACTION);
         let command =
             ["commit", "--quiet", "--allow-empty-message", "--reuse-message", &step.source];
-        apart.in_foreground(command).map_err(|output| MergeError::Commit(output.to_string()))?;
+        apart.in_foreground(command).map_err(|output| match output.kind() {
+            io::ErrorKind::Interrupted => MergeError::Other("the merge was stopped and undone".to_owned()),
+            _ if staged.is_empty() => MergeError::Commit(output.to_string()),
+            _ => MergeError::Commit(format!("{output}\nYour staged changes are not in this commit, so hooks see them as unstaged.")),
+        })?;
 
         let made = journal.committed()?;
         let by_hooks = changes::between(&git, &tree, &made)?;
         if !by_hooks.is_empty() {
-            check_not_swept(&by_hooks, &uncommitted)?;
+            check_not_swept(&by_hooks, uncommitted)?;
             journal.will_check_out(&tree, &made)?;
             git.run(["read-tree", "-m", "-i", &tree, &made])?;
             git.run(["update-index", "-q", "--refresh"])?;

@@ -45,9 +45,10 @@ impl Worktree {
             progress.handed_back.entry(name.clone()).or_insert_with(|| has_markers(name));
         }
         self.record(progress)?;
+        let is_ours = progress.resolving.is_some();
 
         let (marked, unmarked): (Vec<_>, Vec<_>) = names.into_iter().partition(has_markers);
-        Ok(instruction(&into, &marked, &unmarked))
+        Ok(instruction(&into, is_ours, &marked, &unmarked))
     }
 }
 
@@ -102,7 +103,8 @@ impl Claimed {
     }
 }
 
-fn instruction(into: &str, marked: &[String], unmarked: &[String]) -> String {
+/// `is_ours` says that we began the merge, and so know its sides.
+fn instruction(into: &str, is_ours: bool, marked: &[String], unmarked: &[String]) -> String {
     let mut text = format!("Make your work ready to merge into {}.", one_line(into, 256));
     for (names, task) in [
         (
@@ -119,5 +121,11 @@ fn instruction(into: &str, marked: &[String], unmarked: &[String]) -> String {
                 .then(|| format!(" {task}: {}.", one_line(&names.join(", "), 4_000))),
         );
     }
-    text + " Check that the result works. Only edit files: do not commit, merge or rebase, because the merge is completed when you finish."
+    if is_ours {
+        text += " HEAD is your side, and MERGE_HEAD the other: `git log -p HEAD..MERGE_HEAD` shows its reasons.";
+    }
+    if is_ours && !unmarked.is_empty() {
+        text += " A file without markers has your version, or the other if you deleted it.";
+    }
+    text + " Then test the result if you can. Do not commit, merge or rebase, because the merge is completed when you finish."
 }

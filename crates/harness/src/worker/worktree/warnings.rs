@@ -37,7 +37,7 @@ pub(super) fn about(
             changes.iter().map(Change::name).filter(|name| is_setting(name)).collect(),
         ),
         (
-            "Check which side was kept in these conflicts, which had no markers:",
+            "These conflicts had no markers, so the worker's side may replace yours:",
             unmarked.map(|(name, _)| name.clone()).collect(),
         ),
     ];

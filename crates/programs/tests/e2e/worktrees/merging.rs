@@ -176,6 +176,26 @@ fn an_interrupted_merge_is_undone_at_once_or_by_the_next_command() {
 }
 
 #[test]
+fn any_signal_but_a_kill_undoes_the_merge_and_names_what_a_hook_left_stashed() {
+    for signal in ["INT", "TERM", "HUP"] {
+        let shop = Shop::new();
+        shop.sh("echo old > mine; git add mine; git commit -qm mine");
+        shop.work("w", TWO_COMMITS);
+        shop.sh("echo new > mine");
+        shop.hook(
+            "pre-commit",
+            &format!("test ! -e d || {{ git stash -qk; kill -s {signal} 0; }}"),
+        );
+
+        let ran =
+            shop.command(&["workers", "merge", "w", "--yes"]).process_group(0).output().unwrap();
+        let told = String::from_utf8_lossy(&ran.stderr);
+        assert!(told.contains("stopped and undone") && told.contains("work in mine"), "{told}");
+        assert_eq!(shop.sh("git status --porcelain; git log --format=%s"), "mine\nfirst\n");
+    }
+}
+
+#[test]
 fn what_the_person_did_after_a_killed_merge_stays() {
     for (after, state) in [
         ("echo mine > a", "mine\n M a\nfirst\n"),
@@ -187,8 +207,13 @@ fn what_the_person_did_after_a_killed_merge_stays() {
         shop.work("w", TWO_COMMITS);
         shop.hook("pre-commit", "test ! -e d || kill -9 0");
         shop.command(&["workers", "merge", "w", "--yes"]).process_group(0).status().unwrap();
+        assert!(shop.workers("list").stderr.contains("Its merge has not finished"));
         shop.sh(after);
-        shop.ok("clean w --force");
+        let told = shop.workers("clean w --force").stderr;
+        assert!(
+            told.contains(if state.contains("Two") { "may have left" } else { "was undone" }),
+            "{told}"
+        );
         assert_eq!(shop.sh("cat *; git status --porcelain; git log --format=%s"), state);
     }
 }

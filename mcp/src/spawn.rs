@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
 use messaging_core::code::Code;
-use messaging_harness::worker::{self, Job, Preset, Request};
+use messaging_harness::worker::{self, Job, Preset, Record, Request};
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::Worker;
 use messaging_tools::link::{LinkError, SpawnRequest};
@@ -20,27 +20,40 @@ pub(crate) async fn spawn(
     parent: SessionKey,
     asked: SpawnRequest,
 ) -> Result<Worker, LinkError> {
-    let preset = Preset::parse(&asked.harness).ok_or_else(|| {
-        let names = Preset::names().join(", ");
-        LinkError::new(Code::InvalidRequest, &format!("harness: one of {names}"))
+    let old = asked.resumed.map(|worker| Record::of(&place, worker));
+    let harness = old.as_ref().and_then(|it| it.worker.harness.as_ref()).unwrap_or(&asked.harness);
+    let preset = Preset::parse(harness).ok_or_else(|| {
+        let field = if old.is_some() { "resume: a worker of" } else { "harness:" };
+        LinkError::new(
+            Code::InvalidRequest,
+            &format!("{field} one of {}", Preset::names().join(", ")),
+        )
     })?;
-    let cwd = below(folder, asked.cwd.as_ref().map_or(".", Str::as_str)).ok_or_else(|| {
+    let resume = old.as_ref().and_then(|it| it.worker.conversation.clone());
+    let job =
+        Job::Harness { preset, prompt: asked.prompt.into_string(), extra: Vec::new(), resume };
+
+    let cwd = old.as_ref().map_or(asked.cwd.as_ref().map_or(".", Str::as_str).into(), started_in);
+    let cwd = below(folder, &cwd).ok_or_else(|| {
         LinkError::new(
             Code::Forbidden,
             "cwd: must be an existing folder at or below the working folder",
         )
     })?;
-    let job = Job::Harness {
-        preset,
-        prompt: asked.prompt.into_string(),
-        extra: Vec::new(),
-        resume: None,
+    let base = match old {
+        Some(old) => {
+            old.resuming(parent, job).map_err(|it| LinkError::new(it.code, &it.message))?
+        }
+        None => Request::new(parent, job, cwd),
     };
-    let name = asked.name;
-    let title = asked.title.map(Str::into_string);
-    let scope = asked.scope;
-    let key = asked.key;
-    let request = Request { name, title, scope, key, ..Request::new(parent, job, cwd) };
+
+    let request = Request {
+        name: asked.name.or(base.name),
+        title: asked.title.map(Str::into_string).or(base.title),
+        scope: asked.scope.or(base.scope),
+        key: asked.key,
+        ..base
+    };
     match tokio::task::spawn_blocking(move || worker::spawn(&place, request)).await {
         Ok(Ok(spawned)) => Ok(spawned.worker),
         Ok(Err(refused)) => Err(LinkError::new(refused.code, &refused.message)),
@@ -48,8 +61,19 @@ pub(crate) async fn spawn(
     }
 }
 
+/// Returns a worker's folder, or for one in a worktree the same folder of the checkout.
+fn started_in(record: &Record) -> PathBuf {
+    let cwd = Path::new(record.worker.cwd.as_deref().unwrap_or("/"));
+    let in_checkout = || {
+        let worktree = record.worktree()?;
+        let real = messaging_runtime::files::real(cwd).ok()?;
+        Some(worktree.checkout().join(real.strip_prefix(worktree.path()).ok()?))
+    };
+    in_checkout().unwrap_or_else(|| cwd.to_owned())
+}
+
 /// Resolves a path, with its links, if it stays at or below `folder`.
-fn below(folder: Option<&Path>, path: &str) -> Option<PathBuf> {
+fn below(folder: Option<&Path>, path: &Path) -> Option<PathBuf> {
     let folder = messaging_runtime::files::real(folder?).ok()?;
     messaging_runtime::files::real(folder.join(path)).ok().filter(|path| path.starts_with(&folder))
 }

@@ -10,9 +10,13 @@ mod daemon;
 mod gate;
 mod keeper;
 mod launch;
-mod log;
+pub(crate) mod log;
 mod preset;
 pub(crate) mod processes;
+mod record;
+mod rest;
+mod resume;
+mod stage;
 mod tail;
 pub(crate) mod transcript;
 mod worktree;
@@ -42,8 +46,10 @@ use daemon::Daemon;
 pub use log::path as log_path;
 pub use preset::Preset;
 pub(crate) use preset::without_head;
+pub use record::{Record, Shelf};
+pub use stage::{Stage, Waiting};
 use worktree::Draft;
-pub use worktree::{Merged, Worktree};
+pub use worktree::{MergeError, MergeOptions, MergePlan, Merged, Work, Worktree};
 
 /// The first argument of the gate: the process that registers with the daemon and then executes the
 /// worker's command.
@@ -85,6 +91,26 @@ impl Job {
             Self::Command(_) => None,
         }
     }
+
+    fn changed_settings(&self, cwd: &Path) -> Vec<String> {
+        let cwd = files::real(cwd).unwrap_or_default();
+        match (self, Worktree::containing(&cwd)) {
+            (Self::Command(_), _) | (_, None) => Vec::new(),
+            (job, Some(worktree)) => worktree.changed_settings(&cwd, job.harness()),
+        }
+    }
+
+    /// Errors: `forbidden` if a worker has changed the settings that it would read in `cwd`.
+    fn check_settings(&self, cwd: &Path) -> Result<(), Refused> {
+        let changed = self.changed_settings(cwd);
+        if changed.is_empty() {
+            return Ok(());
+        }
+        let names = worktree::some_of(&changed);
+        let words =
+            format!("only the person can start an agent here, because a worker changed {names}");
+        Err(Refused::new(Code::Forbidden, words))
+    }
 }
 
 /// A request for a worker.
@@ -104,6 +130,8 @@ pub struct Request {
     pub cwd: PathBuf,
     /// Whether to run the worker in a new git worktree of that folder's repository.
     pub worktree: bool,
+    /// Whether that worktree starts with the folder's uncommitted files.
+    pub uncommitted: bool,
     /// The branch of a resumed worker's existing worktree.
     pub branch: Option<String>,
     /// Its time limit.
@@ -132,6 +160,9 @@ pub struct Request {
 pub struct Offered {
     /// The worker's `PATH`, because a service does not have the person's.
     pub path: OsString,
+    /// The worker's umask, because the daemon's keeps every file private.
+    #[serde(default)]
+    pub umask: Option<u16>,
     /// The requester's task.
     pub task: Ulid,
     /// The requester's message, whose attachments are saved in the worker's folder.
@@ -150,6 +181,7 @@ impl Request {
             scope: None,
             cwd,
             worktree: false,
+            uncommitted: false,
             branch: None,
             limit_seconds: None,
             no_push: false,
@@ -167,11 +199,7 @@ impl Request {
     /// The worker does not start until the person has [accepted](Worktree::accept_settings) them.
     #[must_use]
     pub fn changed_settings(&self) -> Vec<String> {
-        let cwd = files::real(&self.cwd).unwrap_or_default();
-        match (&self.job, Worktree::containing(&cwd)) {
-            (Job::Command(_), _) | (_, None) => Vec::new(),
-            (job, Some(worktree)) => worktree.changed_settings(&cwd, job.harness()),
-        }
+        self.job.changed_settings(&self.cwd)
     }
 }
 
@@ -228,13 +256,16 @@ impl From<std::io::Error> for Refused {
 }
 
 /// What a keeper reads on its standard input.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Plan {
     daemon: Daemon,
     spawn: Spawn,
     job: Job,
     cwd: OsString,
     worktree: Option<Draft>,
+    /// The subject of the keeper's commit.
+    #[serde(default)]
+    subject: Option<String>,
     limit_seconds: Option<u64>,
     #[serde(default)]
     no_ask: bool,
@@ -244,6 +275,9 @@ struct Plan {
     is_typed: bool,
     #[serde(default)]
     channels: Vec<ChannelName>,
+    /// Makes the keeper rest first. This is the secret of the last run's keeper.
+    #[serde(default)]
+    rests_after: Option<SessionKey>,
 }
 
 /// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
@@ -267,10 +301,17 @@ pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
 
 /// Does the same as [`spawn`], and also returns notes for the person.
 pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
-    let plan = plan(place, request)?;
+    let answer = start_keeper(&plan(place, request)?)?;
+    serde_json::from_str(&answer).unwrap_or_else(|_| {
+        Err(Refused::new(Code::Internal, "the worker's keeper process ended before it answered"))
+    })
+}
+
+/// Starts a keeper, and returns the first line that it writes.
+fn start_keeper(plan: &Plan) -> std::io::Result<String> {
     let mut command = program::this_program()?;
     command.envs(plan.offered.as_ref().map(|offered| ("PATH", &offered.path)));
-    let plan = serde_json::to_string(&plan).map_err(std::io::Error::other)?;
+    let plan = serde_json::to_string(plan)?;
     program::will_detach(&mut command);
     // A nested worker has its own keeper, so it is not in its parent's process group.
     command
@@ -278,6 +319,7 @@ pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
         .env_remove(follow::VARIABLE)
         .env_remove(seat::worker::NO_ASK);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+
     let mut keeper = command.spawn()?;
     let mut input = keeper.stdin.take();
     let output = keeper.stdout.take();
@@ -286,9 +328,7 @@ pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
     input.as_mut().map(|input| writeln!(input, "{plan}")).transpose()?;
     let mut answer = String::new();
     output.map(|output| BufReader::new(output).read_line(&mut answer)).transpose()?;
-    serde_json::from_str(&answer).unwrap_or_else(|_| {
-        Err(Refused::new(Code::Internal, "the worker's keeper process ended before it answered"))
-    })
+    Ok(answer)
 }
 
 fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
@@ -305,13 +345,8 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             (argv.first().cloned().unwrap_or_default(), Some(checked(prompt)?), Some(Harness::Acp))
         }
     };
-    let changed = request.changed_settings();
-    if !changed.is_empty() {
-        let names = worktree::some_of(&changed);
-        let words =
-            format!("only the person can start an agent here, because a worker changed {names}");
-        return Err(Refused::new(Code::Forbidden, words));
-    }
+    request.job.check_settings(&cwd)?;
+
     let found = match &request.offered {
         Some(offered) => program::find_in(&offered.path, &program, &cwd),
         None => program::find(&program, &cwd),
@@ -338,6 +373,10 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         None => one_line(first_line.unwrap_or(&program), 64),
     };
     let worktree = request.worktree.then(|| Draft::new(&cwd, &name)).transpose()?;
+    let worktree = worktree.map(|draft| draft.with_uncommitted(request.uncommitted));
+    // A resumed worker keeps its title, which does not describe the new run.
+    let own_title = request.title.as_deref().filter(|_| request.job.conversation().is_none());
+    let subject = worktree::subject(own_title, prompt.as_deref());
     let cwd = worktree.as_ref().map_or(cwd, Draft::cwd);
     let branch = worktree.as_ref().map(Draft::branch).or(request.branch);
     let key = || seat::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
@@ -366,11 +405,13 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         job,
         cwd: cwd.into(),
         worktree,
+        subject,
         limit_seconds,
         no_ask,
         offered,
         is_typed,
         channels,
+        rests_after: None,
     })
 }
 

@@ -59,7 +59,13 @@ impl LinkError {
 #[serde(deny_unknown_fields)]
 pub struct SpawnRequest {
     /// The name of the preset that selects which agent program to run.
+    #[serde(default)]
     pub harness: String,
+    /// The ended worker whose conversation continues.
+    pub resume: Option<SessionName>,
+    /// That worker, as the daemon shows it to the caller.
+    #[serde(skip)]
+    pub resumed: Option<Worker>,
     /// The task.
     pub prompt: Str<1, PROMPT_BYTES>,
     /// The worker's name.

@@ -64,6 +64,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         (call, arguments): (&Value, &Value),
     ) -> Result<Value, ToolError> {
         request.key = Some(request.key.map_or_else(|| self.derived_key(call, arguments), Ok)?);
+        if let Some(name) = request.resume.clone() {
+            request.resumed = self.wait(session, vec![name], 0).await?.pop();
+        }
+
         let worker = self.link().spawn(session, request).await.map_err(|error| {
             if_missing(error.into(), "ask your person to install that harness, or choose another.")
         })?;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use messaging_core::code::Code;
 use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
-use messaging_ipc::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
+use messaging_ipc::latest::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
 use messaging_ipc::params::worker::{End, Finish, Report, Watch};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{SessionKey, Str};
@@ -27,9 +27,10 @@ use super::daemon::{CALL, Daemon, RETRY};
 use super::launch::{Format, Launched, launch};
 use super::log::{Log, Stream};
 use super::processes::{self, GRACE};
+use super::record::{Record, Shelf};
 use super::transcript::{self, Transcript, lock};
 use super::worktree::{Claimed, Worktree};
-use super::{Plan, Refused, Started, gate};
+use super::{Plan, Refused, Started, gate, rest};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -65,6 +66,9 @@ impl Exit {
 struct Keeper {
     daemon: Daemon,
     key: SessionKey,
+    plan: Plan,
+    /// The record of the run, until it has ended.
+    record: Mutex<Option<Record>>,
     /// The end of the worker's time limit.
     deadline: Option<Instant>,
     events: Sender<Event>,
@@ -82,18 +86,26 @@ pub(super) fn run() -> ExitCode {
             return ExitCode::SUCCESS;
         }
     };
+
+    let record = Record::of_run(&plan, &worker);
+    // A full disk must not stop the worker.
+    let _ = record.begin(&plan.daemon.place());
+
     let (events, received) = mpsc::channel();
     let keeper = Arc::new(Keeper {
         daemon: plan.daemon.clone(),
         key: plan.spawn.keeper_key.clone(),
         deadline: plan.limit_seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds)),
+        plan: plan.clone(),
+        record: Mutex::new(Some(record)),
         events,
         is_abandoned: AtomicBool::new(false),
         transcript: Mutex::default(),
     });
     lock(&keeper.transcript).log = Log::create(&plan.daemon.place(), &worker.task);
+
     keeper.background(Keeper::watch);
-    if plan.offered.is_none() {
+    if plan.offered.is_none() && plan.rests_after.is_none() {
         keeper.background(|keeper| {
             // The caller keeps this pipe open until it has its answer.
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -103,13 +115,22 @@ pub(super) fn run() -> ExitCode {
     keeper.keep(plan, &worker, &received)
 }
 
-/// Creates the worker's session and task.
+/// Creates the worker's session and task, or rests until the daemon has created them.
 fn create() -> Result<(Plan, Spawned), Refused> {
     program::detach()?;
     group::adopt_orphans();
     let mut line = String::new();
     io::stdin().read_line(&mut line)?;
     let plan: Plan = serde_json::from_str(&line).map_err(io::Error::from)?;
+    if let Some(mask) = plan.offered.as_ref().and_then(|offered| offered.umask) {
+        messaging_runtime::access::replace_umask(mask);
+    }
+
+    if let Some(last_keeper) = plan.rests_after.clone() {
+        let over = || Refused::new(Code::Expired, "the rest is over");
+        let (plan, worker) = rest::wait(plan, last_keeper).ok_or_else(over)?;
+        return Ok((plan, Spawned { worker, repeated: false }));
+    }
     let spawned = plan.daemon.call::<WorkerSpawn>(&plan.spawn, CALL)?;
     Ok((plan, spawned))
 }
@@ -127,21 +148,27 @@ impl Keeper {
             Err(error) if self.is_cancelled() => return self.give_up(EndReason::Stopped, &error),
             Err(error) => return self.give_up(EndReason::Exited, &error),
         };
-        let commit = |worktree: Option<Claimed>| {
-            let message = format!(
-                "{}\n\nThe files that worker {} left uncommitted.",
-                worker.title.one_line(64),
-                worker.name
-            );
+        let subject = plan.subject.clone();
+        let commit = |worktree: Option<Claimed>, is_prose: bool| {
+            let body = format!("The files that worker {} left uncommitted.", worker.name);
             let mut observed = lock(&self.transcript).observed.clone();
-            worktree.into_iter().for_each(|worktree| worktree.hand_back(&message, &mut observed));
+            let found = worktree.map(|it| it.hand_back(subject.as_deref(), &body, &mut observed));
+            for warning in found.iter().flatten() {
+                let mut transcript = lock(&self.transcript);
+                transcript.error(&format!("Warning: {warning}"));
+                // A successful result has no standard error, and a script may parse plain output.
+                if is_prose {
+                    transcript.output.end_line();
+                    transcript.output.push(format!("[messaging: {warning}]\n").as_bytes());
+                }
+            }
             lock(&self.transcript).observed = observed;
         };
         let Launched { group, child, seat, format, note, outcome } =
             match launch(plan, worker, worktree.as_ref().map(|it| &it.worktree)) {
                 Ok(launched) => launched,
                 Err(error) => {
-                    commit(worktree);
+                    commit(worktree, false);
                     return self.give_up(EndReason::Exited, &error);
                 }
             };
@@ -149,8 +176,9 @@ impl Keeper {
         answer(
             outcome.map(|worker| Started { spawned: Spawned { worker, repeated: false }, notes }),
         );
+        let is_prose = !matches!(format, Format::Text);
         let (reason, exit) = self.supervise(group, child, format, events);
-        commit(worktree);
+        commit(worktree, is_prose);
         // Drop the seat before the name becomes free for another worker.
         drop(seat);
         let stored = self.hand_back(reason, exit);
@@ -181,6 +209,8 @@ impl Keeper {
             worktree.worktree.accept_settings(plan.cwd.as_ref())?;
             return Ok((Some(worktree), notes));
         }
+
+        plan.job.check_settings(plan.cwd.as_ref()).map_err(|it| io::Error::other(it.message))?;
         let resumed =
             plan.spawn.branch.as_ref().and_then(|_| Worktree::containing(plan.cwd.as_ref()));
         Ok((resumed.map(|worktree| worktree.claim()).transpose()?, Vec::new()))
@@ -197,6 +227,10 @@ impl Keeper {
             }
         };
         lock(&self.transcript).error(&refused.message);
+        if self.plan.worktree.is_none() {
+            // A resumed worker keeps its branch.
+            lock(&self.transcript).observed.branch.clone_from(&self.plan.spawn.branch);
+        }
         answer(Err(refused));
         self.hand_back(reason, Exit::default())
     }
@@ -225,6 +259,15 @@ impl Keeper {
                 let sent =
                     self.report(None).map(|report| self.daemon.call::<WorkerReport>(&report, CALL));
                 is_owed = sent.is_some_and(|sent| sent.is_err());
+            }
+
+            // Record the conversation early, so that an interrupted run can be continued.
+            if let Ok(Some(record)) = self.record.lock().as_deref_mut()
+                && record.worker.conversation.is_none()
+                && let Some(id) = lock(&self.transcript).conversation.clone()
+            {
+                record.worker.conversation = Some(id);
+                let _ = record.save(&self.daemon.place(), Shelf::Open);
             }
         }
     }
@@ -351,14 +394,38 @@ impl Keeper {
 
     fn hand_back(&self, reason: EndReason, exit: Exit) -> ExitCode {
         let stored = self.finish(reason, exit).and_then(|finish| {
+            self.prepare_next_run(&finish);
             match self.daemon.call_until_answered::<WorkerFinish>(&finish, DAY) {
-                Ok(done) => Some(done),
+                Ok(_) => Some(()),
                 // An older daemon lacks the method.
-                Err(_) => {
-                    self.daemon.call::<WorkerReport>(&self.report(Some(finish.end))?, CALL).ok()
-                }
+                Err(_) => self
+                    .daemon
+                    .call::<WorkerReport>(&self.report(Some(finish.end))?, CALL)
+                    .ok()
+                    .map(drop),
             }
         });
-        stored.map_or(ExitCode::FAILURE, |_| ExitCode::SUCCESS)
+        stored.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+    }
+
+    /// Records the run, and leaves a resting keeper if the person's message may continue it.
+    fn prepare_next_run(&self, finish: &Finish) {
+        let Plan { job, cwd, offered, .. } = &self.plan;
+        let reported = self.report(None).filter(|_| self.plan.spawn.harness.is_some());
+        let reported = reported.and_then(|it| self.daemon.call::<WorkerReport>(&it, CALL).ok());
+        let conversation = reported.and_then(|it| it.conversation);
+        let conversation =
+            conversation.or(lock(&self.transcript).conversation.clone()).or(job.conversation());
+        if let Ok(Some(record)) = self.record.lock().map(|mut it| it.take()) {
+            let _ = record.finish(&self.daemon.place(), finish, conversation.clone());
+        }
+
+        let may_rest = offered.is_none()
+            && finish.end.reason != EndReason::Stopped
+            && !lock(&self.transcript).is_unresumable
+            && job.check_settings(cwd.as_ref()).is_ok();
+        if let Some(conversation) = conversation.filter(|_| may_rest) {
+            rest::begin(self.plan.clone(), conversation);
+        }
     }
 }

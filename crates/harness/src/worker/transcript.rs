@@ -38,11 +38,22 @@ pub(crate) struct Transcript {
     pub(crate) observed: Observed,
     /// Whether the model's last request failed, for a harness that exits with status 0 even then.
     pub(crate) has_failed: bool,
+    /// The harness's id of the conversation.
+    pub(super) conversation: Option<String>,
+    /// Set for an ACP agent that cannot load a conversation.
+    pub(super) is_unresumable: bool,
     /// The description of each running tool call, by its id.
     calls: BTreeMap<String, String>,
 }
 
 impl Transcript {
+    /// Records the first id of the conversation, unless a harness could take it for an option.
+    pub(crate) fn set_conversation(&mut self, id: String) {
+        if id.starts_with(char::is_alphanumeric) && id.len() <= 256 {
+            self.conversation.get_or_insert(id);
+        }
+    }
+
     /// Records a message of the model as its answer so far.
     pub(crate) fn say(&mut self, text: &str) {
         self.answer(text);

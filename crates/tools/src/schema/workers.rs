@@ -55,13 +55,14 @@ fn spawn_in() -> Value {
         // The server adds the names, from the table of harnesses.
         "harness": {"type": "string", "description": "the agent program"},
         "prompt": text(1, 100_000, "the task"),
+        "resume": hint(name(), "instead of harness: continue this ended worker of yours"),
         "name": name(),
         "title": text(1, 64, "one line"),
         "scope": hint(choice(&["none", "parent", "tree", "own", "team"]), "whom it may message; default tree"),
         "cwd": hint(text(1, 4_096, "a folder"), "at or below your folder"),
         "key": text(1, 128, "makes a repeated call start one worker"),
     });
-    object(properties, &["harness", "prompt"])
+    object(properties, &["prompt"])
 }
 
 fn workers_in() -> Value {

@@ -189,6 +189,8 @@ impl<'a, H: Host> Client<'a, H> {
         }
         self.agent = agent.agent_info["name"].as_str().unwrap_or_default().to_lowercase();
         self.calls.titles_are_commands = self.agent == "gemini-cli";
+        lock(self.transcript).is_unresumable = !agent.agent_capabilities.load_session;
+
         let mut params = json!({"cwd": cwd, "mcpServers": servers});
         let Some(session) = resume else {
             let created: Created = self.call("session/new", params, Some(patience))?;

@@ -1,0 +1,304 @@
+//! Records each run of a worker in the home, so that unmerged work outlasts the daemon's tasks.
+//! Spec: §11 "Workers"
+//!
+//! A worker without a sandbox can write these files. So a recorded command runs only after the person
+//! has seen it, and a recorded folder counts only if git knows it as our worktree.
+
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, mem};
+
+use messaging_client::Place;
+use messaging_core::ids::{ChannelName, GroupName, SessionName, Ulid};
+use messaging_core::output;
+use messaging_ipc::params::worker::Finish;
+use messaging_ipc::shapes::{Observed, Worker, WorkerResult, WorkerState};
+use messaging_runtime::family::Process;
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+
+use super::{Job, Plan, Stage, Worktree};
+use crate::folder;
+
+/// The size limit of a record.
+const RECORD_BYTES: u64 = 4 << 20;
+/// How much of a report is kept.
+const REPORT_BYTES: usize = 32_768;
+/// How long a closed record is kept.
+const KEPT: Duration = Duration::from_secs(30 * 86_400);
+
+/// One run of a worker.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Record {
+    /// The worker, with its result once its keeper has one.
+    pub worker: Worker,
+    /// What its keeper observed.
+    pub observed: Observed,
+    /// The checkout that its worktree belongs to.
+    pub checkout: Option<PathBuf>,
+    /// How its work ended, once it is merged or removed.
+    pub outcome: Option<Stage>,
+    /// How it was started. Unknown for a plain command, an offer, and an earlier version's worker.
+    pub(super) options: Option<Options>,
+    pub(super) keeper: Option<Process>,
+    /// Whether a later worker has taken its name.
+    pub(super) is_shadowed: bool,
+}
+
+/// What a restart repeats.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Options {
+    /// The command, without its prompt.
+    pub(super) job: Job,
+    pub(super) limit_seconds: Option<u64>,
+    pub(super) no_ask: bool,
+    pub(super) peek: bool,
+    pub(super) groups: Vec<GroupName>,
+    pub(super) channels: Vec<ChannelName>,
+}
+
+/// A folder of records. `status` reads only the first, so old workers cost it nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shelf {
+    /// The worker runs, was interrupted, or has a worktree.
+    Open,
+    /// Only its branch is left.
+    Branch,
+    /// Nothing is left to do.
+    Closed,
+}
+
+impl Shelf {
+    const ALL: [Self; 3] = [Self::Open, Self::Branch, Self::Closed];
+
+    fn folder(self, place: &Place) -> Option<PathBuf> {
+        let name = match self {
+            Self::Open => "open",
+            Self::Branch => "branch",
+            Self::Closed => "closed",
+        };
+        Some(folder::of(place)?.join("workers").join(name))
+    }
+
+    fn file(self, place: &Place, task: &Ulid) -> Option<PathBuf> {
+        Some(self.folder(place)?.join(format!("{task}.json")))
+    }
+
+    fn files(self, place: &Place) -> impl Iterator<Item = PathBuf> + use<> {
+        let entries = self.folder(place).and_then(|it| fs::read_dir(it).ok()).into_iter().flatten();
+        entries.flatten().map(|it| it.path()).filter(|it| it.extension() == Some("json".as_ref()))
+    }
+
+    /// Reads its records, oldest first.
+    #[must_use]
+    pub fn records(self, place: &Place) -> Vec<Record> {
+        let mut records = Vec::from_iter(self.files(place).filter_map(|path| read(&path)));
+        records.sort_by_key(|it| it.worker.task);
+        records
+    }
+}
+
+impl From<Worker> for Record {
+    fn from(worker: Worker) -> Self {
+        Self {
+            worker,
+            observed: Observed::default(),
+            checkout: None,
+            outcome: None,
+            options: None,
+            keeper: None,
+            is_shadowed: false,
+        }
+    }
+}
+
+impl Record {
+    /// Reads every record that is not closed.
+    #[must_use]
+    pub fn all(place: &Place) -> Vec<Self> {
+        let records = [Shelf::Branch, Shelf::Open].into_iter().flat_map(|it| it.records(place));
+        records.map(Self::or_lost).collect()
+    }
+
+    /// Reads the record of a task.
+    #[must_use]
+    pub fn of_task(place: &Place, task: &Ulid) -> Option<Self> {
+        Shelf::ALL.into_iter().find_map(|shelf| read(&shelf.file(place, task)?))
+    }
+
+    /// Returns the record of a worker that the daemon knows, with the daemon's facts.
+    #[must_use]
+    pub fn of(place: &Place, worker: Worker) -> Self {
+        match Self::of_task(place, &worker.task) {
+            Some(record) => record.updated(worker),
+            None => worker.into(),
+        }
+    }
+
+    /// Finds the newest record with this name or this worktree, for a worker that the daemon does not know by it.
+    #[must_use]
+    pub fn named(place: &Place, name: &SessionName) -> Option<Self> {
+        let is_named = |it: &Self| {
+            it.worker.name == *name || it.worktree().is_some_and(|it| it.id() == name.as_str())
+        };
+        Self::all(place).into_iter().rfind(is_named)
+    }
+
+    /// Takes the daemon's facts, and keeps those that it lacks.
+    pub(super) fn updated(mut self, worker: Worker) -> Self {
+        let recorded = mem::replace(&mut self.worker, worker);
+        self.worker.conversation = self.worker.conversation.or(recorded.conversation);
+        if let (Some(result), Some(recorded)) = (&mut self.worker.result, recorded.result)
+            && result.output.is_empty()
+        {
+            result.output = recorded.output;
+            result.cut = recorded.cut;
+        }
+        self
+    }
+
+    /// Finds its worktree.
+    #[must_use]
+    pub fn worktree(&self) -> Option<Worktree> {
+        let cwd = self.worker.cwd.as_ref().filter(|_| self.worker.branch.is_some())?;
+        Worktree::containing(Path::new(cwd))
+    }
+
+    /// Returns the name by which commands find it: its own, or its worktree's if that was taken.
+    #[must_use]
+    pub fn handle(&self) -> SessionName {
+        let id = || SessionName::parse(self.worktree()?.id()).ok();
+        self.is_shadowed.then(id).flatten().unwrap_or_else(|| self.worker.name.clone())
+    }
+
+    /// Writes the record to a shelf, and removes it from the others.
+    ///
+    /// Errors: the home cannot be written.
+    pub fn save(&self, place: &Place, shelf: Shelf) -> io::Result<()> {
+        let mut short = self.clone();
+        if let Some(result) = &mut short.worker.result {
+            result.cut |= result.output.as_untrusted().len() > REPORT_BYTES;
+            result.output = output::tail(result.output.as_untrusted(), REPORT_BYTES).into();
+        }
+
+        let task = &self.worker.task;
+        let path = shelf.file(place, task).filter(|it| folder::prepare(files::folder_of(it)));
+        files::replace(
+            &path.ok_or(io::ErrorKind::PermissionDenied)?,
+            &serde_json::to_vec(&short)?,
+        )?;
+
+        let others = Shelf::ALL.into_iter().filter(|it| *it != shelf);
+        others.filter_map(|it| it.file(place, task)).for_each(|it| drop(fs::remove_file(it)));
+        Ok(())
+    }
+
+    /// Records how its work ended. The record is closed unless the worktree remains.
+    ///
+    /// Errors: the home cannot be written.
+    pub fn settle(mut self, place: &Place, outcome: Stage) -> io::Result<()> {
+        self.outcome = Some(outcome);
+        self.save(place, if self.worktree().is_some() { Shelf::Open } else { Shelf::Closed })
+    }
+
+    /// Deletes the branch that remains of its worktree, if we named it and nobody has moved it.
+    ///
+    /// Errors: the branch is unmerged and `force` is false, or git's message.
+    pub fn delete_branch(&self, force: bool) -> io::Result<()> {
+        let (Some(checkout), Some(branch)) = (&self.checkout, &self.worker.branch) else {
+            return Ok(());
+        };
+        let git = crate::git::Git::at(checkout);
+        let Some(tip) = git.resolve(&format!("refs/heads/{branch}")) else { return Ok(()) };
+
+        let last = self.observed.commits.items.first().and_then(|it| it.split(' ').next());
+        if !branch.starts_with("worker-") || !last.is_some_and(|id| tip.starts_with(id)) {
+            return Ok(());
+        }
+        if !force && !git.is_ancestor(&tip, "HEAD") {
+            return Err(io::Error::other(format!(
+                "only its branch {branch} is left, which is not merged"
+            )));
+        }
+        git.run(["branch", "--delete", "--force", "--", branch]).map(drop)
+    }
+
+    /// Describes the run that this process keeps.
+    pub(super) fn of_run(plan: &Plan, worker: &Worker) -> Self {
+        let is_restartable = plan.offered.is_none() && plan.spawn.harness.is_some();
+        let options = is_restartable.then(|| Options {
+            job: plan.job.clone().continuing(String::new(), None),
+            limit_seconds: plan.limit_seconds,
+            no_ask: plan.no_ask,
+            peek: plan.spawn.peek,
+            groups: plan.spawn.groups.to_vec(),
+            channels: plan.channels.clone(),
+        });
+
+        let worker = Worker { conversation: plan.job.conversation(), ..worker.clone() };
+        Self { options, keeper: Some(crate::seat::worker::this_process()), ..worker.into() }
+    }
+
+    /// Records the end of the run.
+    pub(super) fn finish(
+        mut self,
+        place: &Place,
+        Finish { output, cut, end, observed, .. }: &Finish,
+        conversation: Option<String>,
+    ) -> io::Result<()> {
+        self.observed = observed.clone();
+        self.worker.conversation = conversation;
+        self.worker.branch = observed.branch.as_deref().map(str::to_owned);
+        self.worker.state = WorkerState::Ended;
+        self.worker.result = Some(WorkerResult {
+            reason: end.reason,
+            exit: end.exit,
+            signal: end.signal,
+            output: output.as_str().into(),
+            stderr: if end.exit == Some(0) { "" } else { end.stderr.as_str() }.into(),
+            cut: *cut,
+            unread: Vec::new(),
+            ended_at: messaging_runtime::clock::wall(),
+            branch: self.worker.branch.clone(),
+        });
+
+        self.checkout = self.worktree().map(|it| it.checkout().to_owned());
+        self.save(place, if self.checkout.is_some() { Shelf::Open } else { Shelf::Closed })
+    }
+
+    /// Records a new run, which replaces the runs that it continues. Also deletes old records.
+    pub(super) fn begin(&self, place: &Place) -> io::Result<()> {
+        let earlier = Shelf::Open.records(place);
+        self.save(place, Shelf::Open)?;
+
+        let new = &self.worker;
+        let has_ended = |it: &Self| it.clone().or_lost().worker.result.is_some();
+        for mut old in earlier.into_iter().filter(|it| it.worker.task < new.task && has_ended(it)) {
+            let is_namesake = old.worker.name == new.name;
+            let is_replaced = match old.worker.branch {
+                Some(_) => new.branch.is_some() && old.worker.cwd == new.cwd,
+                None => is_namesake,
+            };
+            if is_replaced {
+                old.outcome = old.outcome.or(Some(Stage::Done));
+                old.save(place, Shelf::Closed)?;
+            } else if is_namesake && !mem::replace(&mut old.is_shadowed, true) {
+                old.save(place, Shelf::Open)?;
+            }
+        }
+
+        let age = |path: &Path| path.metadata().ok()?.modified().ok()?.elapsed().ok();
+        let expired = Shelf::Closed.files(place).filter(|path| age(path) > Some(KEPT));
+        expired.for_each(|path| drop(fs::remove_file(path)));
+        Ok(())
+    }
+}
+
+fn read(path: &Path) -> Option<Record> {
+    let mut bytes = Vec::new();
+    folder::open(path, false)?.take(RECORD_BYTES).read_to_end(&mut bytes).ok()?;
+    serde_json::from_slice(&bytes).ok()
+}

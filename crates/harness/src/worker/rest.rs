@@ -1,0 +1,86 @@
+//! Keeps a finished worker's environment, sandbox and arguments until the person writes to it.
+//! Spec: §11 "Workers"
+//!
+//! The last run's keeper starts the next one's, which rests. A new process holds none of that run's
+//! memory or threads.
+
+use std::io::{self, Write as _};
+use std::time::{Duration, Instant};
+
+use messaging_client::blocking::Blocking;
+use messaging_client::{ClientError, Socket};
+use messaging_core::code::Code;
+use messaging_ipc::call::WorkerRest;
+use messaging_ipc::params::worker::{Rest, Spawn};
+use messaging_ipc::results::worker::Rested;
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::Worker;
+use messaging_runtime::entropy::SystemRandom;
+
+use super::Plan;
+use super::daemon::{CALL, Daemon};
+use crate::seat;
+
+/// The longest rest, in case the daemon stays away.
+const LONGEST: Duration = Duration::from_secs(86_400);
+/// The first and the longest delay before another attempt to reach the daemon.
+const RETRY: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(5)];
+
+/// Starts the keeper of the run after `last`, and returns once the daemon knows it.
+pub(super) fn begin(last: Plan, conversation: String) -> Option<()> {
+    let next = Plan {
+        rests_after: Some(last.spawn.keeper_key.clone()),
+        spawn: Spawn {
+            worker_key: seat::fresh_key(&mut SystemRandom)?,
+            keeper_key: seat::fresh_key(&mut SystemRandom)?,
+            prompt: None,
+            idempotency_key: None,
+            ..last.spawn
+        },
+        job: last.job.continuing(String::new(), Some(conversation)),
+        worktree: None,
+        is_typed: false,
+        ..last
+    };
+    super::start_keeper(&next).ok().map(drop)
+}
+
+/// Rests, and returns the run that the person's message has created. `None` when the rest is over.
+pub(super) fn wait(mut plan: Plan, last_keeper: SessionKey) -> Option<(Plan, Worker)> {
+    // Windows cannot delete a process's working folder, and no system can unmount it.
+    let _ = std::env::set_current_dir("/");
+    let rest = Rest::new(last_keeper, plan.spawn.clone());
+    let until = Instant::now() + LONGEST;
+
+    let [mut delay, longest] = RETRY;
+    let rested = loop {
+        let began = Instant::now();
+        match call(&plan.daemon, rest.clone(), until) {
+            Err(error) if matches!(error.code(), Code::DaemonUnavailable | Code::Internal) => {}
+            answer => break answer.ok()?,
+        }
+        if until <= Instant::now() || plan.daemon.is_home_gone() {
+            return None;
+        }
+        delay = if began.elapsed() > longest { RETRY[0] } else { longest.min(delay * 2) };
+        std::thread::sleep(delay);
+    };
+
+    let prompt = rested.prompt?.as_untrusted().to_owned();
+    let conversation = plan.job.conversation();
+    plan.subject = super::worktree::subject(None, Some(&prompt));
+    plan.job = plan.job.continuing(prompt, conversation);
+    Some((plan, rested.worker?))
+}
+
+fn call(daemon: &Daemon, mut rest: Rest, until: Instant) -> Result<Rested, ClientError> {
+    let known = Blocking::connect(&daemon.place(), Socket::Agent, Instant::now() + CALL)
+        .and_then(|mut connection| connection.call::<WorkerRest>(&rest).map(|_| connection));
+    // The last keeper reports its result after this line. Later lines have no reader.
+    let _ = writeln!(io::stdout());
+
+    let mut connection = known?;
+    connection.set_deadline(until);
+    rest.wait = true;
+    connection.call::<WorkerRest>(&rest)
+}

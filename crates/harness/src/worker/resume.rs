@@ -1,0 +1,104 @@
+//! Builds the request that continues an ended worker's conversation.
+//! Spec: §11 "Workers"
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use messaging_core::code::Code;
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::Worker;
+
+use super::record::Options;
+use super::{Job, Preset, Record, Refused, Request};
+use crate::table::Harness;
+
+impl Job {
+    /// Replaces an agent's prompt, and the conversation that it continues.
+    pub(super) fn continuing(mut self, text: String, conversation: Option<String>) -> Self {
+        if let Self::Harness { prompt, resume, .. } | Self::Acp { prompt, resume, .. } = &mut self {
+            *prompt = text;
+            *resume = conversation;
+        }
+        self
+    }
+
+    /// Returns the conversation that it continues.
+    pub(super) fn conversation(&self) -> Option<String> {
+        match self {
+            Self::Harness { resume, .. } | Self::Acp { resume, .. } => resume.clone(),
+            Self::Command(_) => None,
+        }
+    }
+
+    /// Returns its program, and the arguments that its caller chose.
+    #[must_use]
+    pub fn words(&self) -> Vec<String> {
+        let text = |word: &OsString| word.to_string_lossy().into_owned();
+        match self {
+            Self::Harness { preset, extra, .. } => {
+                [preset.program().to_owned()].into_iter().chain(extra.iter().map(text)).collect()
+            }
+            Self::Acp { argv, .. } | Self::Command(argv) => argv.iter().map(text).collect(),
+        }
+    }
+}
+
+impl Record {
+    /// Returns its command, if that is known.
+    #[must_use]
+    pub fn job(&self) -> Option<&Job> {
+        self.options.as_ref().map(|it| &it.job)
+    }
+
+    /// Returns the folder in which its conversation can continue.
+    ///
+    /// Errors: `invalid_state` if it has no conversation, or has lost its worktree.
+    pub fn resumable(&self) -> Result<&Path, Refused> {
+        let Worker { harness, cwd, conversation, branch, .. } = &self.worker;
+        let is_agent = |name: &str| Preset::parse(name).is_some() || name == Harness::Acp.name();
+        let why = match cwd.as_deref().filter(|_| harness.as_deref().is_some_and(is_agent)) {
+            None => "was not started with --harness, so it has no conversation",
+            Some(_) if conversation.is_none() => {
+                "ran without hooks, so its conversation is unknown; see `messaging doctor`"
+            }
+            Some(cwd) if branch.is_some() && !Path::new(cwd).exists() => {
+                "cannot be resumed, because its worktree was removed"
+            }
+            Some(cwd) => return Ok(Path::new(cwd)),
+        };
+        Err(self.refusal(why))
+    }
+
+    /// Returns a request that runs `job` with this worker's name, title, scope and folder.
+    ///
+    /// Errors: as [`resumable`](Self::resumable).
+    pub fn resuming(&self, parent: SessionKey, job: Job) -> Result<Request, Refused> {
+        Ok(Request {
+            name: Some(self.handle()),
+            title: Some(self.worker.title.one_line(64)),
+            scope: Some(self.worker.scope),
+            branch: self.worker.branch.clone(),
+            ..Request::new(parent, job, self.resumable()?.to_owned())
+        })
+    }
+
+    /// Returns a request that also repeats the recorded command. Show that to the person first.
+    ///
+    /// Errors: as [`resumable`](Self::resumable), and for an unknown command.
+    pub fn restarting(&self, parent: SessionKey, prompt: String) -> Result<Request, Refused> {
+        self.resumable()?;
+        let options = self.options.clone().filter(|it| !matches!(it.job, Job::Command(_)));
+        let Some(Options { job, limit_seconds, no_ask, peek, groups, channels }) = options else {
+            return Err(self.refusal(
+                "has no recorded command, so only `messaging spawn --resume` continues it",
+            ));
+        };
+
+        let job = job.continuing(prompt, self.worker.conversation.clone());
+        Ok(Request { limit_seconds, no_ask, peek, groups, channels, ..self.resuming(parent, job)? })
+    }
+
+    fn refusal(&self, why: &str) -> Refused {
+        Refused::new(Code::InvalidState, format!("worker {} {why}", self.worker.name))
+    }
+}

@@ -1,0 +1,192 @@
+//! Finds how far each worker is from being merged or discarded.
+//! Spec: §11 "Workers"
+
+use std::path::Path;
+
+use messaging_client::Place;
+use messaging_ipc::shapes::{EndReason, Worker, WorkerResult, WorkerState};
+use serde::{Deserialize, Serialize};
+
+use super::{Record, Shelf, Work, Worktree};
+
+/// A step in a worker's life.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Stage {
+    /// It runs.
+    Working,
+    /// A permission prompt waits.
+    NeedsYou,
+    /// It has ended with unmerged work.
+    ToReview,
+    /// A merge conflicted, or it left a conflict open.
+    Conflict,
+    /// Its keeper was lost.
+    Interrupted,
+    /// It has ended with nothing to merge.
+    Done,
+    /// Its work is on one of the person's branches.
+    Merged,
+    /// Its unmerged work was deleted.
+    Discarded,
+}
+
+impl Stage {
+    /// Returns the words that every view shows.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Working => "working",
+            Self::NeedsYou => "needs you",
+            Self::ToReview => "to review",
+            Self::Conflict => "conflict",
+            Self::Interrupted => "interrupted",
+            Self::Done => "done",
+            Self::Merged => "merged",
+            Self::Discarded => "discarded",
+        }
+    }
+
+    /// Returns the stage of each run. A running one is `Working`, because only the daemon knows its prompts.
+    #[must_use]
+    pub fn of(records: &[Record]) -> Vec<Self> {
+        // A run that was continued shares its worktree with the next.
+        let is_last = |it: &Record| it.worker.result.is_some() && it.outcome != Some(Self::Done);
+        let worktrees =
+            Vec::from_iter(records.iter().map(|it| is_last(it).then(|| it.worktree())?));
+        let found = Vec::from_iter(worktrees.iter().flatten().cloned());
+        let mut work = Worktree::work_of(&found).into_iter();
+
+        let stage = |(record, worktree): (&Record, Option<Worktree>)| {
+            let Some(result) = &record.worker.result else { return Self::Working };
+            let is_left = worktree.is_some() || record.worker.branch.is_none();
+            let is_lost = result.reason == EndReason::Lost && is_left;
+            match (worktree.and_then(|_| work.next()), record.outcome) {
+                (Some(Work::Conflict), _) => Self::Conflict,
+                (_, None) if is_lost => Self::Interrupted,
+                (Some(Work::Unmerged), _) => Self::ToReview,
+                // The branch does not show this work.
+                (Some(Work::Nothing), None) if record.observed.outside.total > 0 => Self::ToReview,
+                (Some(_), None) if record.observed.error.is_some() => Self::ToReview,
+                (Some(Work::Merged), _) => Self::Merged,
+                (_, outcome) => outcome.unwrap_or(Self::Done),
+            }
+        };
+        records.iter().zip(worktrees).map(stage).collect()
+    }
+}
+
+/// A worker that has ended, and waits for the person.
+#[derive(Clone, Debug)]
+pub struct Waiting {
+    /// Its last run.
+    pub record: Record,
+    /// `ToReview`, `Conflict` or `Interrupted`.
+    pub stage: Stage,
+    /// Whether a part of its work may be in the checkout.
+    pub is_half_merged: bool,
+}
+
+impl Waiting {
+    /// Lists them, oldest first. `known` are the daemon's workers, with all that run.
+    #[must_use]
+    pub fn all(place: &Place, known: &[Worker]) -> Vec<Self> {
+        let mut records = Vec::from_iter(Shelf::Open.records(place).into_iter().map(|record| {
+            match known.iter().find(|it| it.task == record.worker.task) {
+                Some(worker) => record.updated(worker.clone()),
+                None => record.or_lost(),
+            }
+        }));
+        records.extend(reconstruct(place, known, &records));
+
+        // A new run exists a moment before its record.
+        let is_continued = |old: &Worker| {
+            known
+                .iter()
+                .any(|new| new.task > old.task && new.name == old.name && new.cwd == old.cwd)
+        };
+        records.retain(|it| it.worker.result.is_some() && !is_continued(&it.worker));
+
+        let staged = Stage::of(&records).into_iter().zip(records);
+        staged
+            .filter(|(stage, _)| {
+                matches!(stage, Stage::ToReview | Stage::Conflict | Stage::Interrupted)
+            })
+            .map(|(stage, record)| {
+                let is_half_merged = record.worktree().is_some_and(|it| it.is_half_merged());
+                Self { record, stage, is_half_merged }
+            })
+            .collect()
+    }
+
+    /// Returns its last report, or else its title.
+    #[must_use]
+    pub fn report(&self) -> &str {
+        if self.is_half_merged {
+            return "Its merge has not finished. Merge again before you commit.";
+        }
+        let worker = &self.record.worker;
+        let output = worker.result.as_ref().map(|it| it.output.as_untrusted().trim());
+        output.filter(|it| !it.is_empty()).unwrap_or(worker.title.as_untrusted())
+    }
+
+    /// Returns the arguments of the `messaging` command that moves it on.
+    #[must_use]
+    pub fn next_step(&self) -> String {
+        let name = self.record.handle();
+        let worker = &self.record.worker;
+        match self.stage {
+            Stage::Conflict => format!("workers merge {name} --resolve"),
+            Stage::Interrupted if worker.conversation.is_some() => {
+                format!("send me/{name} \"Continue.\"")
+            }
+            _ if worker.branch.is_some() => format!("workers merge {name}"),
+            _ => format!("workers clean {name}"),
+        }
+    }
+}
+
+impl Record {
+    /// Gives a run the result `lost` if its keeper has ended without one.
+    pub(super) fn or_lost(mut self) -> Self {
+        if self.worker.result.is_none() && !self.keeper.is_some_and(|it| it.lives()) {
+            self.worker.state = WorkerState::Ended;
+            self.worker.result = Some(WorkerResult {
+                reason: EndReason::Lost,
+                exit: None,
+                signal: None,
+                output: "".into(),
+                stderr: "".into(),
+                cut: false,
+                unread: Vec::new(),
+                ended_at: self.worker.started_at,
+                branch: self.worker.branch.clone(),
+            });
+        }
+        self
+    }
+}
+
+/// Records the last run in each worktree that has none, such as an earlier version's.
+fn reconstruct(place: &Place, known: &[Worker], open: &[Record]) -> Vec<Record> {
+    let record = |worker: &Worker| {
+        let later = || known.iter().filter(|it| it.task > worker.task);
+        let is_last = later().all(|it| it.cwd != worker.cwd)
+            && !open.iter().any(|it| it.worker.cwd == worker.cwd && it.worker.task >= worker.task);
+        if !is_last || !Path::new(worker.cwd.as_ref()?).exists() {
+            return None;
+        }
+
+        let mut record = Record::of(place, worker.clone());
+        record.checkout = Some(record.worktree()?.checkout().to_owned());
+        record.is_shadowed = later().any(|it| it.name == worker.name);
+        // The worker is listed even if the home is read-only.
+        let _ = record.begin(place);
+        Some(record)
+    };
+    known
+        .iter()
+        .filter(|it| it.result.is_some() && it.branch.is_some())
+        .filter_map(record)
+        .collect()
+}

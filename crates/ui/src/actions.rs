@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 use crate::content::{Content, Thread, Wanted};
 use crate::lists::Subject;
 use crate::overview::{MAILBOX, Overview};
-pub(crate) use agents::{Surroundings, spawn_title};
+use crate::review::Step;
+pub(crate) use agents::Surroundings;
 
 /// An action that the backend performs for the person.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,13 +42,12 @@ pub(crate) enum Act {
     ReadMail(Vec<Ulid>),
     /// Allows a permission prompt. The text is the success message.
     Allow(Ulid, String),
+    /// Allows a worker's call, and its later identical ones.
+    AllowAlways(Ulid),
     /// Denies a permission prompt. The texts are the reason and the success message.
     Deny(Ulid, String, String),
-    Spawn(Preset, PathBuf, String),
-    /// Merges the worktree that contains this folder.
-    Merge(String),
-    /// Removes the worktree that contains this folder, discarding its work.
-    Discard(String),
+    Spawn(Preset, PathBuf, Option<SessionName>, String),
+    Review(Step),
     Jump(TmuxPane),
     Stop(SessionName),
     Cancel(Ulid),
@@ -95,12 +95,16 @@ pub(crate) enum Purpose {
     Answers(Ulid),
     /// The prompt of a new worker in a folder.
     Spawn(PathBuf),
+    /// The name of a new worker in a folder.
+    Name(PathBuf),
+    /// A message to a worker that has ended.
+    Continue(SessionName),
 }
 
 impl Purpose {
     /// Whether its unsent text is kept as a draft.
     pub(crate) const fn is_kept(&self) -> bool {
-        matches!(self, Self::Write(_) | Self::Spawn(_))
+        matches!(self, Self::Write(_) | Self::Spawn(_) | Self::Continue(_))
     }
 }
 
@@ -137,7 +141,7 @@ pub(crate) fn bindings(
             .approval(*id)
             .map(|it| agents::approval(overview, it, around))
             .unwrap_or_default(),
-        Subject::Work(task) => overview.worker_of_task(*task).map(agents::work).unwrap_or_default(),
+        Subject::Work(task) => overview.waiting(*task).map(agents::work).unwrap_or_default(),
         Subject::Alarm(_) => Vec::new(),
         Subject::Alert(id) => vec![bind('d', "dismiss", Intent::Run(Act::Dismiss(id.clone())))],
         Subject::Request(id) => {
@@ -318,7 +322,11 @@ fn conversation(
                 None => format!("{person}/{agent}"),
             };
         let name = overview.agent_name(person, agent);
-        keys.push(write(&name, to_agent(&address(entries.next_back()), None, None)));
+        let ended = overview.waiting.iter().find(|it| it.record.handle() == *agent);
+        keys.push(match ended.filter(|_| overview.is_me(person)) {
+            Some(_) => agents::follow_up(agent.clone()),
+            None => write(&name, to_agent(&address(entries.next_back()), None, None)),
+        });
         if let Some(&ConvEntry::Mail { id, .. }) = selected {
             keys.push(reply(&name, to_agent(&address(selected), Some(id), None)));
         } else if let Some((_, question)) = overview.questions().iter().find(|(it, _)| it == thread)

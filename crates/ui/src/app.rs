@@ -3,9 +3,8 @@
 
 mod keys;
 
-use messaging_core::ids::Ulid;
+use messaging_core::ids::SessionName;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_ipc::params::consent::Answer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -17,6 +16,7 @@ use crate::editor::Editor;
 use crate::lists::{Builder, Lists, Subject, View};
 use crate::overview::Overview;
 use crate::pane::Pane;
+use crate::review::Step;
 use crate::theme::{BAD, GOOD, WARN};
 use crate::time::Clock;
 
@@ -40,6 +40,8 @@ pub(crate) struct App {
     /// Where the detail pane was last drawn, for the mouse wheel.
     pub(crate) detail_area: Rect,
     pub(crate) around: Surroundings,
+    /// The name of the worker whose prompt is being typed.
+    new_name: Option<SessionName>,
     /// The content that a key selected, shown instead of the selection's details.
     chosen: Option<Wanted>,
     clock: Clock,
@@ -64,9 +66,9 @@ pub(crate) struct App {
 pub(crate) enum Mode {
     Browse,
     Help,
-    /// The description of this answer is being fetched. Keys are ignored, so that the person cannot
-    /// confirm the answer before seeing it.
-    Previewing(Ulid, Answer),
+    /// This action runs, and may end in a question. Keys are ignored, so that the person cannot
+    /// confirm that before seeing it.
+    Awaiting(Act),
     /// A confirmation prompt. `y` runs the action, but only once the question has been drawn.
     Confirm {
         question: String,
@@ -96,6 +98,7 @@ impl App {
             flash: None,
             detail_area: Rect::default(),
             around: Surroundings::default(),
+            new_name: None,
             chosen: None,
             clock,
             today: Ms(0),
@@ -146,14 +149,20 @@ impl App {
                 self.lists_mut().step(isize::MIN);
                 self.show_selection();
             }
-            Update::Preview(id, answer, question) => {
-                if matches!(self.mode, Mode::Previewing(a, b) if (a, b) == (id, answer)) {
-                    self.mode =
-                        Mode::Confirm { question, act: Act::Answer(id, answer), is_drawn: false };
+            Update::Ask(asked, question, act) => match &self.mode {
+                Mode::Awaiting(awaited) if *awaited == asked => {
+                    self.flash = None;
+                    self.mode = Mode::Confirm { question, act, is_drawn: false };
+                }
+                _ => self.declined(act),
+            },
+            Update::Done(text) if text.is_empty() => {}
+            Update::Done(text) => {
+                self.flash = Some((text, GOOD));
+                if matches!(self.mode, Mode::Awaiting(Act::Review(_))) {
+                    self.mode = Mode::Browse;
                 }
             }
-            Update::Done(text) if text.is_empty() => {}
-            Update::Done(text) => self.flash = Some((text, GOOD)),
             Update::Failed(act, why) => self.failed(act, &why),
         }
         self.mark_read();
@@ -165,7 +174,11 @@ impl App {
         match self.shown.clone()? {
             _ if self.chosen.is_some() => self.chosen.clone(),
             Subject::Agent(name) => Some(Wanted::Output(overview.worker(&name)?.task)),
-            Subject::Work(task) => overview.worker_of_task(task)?.cwd.clone().map(Wanted::Diff),
+            Subject::Work(task) => {
+                let worker = &overview.waiting(task)?.record.worker;
+                let worktree = worker.cwd.clone().filter(|_| worker.branch.is_some());
+                Some(worktree.map_or(Wanted::Output(task), Wanted::Diff))
+            }
             Subject::Thread(thread, before) => {
                 Some(Wanted::Thread { thread, before, pages: self.pages.0 })
             }
@@ -291,7 +304,10 @@ impl App {
 
     /// Closes the question about a request that was answered elsewhere, or has expired.
     fn drop_stale_question(&mut self) {
-        if let Mode::Confirm { act: Act::Answer(id, _) | Act::Allow(id, _), .. } = self.mode
+        if let Mode::Confirm {
+            act: Act::Answer(id, _) | Act::Allow(id, _) | Act::AllowAlways(id),
+            ..
+        } = self.mode
             && self
                 .overview
                 .as_ref()
@@ -303,19 +319,24 @@ impl App {
     }
 
     fn failed(&mut self, act: Act, why: &str) {
+        if matches!(&self.mode, Mode::Awaiting(awaited) if *awaited == act) {
+            self.mode = Mode::Browse;
+        }
+
         let what = match act {
             Act::Send(to, text) => {
                 self.put_back(Purpose::Write(to), &text);
                 "Not sent; your text is kept"
             }
-            Act::Spawn(_, folder, prompt) => {
+            Act::Spawn(_, folder, _, prompt) => {
                 self.put_back(Purpose::Spawn(folder), &prompt);
                 "Not started; your text is kept"
             }
-            Act::Preview(..) if matches!(self.mode, Mode::Previewing(..)) => {
-                self.mode = Mode::Browse;
-                "Not answered"
+            Act::Review(Step::Write(name, text) | Step::Restart { name, text, .. }) => {
+                self.put_back(Purpose::Continue(name), &text);
+                "Not sent; your text is kept"
             }
+            Act::Preview(..) => "Not answered",
             // The mark-as-read action is sent again with the next update.
             Act::ReadRoom(..) | Act::ReadMail(_) if self.away.is_some() => {
                 return self.marked = None;
@@ -323,6 +344,13 @@ impl App {
             _ => "Failed",
         };
         self.flash = Some((format!("{what}: {why}."), BAD));
+    }
+
+    /// Keeps the text of an action that was not confirmed.
+    fn declined(&mut self, act: Act) {
+        if matches!(act, Act::Review(Step::Restart { .. })) {
+            self.failed(act, "the worker was not started again");
+        }
     }
 
     fn put_back(&mut self, sent: Purpose, text: &str) {

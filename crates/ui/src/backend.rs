@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use messaging_client::Client;
 use messaging_core::code::Code;
-use messaging_core::ids::Ulid;
 use messaging_core::{b64, random};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
@@ -25,9 +24,10 @@ use crate::content::{self, Bodies, Content, Hit, Wanted};
 use crate::feed::Feed;
 use crate::names::Names;
 use crate::overview::Overview;
+use crate::review::{Outcome, Reviewer};
 use crate::saver::Saver;
 use crate::words;
-use crate::workers::{self, apart};
+use crate::workers;
 
 /// An update from the backend to the screen.
 #[derive(Debug)]
@@ -38,8 +38,8 @@ pub(crate) enum Update {
     /// The content or the reason why it is missing, with the names of its authors.
     Content(Wanted, Result<Content, String>, Names),
     Found(String, Vec<Hit>),
-    /// The sentence to show before an answer to a request.
-    Preview(Ulid, Answer, String),
+    /// The first action needs a yes to this question, and continues as the second.
+    Ask(Act, String, Act),
     /// An action succeeded. An empty text shows no message.
     Done(String),
     Failed(Act, String),
@@ -89,7 +89,7 @@ impl Backend {
                         Ok((client, _)) => self.actor.run(client, &act).await,
                         Err(error) => Err(error.into()),
                     };
-                    if matches!(act, Act::Tau(..) | Act::Merge(_) | Act::Discard(_)) {
+                    if matches!(act, Act::Tau(..) | Act::Review(_)) {
                         self.feed.invalidate();
                     }
                     tell(done.unwrap_or_else(|Failure { why, .. }| Update::Failed(act, why.into_owned())));
@@ -138,7 +138,8 @@ impl Actor {
             &Act::Preview(id, answer) => {
                 let params = AnswerRequest { id, answer, all: false };
                 let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
-                return Ok(Update::Preview(id, answer, words::preview(&preview.sentence, answer)));
+                let question = words::preview(&preview.sentence, answer);
+                return Ok(Update::Ask(act.clone(), question, Act::Answer(id, answer)));
             }
             Act::Search(text) => {
                 let query =
@@ -155,25 +156,29 @@ impl Actor {
                 client.call::<call::NoticeAck>(&AckNotices { ids }).await?;
                 "Dismissed.".to_owned()
             }
-            Act::Spawn(preset, cwd, prompt) => {
+            Act::Spawn(preset, cwd, name, prompt) => {
                 let parent = calls::register(client, &self.mailbox).await?;
                 let spawn = {
                     let place = self.saver.place.clone();
                     let preset = *preset;
                     let cwd = cwd.clone();
+                    let name = name.clone();
                     let prompt = prompt.clone();
-                    move || workers::spawn(&place, parent, preset, cwd, prompt)
+                    move || workers::spawn(&place, parent, preset, cwd, name, prompt)
                 };
                 self.saver.run(act.clone(), spawn);
                 "Starting the worker…".to_owned()
             }
-            Act::Merge(cwd) => {
-                let cwd = cwd.clone();
-                apart(move || workers::merge(&cwd)).await?
-            }
-            Act::Discard(cwd) => {
-                let cwd = cwd.clone();
-                apart(move || workers::discard(&cwd)).await?
+            Act::Review(step) => {
+                let key = calls::register(client, &self.mailbox).await?;
+                let place = self.saver.place.clone();
+                let reviewer = Reviewer { client, key, place, here: workers::here() };
+                match reviewer.run(step.clone()).await? {
+                    Outcome::Done(text) => text,
+                    Outcome::Ask(question, next) => {
+                        return Ok(Update::Ask(act.clone(), question, Act::Review(next)));
+                    }
+                }
             }
             Act::Jump(pane) => workers::jump(pane)?,
             Act::Save(source, folder) => {

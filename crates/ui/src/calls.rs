@@ -55,6 +55,12 @@ impl From<std::io::Error> for Failure {
     }
 }
 
+impl From<messaging_harness::worker::Refused> for Failure {
+    fn from(refused: messaging_harness::worker::Refused) -> Self {
+        Self::new(refused.message)
+    }
+}
+
 /// Converts a violated limit of an IPC type into a failure.
 pub(crate) fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
     value.map_err(|_| Failure::new(why))
@@ -109,6 +115,10 @@ pub(crate) async fn run(client: &Client, mailbox: &Register, act: &Act) -> Resul
             let answer = AnswerApproval { id: *id, allow: true, reason: None };
             client.call::<call::ApprovalAnswer>(&answer.into()).await?;
             done.clone()
+        }
+        &Act::AllowAlways(id) => {
+            client.call::<call::ApprovalAnswer>(&permission::always(id)).await?;
+            permission::ALLOWED_ALWAYS.to_owned()
         }
         Act::Deny(id, reason, done) => {
             let answer = AnswerApproval { id: *id, allow: false, reason: Str::cut(reason) };
@@ -199,6 +209,9 @@ async fn deliver(client: &Client, send: &msg::Send) -> Result<String, Failure> {
     let result = sent.results.first().ok_or(ClientError::Unreadable)?;
     match result.code {
         Some(code) => Err(Failure::new(format!("the message was rejected ({code})"))),
+        None if send.kind.is_none() && send.task_id.is_none() && result.task_id.is_some() => {
+            Ok("the worker continues".to_owned())
+        }
         None if result.expect == Some(Expect::NextPrompt) => {
             Ok(format!("{}, but the agent sees it only at its next prompt", result.stage.as_str()))
         }

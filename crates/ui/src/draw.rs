@@ -250,8 +250,8 @@ fn hints(app: &App, room: usize) -> Line<'static> {
     let mut keys: Vec<(String, &str)> = Vec::new();
     let always: &[(&str, &str)] = match &app.mode {
         Mode::Confirm { .. } => &[("y", "yes"), ("n", "no")],
-        Mode::Previewing(..) => &[("Esc", "cancel")],
-        Mode::Input { purpose: Purpose::Write(_), .. } => {
+        Mode::Awaiting(_) => &[("Esc", "back")],
+        Mode::Input { purpose: Purpose::Write(_) | Purpose::Continue(_), .. } => {
             &[("Enter", "send"), ("Alt-Enter", "new line"), ("Esc", "close")]
         }
         Mode::Input { purpose: Purpose::Spawn(_), .. } => {

@@ -11,7 +11,7 @@
 //! [`feed`] follows the daemon and yields an [`Overview`](overview::Overview). `local` adds what only files and git
 //! know, and [`needs`] finds what waits for the person. `content` loads one
 //! conversation or task. `backend` runs both, and performs the person's actions. `workers`
-//! implements the actions that need git or a process.
+//! implements the actions that need git or a process, and [`review`] those on an ended worker.
 //! # Drawing
 //! `lists` builds the rows of each view, `detail` the text beside them, `pane` scrolls that text, `draw` lays out a frame.
 //! # The phone page
@@ -42,6 +42,7 @@ pub mod page;
 mod pane;
 mod paste;
 pub mod permission;
+pub mod review;
 mod run;
 mod saver;
 #[cfg(test)]

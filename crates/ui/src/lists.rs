@@ -92,7 +92,7 @@ const AGENT_COLUMNS: [&str; 9] =
     ["AGENT", "STATE", "FOR", "HARNESS", "ACTIVITY", "UNREAD", "SEES MAIL", "BRANCH", "FOLDER"];
 /// How many of those columns the first view shows.
 const BRIEF: usize = 6;
-const NO_AGENTS: &str = "None. Run `messaging setup`.";
+const NO_AGENTS: &str = "None is running.";
 const NO_CONVERSATIONS: &str = "No conversations yet.";
 
 impl Builder<'_> {
@@ -161,7 +161,14 @@ impl Builder<'_> {
                 }
                 Need::Input(it) => (Subject::Task(it.id), WARN),
                 Need::Stuck(_) => (Subject::Alarm(summary.line()), WARN),
-                Need::Review(it) => (Subject::Work(it.task), GOOD),
+                Need::Review(it) => {
+                    let style = if it.stage == messaging_harness::worker::Stage::ToReview {
+                        GOOD
+                    } else {
+                        WARN
+                    };
+                    (Subject::Work(it.record.worker.task), style)
+                }
                 Need::Alert(it) => (Subject::Alert(it.id.clone()), WARN),
             };
             Some(Row {

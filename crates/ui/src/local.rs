@@ -1,11 +1,12 @@
 //! Adds to an overview what the daemon does not know: tau's contact requests, and what git says.
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use messaging_core::ids::Ulid;
+use messaging_client::Place;
 use messaging_harness::collision::Inspector;
+use messaging_harness::worker::Waiting;
+use messaging_ipc::shapes::Worker;
 use tokio::time::Instant;
 
 use crate::overview::Overview;
@@ -18,19 +19,20 @@ const CHECK_MERGES: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(crate) struct Local {
     home: PathBuf,
-    /// Whether each ended worker has unmerged work, by task.
-    unmerged: HashMap<Ulid, bool>,
+    /// The daemon's workers when `waiting` was found.
+    workers: Vec<Worker>,
+    waiting: Vec<Waiting>,
     check_merges_at: Instant,
 }
 
 impl Local {
     pub(crate) fn new(home: PathBuf) -> Self {
-        Self { home, unmerged: HashMap::new(), check_merges_at: Instant::now() }
+        Self { home, workers: Vec::new(), waiting: Vec::new(), check_merges_at: Instant::now() }
     }
 
-    /// Returns when to look again, if there is unmerged work. The daemon is not told about a merge.
+    /// Returns when to look again, if there is unmerged work. The daemon is not told about a `git merge`.
     pub(crate) fn next_check(&self) -> Option<Instant> {
-        self.unmerged.values().any(|is_unmerged| *is_unmerged).then_some(self.check_merges_at)
+        (!self.waiting.is_empty()).then_some(self.check_merges_at)
     }
 
     pub(crate) fn invalidate(&mut self) {
@@ -41,19 +43,15 @@ impl Local {
     pub(crate) async fn add_needs(&mut self, overview: &mut Overview) {
         overview.read_tau(&self.home);
 
-        let all = overview.attention.workers.clone();
-        let has_ended =
-            all.iter().any(|it| it.result.is_some() && !self.unmerged.contains_key(&it.task));
-        if has_ended || (!all.is_empty() && self.check_merges_at <= Instant::now()) {
-            let known = std::mem::take(&mut self.unmerged);
-            let checked = workers::apart(move || Ok(workers::check_unmerged(&all, &known)));
-            self.unmerged = checked.await.unwrap_or_default();
+        if self.workers != overview.attention.workers || self.check_merges_at <= Instant::now() {
+            self.workers.clone_from(&overview.attention.workers);
+            let known = self.workers.clone();
+            let place = Place::home(&self.home);
+            let found = workers::apart(move || Ok(Waiting::all(&place, &known)));
+            self.waiting = found.await.unwrap_or_default();
             self.check_merges_at = Instant::now() + CHECK_MERGES;
         }
-
-        self.unmerged.retain(|task, _| overview.worker_of_task(*task).is_some());
-        overview.unmerged =
-            self.unmerged.iter().filter(|(_, it)| **it).map(|(task, _)| *task).collect();
+        overview.waiting.clone_from(&self.waiting);
     }
 }
 

@@ -2,11 +2,12 @@
 
 use messaging_core::peer_text::one_line;
 use messaging_harness::wake::quoted;
+use messaging_harness::worker::{Stage, Waiting};
 use messaging_ipc::latest::{AgentView, Approval, Notice};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{
     Activity, ActivityState, InboxItem, LastWords, RequestView, StuckMail, TaskListItem, TaskRole,
-    WorkState, Worker,
+    WorkState,
 };
 use messaging_tau_hub::Contact;
 use serde::Serialize;
@@ -41,8 +42,8 @@ pub enum Need<'a> {
     Unseen(&'a InboxItem),
     /// Mail that the relay has not accepted.
     Stuck(&'a StuckMail),
-    /// An ended worker with unmerged work.
-    Review(&'a Worker),
+    /// A worker that has unmerged work, or was interrupted.
+    Review(&'a Waiting),
     /// An alert that was not acknowledged.
     Alert(&'a Notice),
 }
@@ -94,8 +95,7 @@ impl Overview {
         needs.extend(self.asking().map(Need::Input));
         needs.extend(self.attention.unseen.iter().map(Need::Unseen));
         needs.extend(self.attention.stuck.iter().map(Need::Stuck));
-        let unmerged = self.unmerged.iter().filter_map(|task| self.worker_of_task(*task));
-        needs.extend(unmerged.map(Need::Review));
+        needs.extend(self.waiting.iter().map(Need::Review));
         needs.extend(self.alerts.iter().map(Need::Alert));
         needs
     }
@@ -213,13 +213,11 @@ impl Need<'_> {
                 let why = mail.code.map_or("the relay has not been reached", |code| code.meaning());
                 line("unsent", &mail.to, &who, why, "doctor")
             }
-            Self::Review(Worker { task, name, title, .. }) => line(
-                "review",
-                task,
-                name.as_str(),
-                title.as_untrusted(),
-                &format!("workers merge {name}"),
-            ),
+            Self::Review(it) => {
+                let kind = if it.stage == Stage::ToReview { "review" } else { it.stage.as_str() };
+                let name = it.record.handle();
+                line(kind, &it.record.worker.task, name.as_str(), it.report(), &it.next_step())
+            }
             Self::Alert(alert) => {
                 let text = alert.line.as_deref().unwrap_or_default();
                 line("alert", &alert.id, "", text, &format!("notices ack {}", quoted(&alert.id)))

@@ -1,6 +1,6 @@
 //! Everything that the lists show, read from the daemon in one pass.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use messaging_client::{Client, ClientError};
@@ -9,6 +9,7 @@ use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
+use messaging_harness::worker::Waiting;
 use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::latest::{
     AgentView, Agents, Approval, Approvals, DaemonStatus, ListAgents, Notice,
@@ -47,8 +48,8 @@ pub struct Overview {
     /// The agents' permission prompts.
     pub(crate) approvals: Approvals,
     pub(crate) attention: Attention,
-    /// The tasks of the ended workers that have unmerged work.
-    pub(crate) unmerged: BTreeSet<Ulid>,
+    /// The ended workers that wait for the person.
+    pub(crate) waiting: Vec<Waiting>,
     /// The peers on the tau network that ask to become contacts.
     pub(crate) tau_requests: Vec<Contact>,
     /// The sessions of this device, including the person's mailboxes.
@@ -177,7 +178,7 @@ impl Overview {
             request_texts: BTreeMap::new(),
             approvals: approvals.unwrap_or_default(),
             attention: attention.unwrap_or_default(),
-            unmerged: BTreeSet::new(),
+            waiting: Vec::new(),
             tau_requests: Vec::new(),
             sessions,
             directory: Vec::new(),
@@ -244,9 +245,9 @@ impl Overview {
         self.attention.workers.iter().find(|worker| worker.name == *name && worker.result.is_none())
     }
 
-    /// Finds a worker by its task, among those that are running or had a worktree.
-    pub(crate) fn worker_of_task(&self, task: Ulid) -> Option<&Worker> {
-        self.attention.workers.iter().find(|worker| worker.task == task)
+    /// Finds an ended worker that waits for the person.
+    pub(crate) fn waiting(&self, task: Ulid) -> Option<&Waiting> {
+        self.waiting.iter().find(|it| it.record.worker.task == task)
     }
 
     /// Finds a session of this device.

@@ -50,6 +50,8 @@ pub enum Open {
 pub enum Action {
     /// Allows a permission prompt.
     Allow(Ulid),
+    /// Allows a worker's call, and its later identical ones.
+    Always(Ulid),
     /// Denies a permission prompt. The text is the reason.
     Deny(Ulid),
     /// Answers the questions of a permission prompt with the text.
@@ -112,6 +114,7 @@ impl Command {
             Action::FollowUp(to, task) => return send(agent(to, None, Some(task))).await,
             Action::Task(to) => return send(Recipient::Task(to.to_string())).await,
             Action::Allow(id) => Act::Allow(id, answered(client, id, true).await?),
+            Action::Always(id) => Act::AllowAlways(id),
             Action::Deny(id) => Act::Deny(id, text.clone(), answered(client, id, false).await?),
             Action::Answer(id) => Act::AnswerQuestions(id, text.clone()),
             Action::Choose(id, number) => Act::AnswerQuestions(id, number),
@@ -241,6 +244,9 @@ struct Card {
     tag: Tag,
     title: String,
     at: Option<Ms>,
+    /// When it can no longer be answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deadline: Option<Ms>,
     /// Short values, each after its label.
     facts: Vec<(&'static str, String)>,
     warnings: Vec<String>,

@@ -1,20 +1,17 @@
 //! Agent operations that need git, a file or a process. All of them block.
 
-use std::collections::HashMap;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use messaging_client::Place;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::folder;
 use messaging_harness::worker::{self, Job, Preset, Request, Worktree};
 use messaging_harness::workspace::Workspace;
 use messaging_ipc::scalars::SessionKey;
-use messaging_ipc::shapes::{EndReason, TmuxPane, Worker};
+use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
-
-use crate::words::counted;
 
 /// The maximum number of bytes of a log or a patch that are shown. Wrapping more would delay the
 /// response to keys.
@@ -44,37 +41,6 @@ fn worktree(cwd: &str) -> io::Result<Worktree> {
     Worktree::containing(Path::new(cwd)).ok_or_else(|| io::Error::other("its worktree was removed"))
 }
 
-/// Updates which ended workers have unmerged work, by task. Work that is merged is not looked at again.
-pub(crate) fn check_unmerged(
-    workers: &[Worker],
-    known: &HashMap<Ulid, bool>,
-) -> HashMap<Ulid, bool> {
-    let mut checkouts = HashMap::new();
-    let check = |(at, worker): (usize, &Worker)| {
-        let is_lost = worker.result.as_ref()?.reason == EndReason::Lost;
-        let cwd = worker.cwd.as_deref()?;
-        let is_resumed = workers.iter().skip(at + 1).any(|later| later.cwd == worker.cwd);
-        let may_have =
-            !is_resumed && known.get(&worker.task) != Some(&false) && Path::new(cwd).exists();
-        // If the worker's keeper process died, nothing was committed, so look at the diff too.
-        let has_work = |it: Worktree| {
-            it.has_unmerged_commits(&here())
-                || (is_lost && it.diff(&here()).is_ok_and(|patch| !patch.is_empty()))
-        };
-        let mut by_branch = || {
-            let checkout = Worktree::checkout_of(Path::new(cwd)).filter(|_| !is_lost)?;
-            let listed = checkouts.entry(checkout.to_owned());
-            let is_unmerged = listed.or_insert_with(|| Worktree::unmerged_branches(checkout).ok());
-            is_unmerged.as_ref()?(worker.result.as_ref()?.branch.as_deref()?)
-        };
-        Some((
-            worker.task,
-            may_have && by_branch().unwrap_or_else(|| worktree(cwd).is_ok_and(has_work)),
-        ))
-    };
-    workers.iter().enumerate().filter_map(check).collect()
-}
-
 /// Reads the end of a worker's log.
 pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
     let file = worker::log_path(place, task).and_then(|path| folder::open(&path, false));
@@ -94,35 +60,19 @@ pub(crate) fn diff(cwd: &str) -> io::Result<String> {
     Ok(format!("{start}{more}"))
 }
 
-/// Merges a worktree's work, and removes it if nothing else is in it.
-pub(crate) fn merge(cwd: &str) -> io::Result<String> {
-    let worktree = worktree(cwd)?;
-    let merged = worktree.merge(&here())?;
-    let kept =
-        worktree.remove(&here(), false).err().map(|why| format!(" The worktree was kept: {why}."));
-    Ok(format!(
-        "Merged {} into {}.{}",
-        counted(merged.commits, "commit"),
-        merged.into,
-        kept.unwrap_or_default()
-    ))
-}
-
-pub(crate) fn discard(cwd: &str) -> io::Result<String> {
-    worktree(cwd)?.remove(&here(), true).map(|()| "Discarded.".to_owned())
-}
-
 /// Starts a worker, in a worktree if the folder is in a repository.
 pub(crate) fn spawn(
     place: &Place,
     parent: SessionKey,
     preset: Preset,
     cwd: PathBuf,
+    name: Option<SessionName>,
     prompt: String,
 ) -> io::Result<String> {
     let worktree = Workspace::of(&cwd).repo.is_some();
     let job = Job::Harness { preset, prompt, extra: Vec::new(), resume: None };
-    let started = worker::start(place, Request { worktree, ..Request::new(parent, job, cwd) });
+    let started =
+        worker::start(place, Request { name, worktree, ..Request::new(parent, job, cwd) });
     let started = started.map_err(|refused| io::Error::other(refused.message))?;
     Ok(format!("Started {}. {}", started.spawned.worker.name, started.notes.join(" ")))
 }

@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::SessionName;
-use messaging_harness::worker::Preset;
+use messaging_harness::worker::{Preset, Stage, Waiting};
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
 
 use super::{Act, Binding, Intent, Purpose, Recipient, bind, cancel, open_tasks, write_to_own};
 use crate::content::Wanted;
 use crate::overview::Overview;
+use crate::review::Step;
 use crate::{permission, words};
 
 /// The environment that the interface runs in.
@@ -23,17 +24,23 @@ pub(crate) struct Surroundings {
 }
 
 impl Surroundings {
-    /// Returns the key that starts a worker: in the selected agent's folder, or else here.
-    pub(crate) fn spawn(&self, folder: Option<&str>) -> Option<Binding> {
+    /// Returns the keys that start a worker: in the selected agent's folder, or else here.
+    pub(crate) fn spawn(&self, folder: Option<&str>) -> Vec<Binding> {
         let folder = folder.map_or(self.folder.clone(), PathBuf::from);
-        let title = spawn_title(*self.harnesses.first()?, &folder);
-        Some(bind('n', "new worker", Intent::Type(title, Purpose::Spawn(folder))))
+        let Some(title) = self.spawn_title(&folder, None) else { return Vec::new() };
+        let name = Intent::Type("Name of the new worker".to_owned(), Purpose::Name(folder.clone()));
+        vec![
+            bind('n', "new worker", Intent::Type(title, Purpose::Spawn(folder))),
+            bind('N', "named worker", name),
+        ]
     }
-}
 
-/// Returns the title of the input box for a new worker's prompt.
-pub(crate) fn spawn_title(preset: Preset, folder: &Path) -> String {
-    format!("Task for a new {} worker in {}", preset.harness().title(), folder.display())
+    /// Returns the title of the input box for a new worker's prompt.
+    pub(crate) fn spawn_title(&self, folder: &Path, name: Option<&SessionName>) -> Option<String> {
+        let harness = self.harnesses.first()?.harness().title();
+        let name = name.map(|name| format!("{name}, ")).unwrap_or_default();
+        Some(format!("Task for {name}a new {harness} worker in {}", folder.display()))
+    }
 }
 
 pub(super) fn approval(
@@ -65,7 +72,13 @@ pub(super) fn approval(
             Purpose::Deny(*id),
         ),
     );
-    let answers = [approval.can_allow.then_some(allow), approval.can_deny.then_some(deny)];
+    let lasting = permission::always_question(approval) + &caveats;
+    let always = bind('a', "always", Intent::Confirm(lasting, Act::AllowAlways(*id)));
+    let answers = [
+        approval.can_allow.then_some(allow),
+        approval.can_always.then_some(always),
+        approval.can_deny.then_some(deny),
+    ];
     let pane = jump(overview, &approval.agent, around).filter(|_| approval.label.is_none());
     answers.into_iter().flatten().chain(pane).collect()
 }
@@ -96,15 +109,41 @@ pub(super) fn agent(
     keys
 }
 
-pub(super) fn work(worker: &Worker) -> Vec<Binding> {
-    let Worker { name, cwd: Some(cwd), .. } = worker else { return Vec::new() };
-    let merge =
-        format!("Merge the work of {name} into your current branch, and remove its worktree.");
-    let discard = format!("Delete the worktree and the branch of {name}, with its unmerged work.");
-    let mut keys = vec![bind('m', "merge", Intent::Confirm(merge, Act::Merge(cwd.clone())))];
+pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<Binding> {
+    let worker = &record.worker;
+    let name = record.handle();
+    let run = |step| Intent::Run(Act::Review(step));
+
+    let mut keys = Vec::new();
+    if *stage == Stage::Conflict {
+        keys.push(bind('r', "hand back", run(Step::Resolve(worker.task))));
+    }
+    if worker.branch.is_some() {
+        keys.push(bind('m', "merge", run(Step::PlanMerge(worker.task))));
+    }
+    if worker.harness.is_some() {
+        keys.push(follow_up(name.clone()));
+    }
+
+    let discard = match worker.branch {
+        Some(_) => format!("Delete the worktree and the branch of {name}, with its unmerged work."),
+        None => format!("Remove {name} from this list. No file changes."),
+    };
+    keys.push(bind(
+        'x',
+        "discard",
+        Intent::Confirm(discard, Act::Review(Step::Discard(worker.task))),
+    ));
     keys.extend(views(worker));
-    keys.push(bind('x', "discard", Intent::Confirm(discard, Act::Discard(cwd.clone()))));
     keys
+}
+
+pub(super) fn follow_up(name: SessionName) -> Binding {
+    bind(
+        'i',
+        "write",
+        Intent::Type(format!("To {name}, which then continues"), Purpose::Continue(name)),
+    )
 }
 
 pub(super) fn give_task(name: &str, address: &str) -> Binding {

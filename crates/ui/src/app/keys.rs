@@ -1,5 +1,6 @@
 //! Handles keys, pastes and the mouse wheel.
 
+use messaging_core::ids::SessionName;
 use messaging_core::time::Now;
 use ratatui::crossterm::event::{
     Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent, MouseEventKind,
@@ -10,6 +11,7 @@ use crate::actions::{self, Act, Intent, Purpose, Recipient, Source};
 use crate::content::Content;
 use crate::editor::Typed;
 use crate::lists::{Subject, View};
+use crate::review::Step;
 use crate::theme::{DIM, WARN};
 use crate::{permission, words};
 
@@ -131,19 +133,16 @@ impl App {
 
     fn start(&mut self, intent: Intent) {
         match intent {
-            Intent::Run(act) => {
-                if let Act::Preview(id, answer) = act {
-                    self.mode = Mode::Previewing(id, answer);
-                }
-                self.acts.push(act);
-            }
+            Intent::Run(act) => self.run(act),
             Intent::Show(wanted) => self.choose(Some(wanted)),
-            Intent::Confirm(_, Act::Allow(..)) if !self.pane.has_shown_end => {
+            Intent::Confirm(_, Act::Allow(..) | Act::AllowAlways(_))
+                if !self.pane.has_shown_end =>
+            {
                 self.is_open = true;
                 self.flash = Some(("Scroll to the end of the input first.".to_owned(), WARN));
             }
             Intent::Confirm(mut question, act) => {
-                if let Act::Allow(id, _) = act
+                if let Act::Allow(id, _) | Act::AllowAlways(id) = act
                     && self.pane.top > 0
                     && let Some(approval) = self.overview.as_ref().and_then(|it| it.approval(id))
                 {
@@ -152,6 +151,7 @@ impl App {
                 self.mode = Mode::Confirm { question, act, is_drawn: false }
             }
             Intent::Type(title, purpose) => {
+                self.new_name = None;
                 let mut editor = Box::new(self.take_draft(&purpose));
                 match purpose {
                     Purpose::Save(Source::Mail(id) | Source::Task(id)) if editor.is_empty() => {
@@ -169,25 +169,36 @@ impl App {
 
     /// Handles a key while a question is open.
     fn answer(&mut self, key: KeyEvent) {
-        match (key.code, &self.mode) {
-            (KeyCode::Char('y' | 'Y'), Mode::Confirm { act, is_drawn: true, .. }) => {
-                self.acts.push(act.clone())
-            }
-            (KeyCode::Esc | KeyCode::Char('n' | 'N' | 'q'), _) => {}
+        let is_yes = match (key.code, &self.mode) {
+            (KeyCode::Char('y' | 'Y'), Mode::Confirm { is_drawn: true, .. }) => true,
+            (KeyCode::Esc | KeyCode::Char('n' | 'N' | 'q'), _) => false,
             _ => return,
+        };
+        match std::mem::replace(&mut self.mode, Mode::Browse) {
+            Mode::Confirm { act, .. } if is_yes => self.run(act),
+            Mode::Confirm { act, .. } => self.declined(act),
+            _ => {}
         }
-        self.mode = Mode::Browse;
+    }
+
+    fn run(&mut self, act: Act) {
+        if matches!(act, Act::Review(_)) {
+            self.flash = Some(("Working…".to_owned(), DIM));
+        }
+        if matches!(act, Act::Preview(..) | Act::Review(_)) {
+            self.mode = Mode::Awaiting(act.clone());
+        }
+        self.acts.push(act);
     }
 
     fn edit(&mut self, event: &Event) {
         self.flash = None;
         let Mode::Input { title, purpose, editor } = &mut self.mode else { return };
-        let harnesses = &mut self.around.harnesses;
         if let (Purpose::Spawn(folder), Event::Key(KeyEvent { code: KeyCode::Tab, .. })) =
             (&purpose, event)
         {
-            harnesses.rotate_left(1);
-            *title = harnesses.iter().take(1).map(|it| actions::spawn_title(*it, folder)).collect();
+            self.around.harnesses.rotate_left(1);
+            *title = self.around.spawn_title(folder, self.new_name.as_ref()).unwrap_or_default();
             return;
         }
         let is_escape = matches!(event, Event::Key(key) if key.code == KeyCode::Esc);
@@ -208,7 +219,22 @@ impl App {
                 self.acts.push(Act::AnswerQuestions(id, text));
             }
             (Some(Typed::Line(text)), Purpose::Spawn(folder)) => {
-                self.acts.extend(harnesses.first().map(|preset| Act::Spawn(*preset, folder, text)));
+                let name = self.new_name.take();
+                let preset = self.around.harnesses.first();
+                self.acts.extend(preset.map(|preset| Act::Spawn(*preset, folder, name, text)));
+            }
+            (Some(Typed::Line(text)), Purpose::Name(folder)) => {
+                let Ok(name) = SessionName::parse(&text.trim().to_lowercase()) else {
+                    editor.put_back(&text);
+                    let rule = "A name has 1 to 64 characters of a-z, 0-9, '.', '_' and '-'.";
+                    return self.flash = Some((rule.to_owned(), WARN));
+                };
+                let title = self.around.spawn_title(&folder, Some(&name)).unwrap_or_default();
+                self.start(Intent::Type(title, Purpose::Spawn(folder)));
+                return self.new_name = Some(name);
+            }
+            (Some(Typed::Line(text)), Purpose::Continue(name)) => {
+                return self.run(Act::Review(Step::Write(name, text)));
             }
             (Some(Typed::Line(text)), Purpose::Write(to @ Recipient::Task(_))) => {
                 self.acts.push(Act::Send(to, text))

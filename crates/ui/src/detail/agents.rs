@@ -1,6 +1,7 @@
 //! Writes the detail text of an agent, its permission prompt, and a worker's output and patch.
 
 use messaging_core::ids::{SessionName, Ulid};
+use messaging_harness::worker::{Record, Waiting};
 use messaging_ipc::shapes::{Activity, TurnRole};
 
 use super::{BAR, Writer};
@@ -78,6 +79,9 @@ impl Writer<'_> {
                 self.fact(label, &value, PLAIN);
             }
             self.time("Asked", approval.since);
+            if let Some(deadline) = permission::deadline(approval) {
+                self.time("Answer by", deadline);
+            }
             permission::caveats(approval).for_each(|text| self.prose(text, WARN));
             self.blank();
             for field in permission::fields(approval) {
@@ -88,17 +92,42 @@ impl Writer<'_> {
         "Permission prompt".to_owned()
     }
 
+    /// Writes an ended worker's report and refused calls, and then its files.
     pub(super) fn work(&mut self, task: Ulid) -> String {
-        let Some(worker) = self.overview.worker_of_task(task) else { return "Work".to_owned() };
+        let Some(Waiting { record, stage, .. }) = self.overview.waiting(task) else {
+            return "Work".to_owned();
+        };
+        let Record { worker, observed, .. } = record;
         self.maybe("Task", Some(&worker.title));
-        self.fact(
-            "Worker",
-            &worker.result.as_ref().map(|it| it.summary()).unwrap_or_default(),
-            PLAIN,
-        );
+        if let Some(result) = &worker.result {
+            if result.exit != Some(0) {
+                self.fact("Worker", &result.summary(), WARN);
+            }
+            for (heading, text) in [("Report", &result.output), ("Errors", &result.stderr)] {
+                if !text.is_empty() {
+                    self.heading(heading);
+                    self.quote(text.as_untrusted().trim_end());
+                }
+            }
+        }
+
+        self.fact("Problem", observed.error.as_deref().unwrap_or_default(), BAD);
+        for (heading, sample, style) in [
+            ("Refused calls", &observed.refused, WARN),
+            ("Failed calls", &observed.failed, WARN),
+            ("Not on its branch", &observed.outside, WARN),
+            ("Files", &observed.files, PLAIN),
+        ] {
+            if sample.total > 0 {
+                self.heading(&format!("{heading}: {}", sample.total));
+                sample.items.iter().for_each(|item| self.quote_in(item, style));
+            }
+        }
+
+        self.blank();
         self.fact("Branch", worker.branch.as_deref().unwrap_or_default(), PLAIN);
         self.fact("Folder", worker.cwd.as_deref().unwrap_or_default(), PLAIN);
-        format!("Unmerged work of {}", worker.name)
+        format!("Worker {}: {}", record.handle(), stage.as_str())
     }
 
     /// Writes a worker's output. If it is alone in the pane, all of it is written and its end stays

@@ -99,9 +99,13 @@ fn approval(approval: &Approval) -> Card {
     let fields = permission::fields(approval);
     let rows: usize = fields.iter().map(|it| 2 + it.text.rows(SMALL_SCREEN.0).len()).sum();
     let confirm = (rows > SMALL_SCREEN.1).then(|| permission::reminder(approval));
+    let lasting =
+        confirm.iter().fold(permission::always_question(approval), |all, it| all + "\n" + it);
+    let always = Button::new("Always", Action::Always(id), Tone::Plain).asking(lasting);
     let allow = Button { confirm, ..Button::new("Allow", Action::Allow(id), Tone::Good) };
 
     let mut buttons = Vec::from_iter(approval.can_deny.then_some(deny));
+    buttons.extend(approval.can_always.then_some(always));
     match &approval.questions()[..] {
         _ if !approval.can_allow => {}
         [] => buttons.push(allow),
@@ -112,6 +116,7 @@ fn approval(approval: &Approval) -> Card {
         tag: Tag::new("Permission", Tone::Warn),
         title: approval.asker(),
         at: Some(approval.since),
+        deadline: permission::deadline(approval),
         facts: permission::facts(approval),
         warnings: permission::caveats(approval).map(str::to_owned).collect(),
         texts: fields.into_iter().map(|field| (field.label, field.text.unwrapped())).collect(),

@@ -29,6 +29,10 @@ fn load_lines(rig: &mut Rig, lines: impl Iterator<Item = serde_json::Value>) {
     rig.update(Update::Content(rig.app.wanted().unwrap(), Ok(content), Names::default()));
 }
 
+fn preview(answer: Answer, sentence: &str) -> Update {
+    Update::Ask(Act::Preview(id(1), answer), sentence.to_owned(), Act::Answer(id(1), answer))
+}
+
 #[test]
 fn each_answer_needs_its_sentence_on_the_screen_first() {
     for (key, answer) in
@@ -36,7 +40,7 @@ fn each_answer_needs_its_sentence_on_the_screen_first() {
     {
         let mut rig = Rig::new(80, 24);
         assert_eq!(rig.press(&format!("{key}yy")), [Act::Preview(id(1), answer)]);
-        rig.app.update(Update::Preview(id(1), answer, "The sentence.".to_owned()), rig.now);
+        rig.app.update(preview(answer, "The sentence."), rig.now);
         rig.app.handle(&keys("y")[0], rig.now);
         assert_eq!(rig.app.take_acts(), [], "it has not been drawn");
         assert!(rig.text().contains("The sentence."));
@@ -51,7 +55,7 @@ fn an_arriving_request_never_takes_a_key() {
     rig.show(with_requests(&[2, 1]));
     assert_eq!(rig.press("o"), [Act::Preview(id(1), Answer::Once)]);
     // A new request replaces the one that is being confirmed.
-    rig.update(Update::Preview(id(1), Answer::Once, "Deliver it.".to_owned()));
+    rig.update(preview(Answer::Once, "Deliver it."));
     rig.show(with_requests(&[2]));
     assert_eq!(rig.press("y"), []);
     // A new request becomes selected by itself, because the selected request disappeared or the

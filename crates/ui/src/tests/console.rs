@@ -9,6 +9,7 @@ use serde_json::json;
 use super::{Rig, scene};
 use crate::actions::{Act, Recipient, Surroundings};
 use crate::drafts;
+use crate::review::Step;
 
 impl Rig {
     /// Opens the busy scene under tmux, with its permission prompt selected.
@@ -47,6 +48,20 @@ fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_wa
         let acts = rig.press(&format!("d{reason}<enter>"));
         assert!(matches!(&acts[..], [Act::Deny(_, given, _)] if given == reason), "{acts:?}");
     }
+}
+
+#[test]
+fn always_needs_a_prompt_that_accepts_it_and_its_whole_input_shown() {
+    assert_eq!(Rig::busy(80, 24, "ls").press("ay"), []);
+
+    let long = ":\n".repeat(40);
+    let mut rig = Rig::busy(80, 24, &long);
+    let mut of_worker = scene::busy(&long);
+    of_worker.approvals.approvals[0].can_always = true;
+    rig.show(of_worker);
+    assert_eq!(rig.press("ay"), []);
+    rig.press("Ga");
+    assert_eq!(rig.press("y"), [Act::AllowAlways(scene::id(41))]);
 }
 
 #[test]
@@ -92,10 +107,12 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
     assert!(rig.text().contains("line 99") && !rig.text().contains("<label>"));
     rig.press("<esc>");
     assert!(rig.text().contains("+<label>"));
-    assert!(matches!(rig.press("my")[..], [Act::Merge(_)]));
+    assert_eq!(rig.press("my<esc>"), [Act::Review(Step::PlanMerge(scene::id(42)))]);
+    let acts = rig.press("NTax <enter>Add it.<enter>");
+    assert!(matches!(&acts[..], [Act::Spawn(_, _, Some(name), _)] if name.as_str() == "tax"));
     assert_eq!(
         rig.press("nFix it.<tab><enter>"),
-        [Act::Spawn(Preset::Codex, "/shop".into(), "Fix it.".into())]
+        [Act::Spawn(Preset::Codex, "/shop".into(), None, "Fix it.".into())]
     );
     assert_eq!(
         rig.press("2tTest it.<enter>"),

@@ -2,6 +2,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
+use messaging_harness::worker::{Record, Stage, Waiting};
 use messaging_ipc::results::notice::Counts;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -89,10 +90,13 @@ pub(super) fn busy(command: &str) -> Overview {
     }))];
     overview.attention.workers = vec![of(json!({
         "name": "labels", "parent": "cli", "depth": 1, "task": id(42), "scope": "tree", "title": "Label the address fields", "steerKey": "k",
-        "state": "ended", "startedAt": 1, "cwd": "/home/alice/shop/.messaging-worktrees/labels-4k2pd", "branch": "worker-labels-4k2pd",
-        "result": {"reason": "exited", "exit": 0, "output": "", "stderr": "", "cut": false, "unread": [], "endedAt": 2},
+        "state": "ended", "startedAt": 1, "cwd": "/home/alice/shop.messaging-worktrees/labels-4k2pd", "branch": "worker-labels-4k2pd",
+        "result": {"reason": "exited", "exit": 0, "output": "I could not run the tests.", "stderr": "", "cut": false, "unread": [], "endedAt": 2},
     }))];
-    overview.unmerged = [id(42)].into();
+    let mut record = Record::from(overview.attention.workers[0].clone());
+    record.observed.refused.push("Bash npm test");
+    record.observed.files.push("M form.html");
+    overview.waiting = vec![Waiting { record, stage: Stage::ToReview, is_half_merged: false }];
     overview
 }
 
@@ -141,7 +145,7 @@ pub(super) fn overview() -> Overview {
             "tests": activity("working", 1, Some(("replace", "tests/checkout.spec.ts"))),
             "api": activity("idle", 12, None),
         }, "panes": {}, "turns": {}, "questions": [], "workers": []})),
-        unmerged: Default::default(),
+        waiting: Default::default(),
         tau_requests: Vec::new(),
         request_texts: [(held.id(), of(json!(text)))].into(),
         requests: vec![held],

@@ -1,0 +1,272 @@
+//! Continues, merges and discards a worker that has ended.
+//! Spec: §11 "Workers"
+
+use std::io;
+use std::path::PathBuf;
+
+use messaging_client::{Client, ClientError, Place};
+use messaging_core::code::Code;
+use messaging_core::ids::{Address, SessionName, Ulid};
+use messaging_harness::shell::Shell;
+use messaging_harness::worker::{
+    self, MergeError, MergeOptions, Record, Refused, Request, Stage, Worktree,
+};
+use messaging_ipc::latest::call;
+use messaging_ipc::params::worker::{Retire, WaitForWorkers};
+use messaging_ipc::params::{Nothing, msg};
+use messaging_ipc::scalars::{Count, List, SessionKey, Target};
+use messaging_ipc::shapes::Part;
+
+use crate::calls::{Failure, INVALID, checked};
+use crate::exact::{Alphabet, Exact};
+use crate::words::counted;
+use crate::workers::apart;
+
+/// Finds one of the person's workers by its name or its worktree's, also if the daemon has forgotten it.
+///
+/// Errors: `not_found`.
+pub async fn find(
+    client: &Client,
+    key: &SessionKey,
+    place: &Place,
+    name: &SessionName,
+) -> Result<Record, ClientError> {
+    let names = List::first(vec![name.clone()]);
+    let get = WaitForWorkers { key: key.clone(), names, any: false, wait_ms: Count::clamped(0) };
+    match client.call::<call::WorkerWait>(&get).await {
+        Ok(mut found) => Ok(Record::of(place, found.workers.pop().ok_or(ClientError::Unreadable)?)),
+        Err(error) if error.code() == Code::NotFound => Record::named(place, name).ok_or(error),
+        Err(error) => Err(error),
+    }
+}
+
+/// Records how a worker's work ended, and ends its rest and its standing permissions.
+pub async fn retire(
+    client: &Client,
+    key: &SessionKey,
+    place: &Place,
+    record: Record,
+    outcome: Stage,
+) {
+    let retire = Retire::new(key.clone(), record.worker.task);
+    // The work is merged or removed already, and git shows that too.
+    let _ = record.settle(place, outcome);
+    // The daemon may have forgotten the worker, or be too old to let it rest.
+    let _ = client.call::<call::WorkerRetire>(&retire).await;
+}
+
+/// A new run of a worker that has no resting keeper. It gets this process's environment.
+#[derive(Debug)]
+pub struct Restart {
+    /// What will run.
+    pub request: Request,
+    /// The sentences that the person must confirm first.
+    pub question: String,
+    /// The harness's settings that the worker changed.
+    pub changed: Vec<String>,
+    worktree: Option<Worktree>,
+}
+
+impl Restart {
+    /// Prepares it, and starts nothing.
+    ///
+    /// Errors: `invalid_state` if the worker cannot be continued.
+    pub fn of(record: &Record, parent: SessionKey, text: &str) -> Result<Self, Refused> {
+        let request = record.restarting(parent, text.to_owned())?;
+        let exact = |text: &str| Exact::new(text, Alphabet::Ascii).unwrapped().replace('\n', "");
+        let mut question = format!(
+            "Start {} again in {}, with your environment, as `{}`.",
+            record.handle(),
+            exact(&request.cwd.to_string_lossy()),
+            exact(&Shell::Posix.line(&request.job.words())),
+        );
+
+        let changed = request.changed_settings();
+        if !changed.is_empty() {
+            let names = exact(&changed.join(", "));
+            question += &format!(" It changed settings that can run commands: {names}.");
+        }
+        Ok(Self { request, question, changed, worktree: record.worktree() })
+    }
+
+    /// Starts the worker, and blocks until it runs.
+    ///
+    /// Errors: as [`worker::start`].
+    pub fn run(self, place: &Place) -> Result<(), Refused> {
+        if let Some(worktree) =
+            self.worktree.filter(|_| self.request.changed_settings() == self.changed)
+        {
+            worktree.accept_settings(&self.request.cwd)?;
+        }
+        worker::start(place, self.request).map(drop)
+    }
+}
+
+/// What the person does with an ended worker. A task names one run, so that a later run is not hit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    Write(SessionName, String),
+    /// Restarts the worker with this text, if the question is still the one that was `shown`.
+    Restart {
+        name: SessionName,
+        text: String,
+        shown: String,
+    },
+    PlanMerge(Ulid),
+    /// Merges, if the commit and the question are still those that were `shown`.
+    Merge {
+        task: Ulid,
+        shown: [String; 2],
+    },
+    Resolve(Ulid),
+    Discard(Ulid),
+}
+
+/// How a step ended.
+#[derive(Debug)]
+pub(crate) enum Outcome {
+    Done(String),
+    /// The person must confirm this question before this step.
+    Ask(String, Step),
+}
+
+const CHANGED: &str = "the worker or your branch has changed since it was shown; look again";
+
+/// Performs steps for the person.
+pub(crate) struct Reviewer<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) key: SessionKey,
+    pub(crate) place: Place,
+    /// The folder whose branch takes a merge.
+    pub(crate) here: PathBuf,
+}
+
+impl Reviewer<'_> {
+    pub(crate) async fn run(&self, step: Step) -> Result<Outcome, Failure> {
+        match step {
+            Step::Write(name, text) => self.write(name, text).await,
+            Step::Restart { name, text, shown } => {
+                let restart =
+                    Some(self.restart(&name, &text).await?).filter(|it| it.question == shown);
+                let restart = restart.ok_or(Failure::new(CHANGED))?;
+                let place = self.place.clone();
+                apart(move || Ok(restart.run(&place))).await??;
+                Ok(Outcome::Done(format!("Continued {name}.")))
+            }
+            Step::PlanMerge(task) => self.merge(task, None).await,
+            Step::Merge { task, shown } => self.merge(task, Some(shown)).await,
+            Step::Resolve(task) => {
+                let record = self.last_run(task).await?;
+                let worktree = worktree(&record)?;
+                let here = self.here.clone();
+                let text = apart(move || worktree.start_resolving(&here)).await?;
+                match record.resumable() {
+                    Ok(_) => self.write(record.handle(), text).await,
+                    Err(why) => Ok(Outcome::Done(resolve_yourself(&record, &why))),
+                }
+            }
+            Step::Discard(task) => {
+                let record = self.last_run(task).await?;
+                if let Some(worktree) = record.worktree() {
+                    let here = self.here.clone();
+                    apart(move || worktree.remove(&here, true)).await?;
+                }
+                retire(self.client, &self.key, &self.place, record, Stage::Discarded).await;
+                Ok(Outcome::Done("Discarded.".to_owned()))
+            }
+        }
+    }
+
+    /// Returns a run's record, unless the worker has run again since.
+    async fn last_run(&self, task: Ulid) -> Result<Record, Failure> {
+        let name = Record::of_task(&self.place, &task).ok_or(Failure::new(CHANGED))?.handle();
+        let last = find(self.client, &self.key, &self.place, &name).await?;
+        Some(last).filter(|it| it.worker.task == task).ok_or(Failure::new(CHANGED))
+    }
+
+    async fn write(&self, name: SessionName, text: String) -> Result<Outcome, Failure> {
+        let status = self.client.call::<call::DaemonStatus>(&Nothing {}).await?;
+        let me = status.released.identity.ok_or(Failure::new(INVALID))?;
+        let to = Address { person: me.person, session: name.clone(), label: Some(me.label) };
+        let parts = checked(List::new(vec![Part::text(&text)]), INVALID)?;
+
+        let send = msg::Send::new(self.key.clone(), Target::Agent(to), parts);
+        match self.client.call::<call::MsgSend>(&send).await {
+            Err(error) if error.code() == Code::UnknownSession => {
+                let shown = self.restart(&name, &text).await?.question;
+                Ok(Outcome::Ask(shown.clone(), Step::Restart { name, text, shown }))
+            }
+            sent => match sent?.results.first().map(|it| (it.code, it.task_id)) {
+                Some((None, Some(_))) => Ok(Outcome::Done(format!("Continued {name}."))),
+                Some((None, None)) => {
+                    Ok(Outcome::Done(format!("Sent to {name}, which is running.")))
+                }
+                _ => Err(Failure::new("the message was rejected")),
+            },
+        }
+    }
+
+    async fn restart(&self, name: &SessionName, text: &str) -> Result<Restart, Failure> {
+        let record = find(self.client, &self.key, &self.place, name).await?;
+        Ok(Restart::of(&record, self.key.clone(), text)?)
+    }
+
+    /// Asks about a merge, or with the confirmed question merges, and removes the worktree.
+    async fn merge(&self, task: Ulid, shown: Option<[String; 2]>) -> Result<Outcome, Failure> {
+        let record = self.last_run(task).await?;
+        let worktree = worktree(&record)?;
+        let name = record.handle();
+        let here = self.here.clone();
+        let failed = |error: MergeError| io::Error::other(error.to_string());
+
+        let outcome = apart(move || {
+            if let Some(note) = worktree.recover(&here)? {
+                return Err(io::Error::other(format!("{note} Merge again")));
+            }
+            let plan = match worktree.plan_merge(&here, MergeOptions::default()) {
+                Err(conflict @ MergeError::Conflict { .. }) => {
+                    let question = format!("{conflict}. Hand the conflict back to {name}.");
+                    return Ok(Outcome::Ask(question, Step::Resolve(task)));
+                }
+                plan => plan.map_err(failed)?,
+            };
+
+            let now = [plan.tip.clone(), plan.question()];
+            let Some(shown) = shown else {
+                let question = format!("{} Its worktree is then removed.", plan.question());
+                return Ok(Outcome::Ask(question, Step::Merge { task, shown: now }));
+            };
+            if shown != now {
+                return Err(io::Error::other(CHANGED));
+            }
+
+            let merged = plan.run(true).map_err(failed)?;
+            let mut text =
+                format!("Merged {} into {}.", counted(merged.created, "commit"), merged.into);
+            if let Err(why) = worktree.remove(&here, false) {
+                text += &format!(" The worktree was kept: {why}.");
+            }
+            Ok(Outcome::Done(text))
+        });
+        let outcome = outcome.await?;
+
+        if matches!(outcome, Outcome::Done(_)) {
+            retire(self.client, &self.key, &self.place, record, Stage::Merged).await;
+        }
+        Ok(outcome)
+    }
+}
+
+/// Tells the person to resolve the conflict of a worker that cannot be continued.
+#[must_use]
+pub fn resolve_yourself(record: &Record, why: &Refused) -> String {
+    let folder = crate::text::line(record.worker.cwd.as_deref().unwrap_or_default());
+    format!(
+        "The conflict is marked in {folder}. Edit the files there, and merge again: {}.",
+        why.message
+    )
+}
+
+fn worktree(record: &Record) -> Result<Worktree, Failure> {
+    record.worktree().ok_or(Failure::new("its worktree was removed"))
+}

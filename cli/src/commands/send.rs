@@ -28,6 +28,7 @@ use messaging_ipc::shapes::{InboxItem, Part, Relation, SendResult, TaskOrMessage
 use messaging_ui::names::Names;
 use tokio::time::{Instant, timeout_at};
 
+use super::workers::follow_up;
 use crate::address::Recipient;
 use crate::body;
 use crate::complete;
@@ -48,7 +49,7 @@ pub(in crate::commands) use outcome::{advice, report};
 /// A message to an agent is sent from your command-line mailbox, and replies arrive in `messaging inbox`. A message to
 /// a person or a channel is a chat message from you. An agent's shell sends as that agent, within the limits of its
 /// tools. The text is sent unchanged, from the argument, or from standard input if the argument is `-` or omitted. A message to an agent can
-/// contain 511 KiB of text. With --file the command waits for the upload, which continues if you interrupt it.
+/// contain 511 KiB of text. Your text to a worker that has ended continues it. With --file the command waits for the upload, which continues if you interrupt it.
 ///
 /// Examples:
 ///   messaging send bob/api "The build is green again."
@@ -236,6 +237,7 @@ impl Letter {
     ) -> Result<Report, Fault> {
         let wanted = self.wait;
         let answers = self.reply.is_some();
+        let is_mail = purpose == Purpose::Mail;
         let Posted { mut link, key, mut result } =
             self.post(context, to, purpose, wanted.is_some()).await?;
         // This refusal is from the local judge: a recipient's `refused` arrives later, as a
@@ -257,6 +259,16 @@ impl Letter {
                 exit = Exit::WaitEnded;
             }
         }
+        // Only a finished worker turns a message into a task.
+        if let Some(task) = result.task_id.filter(|_| is_mail) {
+            let name = result.to.split(['/', '@']).nth(1).unwrap_or_default();
+            let report =
+                Report { exit, ..Report::of(&result, format!("continued {name}\ntask {task}\n")) };
+            return Ok(
+                report.noting(format!("Next: `messaging workers wait {name}` prints its result."))
+            );
+        }
+
         let asks_first =
             !answers && !context.globals.json && outcome::asks_first(&link, &result).await;
         let to = Names::of(&link, &result.to).await.typed(&result.to);
@@ -307,7 +319,12 @@ impl Letter {
                 reply_to,
                 ..draft.to(key.clone(), to.clone(), parts)
             };
-            let sent = link.call::<call::MsgSend>(&send).await;
+            let sent = match link.call::<call::MsgSend>(&send).await {
+                Err(fault) if fault.code == Code::UnknownSession => {
+                    follow_up::restart(context, &link, &send).await?.ok_or(fault)
+                }
+                sent => sent,
+            };
             let sent = sent.map_err(|fault| {
                 if_unknown(fault, self.key.as_deref(), CHECK_SENT)
                     .next_if(Code::TooLarge, body::SMALLER)
@@ -316,7 +333,7 @@ impl Letter {
         };
         match sent.await {
             Ok(sent) => Ok(Posted { link, key, result: one(sent)? }),
-            Err(fault) if fault.code == Code::UnknownSession => {
+            Err(fault) if fault.code == Code::UnknownSession && fault.source.is_some() => {
                 Err(or_agents(&link, fault, &to).await)
             }
             Err(fault) => Err(fault),

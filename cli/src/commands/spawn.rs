@@ -2,7 +2,7 @@
 //! Spec: §11 "Workers"
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::builder::TypedValueParser;
 use clap_complete::ArgValueCompleter;
@@ -10,11 +10,12 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, GroupName, SessionName};
 use messaging_core::peer_text::one_line;
 use messaging_harness::caller;
+use messaging_harness::shell::Shell;
 use messaging_harness::table::Harness;
-use messaging_harness::worker::{self, Job, Preset, Refused, Request, Worktree};
+use messaging_harness::worker::{self, Job, Preset, Record, Refused, Request, Worktree};
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
-use messaging_ipc::shapes::{Worker, WorkerScope};
+use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::family::Family;
 use messaging_runtime::files;
 use serde_json::json;
@@ -80,6 +81,9 @@ pub(crate) struct Spawn {
     /// Run it in a new git worktree, where it may edit files; they are committed when it ends
     #[arg(long)]
     worktree: bool,
+    /// Start the worktree with your uncommitted files; implies --worktree
+    #[arg(long, conflicts_with = "resume")]
+    uncommitted: bool,
     /// Stop it after this many seconds
     #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 31_536_000))]
     limit: Option<u64>,
@@ -156,7 +160,7 @@ impl Spawn {
             {
                 let why = super::doctor::missing_hooks(context, preset.harness(), &request.cwd);
                 why.map(|why| {
-                    format!("Warning: this worker cannot be steered or resumed, or ask for approval, because {why}\n")
+                    format!("Warning: this worker cannot be steered or ask for approval, because {why}\n")
                 })
             }
             _ => None,
@@ -205,12 +209,19 @@ impl Spawn {
             // With an idempotency key, the worker may already be running, because this may be a
             // repeat of the call that started it.
             Some(name) => {
-                Some(resumable(caller.get(name).await?, key.is_some() && self.name.is_none())?)
+                Some(resumable(caller.record(name).await?, key.is_some() && self.name.is_none())?)
             }
             None => None,
         };
-        let resume = old.as_ref().and_then(|old| old.conversation.clone());
-        let harness = self.harness.or_else(|| Preset::parse(old.as_ref()?.harness.as_deref()?));
+        if let Some(hint) =
+            old.as_ref().filter(|_| self.command.is_empty()).and_then(earlier_arguments)
+        {
+            caller.link.note(&hint);
+        }
+
+        let resume = old.as_ref().and_then(|old| old.worker.conversation.clone());
+        let harness =
+            self.harness.or_else(|| Preset::parse(old.as_ref()?.worker.harness.as_deref()?));
         let job = match (prompt, harness) {
             (None, _) => Job::Command(self.command),
             (Some(prompt), _) if self.acp => {
@@ -225,19 +236,15 @@ impl Spawn {
             }
         };
         let base = match old {
-            Some(Worker { name, scope, branch, cwd: Some(cwd), .. }) => Request {
-                name: Some(name),
-                scope: Some(scope),
-                branch,
-                ..Request::new(parent, job, cwd.into())
-            },
-            _ => Request::new(parent, job, cwd),
+            Some(old) => old.resuming(parent, job).map_err(fault)?,
+            None => Request::new(parent, job, cwd),
         };
         Ok(Request {
             name: self.name.or(base.name),
-            title: self.title,
+            title: self.title.or(base.title),
             scope: self.scope.or(base.scope),
-            worktree: self.worktree,
+            worktree: self.worktree || self.uncommitted,
+            uncommitted: self.uncommitted,
             limit_seconds: self.limit,
             no_push: self.no_push,
             no_ask: self.no_ask,
@@ -316,35 +323,25 @@ fn acp_command(harness: Option<Preset>, words: Vec<OsString>) -> Result<Vec<OsSt
 }
 
 /// Checks that a worker's conversation can be continued.
-fn resumable(old: Worker, may_run: bool) -> Result<Worker, Fault> {
-    let refuse = |why: &str, next: &'static str| {
-        Fault::new(Code::InvalidState, format!("worker {} {why}", old.name)).next(next)
-    };
-    if old.result.is_none() && !may_run {
-        return Err(refuse("is still running", "steer it with `messaging send me/NAME TEXT`."));
+fn resumable(old: Record, may_run: bool) -> Result<Record, Fault> {
+    if old.worker.result.is_none() && !may_run {
+        let fault =
+            Fault::new(Code::InvalidState, format!("worker {} is still running", old.worker.name));
+        return Err(fault.next("steer it with `messaging send me/NAME TEXT`."));
     }
-    let is_agent = |name: &str| Preset::parse(name).is_some() || name == Harness::Acp.name();
-    let Some(cwd) = old.cwd.as_ref().filter(|_| old.harness.as_deref().is_some_and(is_agent))
-    else {
-        return Err(refuse(
-            "was not started with --harness, so it has no conversation",
-            "start a new worker.",
-        ));
-    };
-    if old.conversation.is_none() {
-        let next = "find out why with `messaging doctor`, and start a new worker.";
-        return Err(refuse("ran without hooks, so its conversation is unknown", next));
-    }
-    if old.branch.is_some() && !Path::new(cwd).exists() {
-        return Err(refuse(
-            "cannot be resumed, because its worktree was removed",
-            "start a new worker.",
-        ));
-    }
+    old.resumable().map_err(|why| Fault::new(why.code, why.message).next("start a new worker."))?;
     Ok(old)
 }
 
-fn fault(refused: Refused) -> Fault {
+/// Names the arguments of a worker's last run, if it had any.
+fn earlier_arguments(old: &Record) -> Option<String> {
+    let words = old.job().filter(|it| matches!(it, Job::Harness { .. }))?.words();
+    let line = Shell::Posix.line(words.get(1..).filter(|it| !it.is_empty())?);
+    let line = one_line(&messaging_core::secrets::redact(&line), 1_000);
+    Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))
+}
+
+pub(super) fn fault(refused: Refused) -> Fault {
     Fault::new(refused.code, refused.message)
         .next_if(Code::NotFound, "check the program's name, PATH and --cwd.")
         .next_if(

@@ -2,6 +2,10 @@
 //! Spec: §11 "Workers"
 
 mod caller;
+mod clean;
+pub(super) mod follow_up;
+mod list;
+mod merge;
 mod review;
 mod text;
 
@@ -12,7 +16,7 @@ use messaging_core::ids::SessionName;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::scope::Allow;
-use messaging_ipc::params::worker::{ListWorkers, SetScope, StopWorkers};
+use messaging_ipc::params::worker::{SetScope, StopWorkers};
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::WorkerScope;
 use serde_json::json;
@@ -49,7 +53,7 @@ pub(crate) struct Workers {
 
 #[derive(Debug, clap::Subcommand)]
 enum Verb {
-    /// List the running workers as a tree
+    /// List the running workers as a tree, and the ended ones that wait for you
     ///
     /// Examples:
     ///   messaging workers list --all
@@ -110,34 +114,8 @@ enum Verb {
         #[arg(long, short)]
         follow: bool,
     },
-    /// Print the changes in a worker's worktree as a patch, also while it runs
-    ///
-    /// Examples:
-    ///   messaging workers diff tests
-    ///   messaging workers diff tests | git apply --stat
-    ///
-    /// See also: messaging workers merge
-    #[command(verbatim_doc_comment)]
-    Diff {
-        /// The worker
-        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
-        name: SessionName,
-    },
-    /// Merge a worker's branch into your current branch
-    ///
-    /// After a conflict, or if your uncommitted work is in the way, your checkout stays as it was. No git hook runs.
-    ///
-    /// Examples:
-    ///   messaging workers merge tests
-    ///   messaging workers merge tests --json
-    ///
-    /// See also: messaging workers diff, messaging workers clean
-    #[command(verbatim_doc_comment)]
-    Merge {
-        /// The worker
-        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
-        name: SessionName,
-    },
+    Diff(merge::Diff),
+    Merge(merge::Merge),
     /// Remove the worktrees, branches and logs of workers that have ended
     ///
     /// Unmerged work is kept unless --force is given. The exit status is then 1 if you named the worker.
@@ -227,14 +205,9 @@ impl Workers {
         let mut caller = Caller::open(context, &self.mailbox).await?;
         let key = caller.key.clone();
         let (names, any) = match self.verb.unwrap_or(Verb::List { all: false }) {
-            Verb::List { all } => {
-                let list = ListWorkers { key, all: all || self.all };
-                let listed = caller.link.call::<call::WorkerList>(&list).await?;
-                let report = Report::of(&listed, text::tree(&context.screen, &listed.workers));
-                return Ok(review::with_unmerged(context, &caller, report).await);
-            }
+            Verb::List { all } => return list::run(context, &caller, all || self.all).await,
             Verb::Show { name } => {
-                let observed = caller.observe(&[caller.get(name.clone()).await?]).await;
+                let observed = caller.observe(&[caller.record(name.clone()).await?.worker]).await;
                 let mut text =
                     String::from_iter(observed.iter().map(|it| text::details(context, it)));
                 // An older daemon has no allow lists.
@@ -258,12 +231,10 @@ impl Workers {
             Verb::Logs { name, follow } => {
                 return review::logs(context, &mut caller, name, follow).await;
             }
-            Verb::Diff { name } => {
-                return review::diff(context, &review::find(&caller, name).await?);
-            }
-            Verb::Merge { name } => return review::merge(&review::find(&caller, name).await?),
+            Verb::Diff(diff) => return diff.run(context, &caller).await,
+            Verb::Merge(merge) => return merge.run(context, &caller).await,
             Verb::Clean { name, force } => {
-                return review::clean(context, &caller, name, force).await;
+                return clean::run(context, &caller, name, force).await;
             }
             Verb::Scope { name, scope } => {
                 let text = format!("{name} now has the scope {}\n", scope.as_str());

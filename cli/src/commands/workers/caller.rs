@@ -2,19 +2,22 @@
 //! Spec: §11 "Workers"
 
 use messaging_client::ClientError;
-use std::collections::BTreeMap;
+use std::borrow::Borrow as _;
 use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
+use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::call;
+use messaging_harness::worker::{Record, Stage};
+use messaging_ipc::latest::{Activities, call};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::AckNews;
-use messaging_ipc::params::worker::{GetObserved, WaitForWorkers};
+use messaging_ipc::params::worker::{GetObserved, ListWorkers, WaitForWorkers};
 use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::{Activity, ActivityState, Observed, Worker};
+use messaging_ui::review;
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
@@ -36,10 +39,14 @@ const POLL: Duration = Duration::from_secs(1);
 pub(in crate::commands) struct Observation {
     #[serde(flatten)]
     pub(super) worker: Worker,
+    pub(super) stage: Stage,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) observed: Option<Observed>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) activity: Option<Activity>,
+    /// Its answer, while only background commands keep it running.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) answer: Option<PeerText>,
 }
 
 /// A connection that holds the caller's session.
@@ -82,6 +89,66 @@ impl<'a> Caller<'a> {
         found.ok_or_else(|| Fault::new(Code::NotFound, "no such worker"))
     }
 
+    /// Lists the running workers, and with `all` the latest that have ended.
+    pub(super) async fn list(&self, all: bool) -> Result<Vec<Worker>, Fault> {
+        let list = ListWorkers { key: self.key.clone(), all };
+        Ok(self.link.call::<call::WorkerList>(&list).await?.workers)
+    }
+
+    /// Finds a worker by its name or its worktree's. Only the person finds one that the daemon has forgotten.
+    pub(in crate::commands) async fn record(&self, name: SessionName) -> Result<Record, Fault> {
+        let place = self.context.place()?;
+        let missing = match self.get(name.clone()).await {
+            Err(fault) if fault.code == Code::NotFound => fault,
+            found => return Ok(Record::of(&place, found?)),
+        };
+
+        let is_in = |it: &Worker| it.cwd.as_ref().is_some_and(|cwd| cwd.contains(name.as_str()));
+        let known = self.list(true).await?.into_iter().filter(is_in);
+        let is_named = |it: &Record| it.worktree().is_some_and(|it| it.id() == name.as_str());
+        let forgotten =
+            || Record::named(&place, &name).filter(|_| !self.context.caller().is_agent());
+        known.map(|it| Record::of(&place, it)).rfind(is_named).or_else(forgotten).ok_or(missing)
+    }
+
+    /// Returns each worker's stage.
+    pub(super) fn stages(&self, workers: &[Worker], reported: &Activities) -> Vec<Stage> {
+        let record = |worker: &Worker| match self.context.place() {
+            Ok(place) => Record::of(&place, worker.clone()),
+            Err(_) => worker.clone().into(),
+        };
+        let asks = |worker: &Worker| {
+            reported
+                .activities
+                .get(&worker.name)
+                .is_some_and(|it| it.state == ActivityState::Approval)
+        };
+
+        let stages =
+            Stage::of(&Vec::from_iter(workers.iter().map(record))).into_iter().zip(workers);
+        stages
+            .map(
+                |(it, worker)| {
+                    if it == Stage::Working && asks(worker) { Stage::NeedsYou } else { it }
+                },
+            )
+            .collect()
+    }
+
+    /// Records that a worker's work was merged.
+    pub(super) async fn retire(&self, worker: &Worker) {
+        if let Ok(place) = self.context.place() {
+            self.settle(Record::of(&place, worker.clone()), Stage::Merged).await;
+        }
+    }
+
+    /// Records how a worker's work ended, and ends its rest.
+    pub(super) async fn settle(&self, record: Record, outcome: Stage) {
+        if let Ok(place) = self.context.place() {
+            review::retire(self.link.borrow(), &self.key, &place, record, outcome).await;
+        }
+    }
+
     async fn poll(
         &self,
         names: Vec<SessionName>,
@@ -120,18 +187,17 @@ impl<'a> Caller<'a> {
         Ok(latest)
     }
 
-    async fn activities(&self) -> BTreeMap<SessionName, Activity> {
+    pub(super) async fn activities(&self) -> Activities {
         // An older daemon reports no activities.
         self.link
             .call::<call::ActivityList>(&KeyOnly { key: self.key.clone() })
             .await
             .unwrap_or_default()
-            .activities
     }
 
     /// Prints a note for each worker that started waiting for approval since the last note.
     async fn note_prompts(&mut self, workers: &[Worker]) {
-        let mut waiting = self.activities().await;
+        let mut waiting = self.activities().await.activities;
         waiting.retain(|name, it| {
             it.state == ActivityState::Approval
                 && Some(it.since) > self.told
@@ -157,15 +223,20 @@ impl<'a> Caller<'a> {
 
     /// Adds the facts that were observed at each worker's end.
     pub(in crate::commands) async fn observe(&self, workers: &[Worker]) -> Vec<Observation> {
-        let activities = self.activities().await;
+        let reported = self.activities().await;
+        let stages = self.stages(workers, &reported);
+        let Activities { activities, answers, .. } = reported;
+
         let mut found = Vec::new();
-        for worker in workers {
+        for (worker, stage) in workers.iter().zip(stages) {
             let get = GetObserved { key: self.key.clone(), task: worker.task };
             // An older daemon reports no observations.
             let observed = self.link.call::<call::WorkerObserved>(&get).await.unwrap_or_default();
             found.push(Observation {
                 worker: worker.clone(),
+                stage,
                 observed: worker.result.as_ref().map(|_| observed),
+                answer: answers.get(&worker.name).filter(|_| worker.result.is_none()).cloned(),
                 activity: activities.get(&worker.name).filter(|_| worker.result.is_none()).cloned(),
             });
         }

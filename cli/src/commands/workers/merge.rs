@@ -108,6 +108,7 @@ impl Merge {
         let (worktree, worker) = locate(context, caller, &name).await?;
         let refused = |error| refusal(context, worker.as_ref(), &name, error);
 
+        recover(context, &worktree);
         let plan = match worktree.plan_merge(&here(), MergeOptions { squash, message, no_verify }) {
             Err(MergeError::Conflict(_)) if resolve => {
                 let task =
@@ -128,7 +129,8 @@ impl Merge {
             return Ok(Report::declined());
         };
 
-        // This blocks, so that Ctrl-C cannot end the program before the merge is done or undone.
+        // No signal ends the program before the merge is done or undone.
+        let _endings = messaging_runtime::stop::Endings::listen();
         let merged = plan.run(runs_hooks).map_err(refused)?;
         for warning in merged.warnings.iter().filter(|_| !context.globals.json) {
             context.tell(&format!("Warning: {}\n", context.readable(warning)));
@@ -140,6 +142,13 @@ impl Merge {
         let id = one_line(worktree.id(), 256);
         let next = format!("Next: `messaging workers clean {id}` removes its worktree and branch.");
         Ok(Report::of(&merged, summary(&merged)).noting(next))
+    }
+}
+
+/// Undoes a killed merge, and says so. The step that follows reports a failure.
+pub(super) fn recover(context: &Context, worktree: &Worktree) {
+    if let Ok(Some(note)) = worktree.recover(&here()) {
+        context.tell(&format!("{}\n", context.readable(&note)));
     }
 }
 
@@ -189,6 +198,11 @@ fn refusal(
     error: MergeError,
 ) -> Fault {
     let next = match &error {
+        MergeError::Conflict(_) if worker.is_none_or(|it| it.harness.is_none()) => {
+            format!(
+                "mark it in the worktree with `messaging workers merge {name} --resolve`, and edit the files there."
+            )
+        }
         MergeError::Conflict(_) => {
             format!("hand it back with `messaging workers merge {name} --resolve`.")
         }
@@ -210,10 +224,11 @@ fn refusal(
     Fault::new(Code::InvalidState, format!("worker {name}: {why}")).next(next)
 }
 
-fn summary(Merged { branch, into, commits, outside, .. }: &Merged) -> String {
+fn summary(Merged { branch, into, commits, created, outside, .. }: &Merged) -> String {
     let first = match commits {
         0 => format!("nothing to merge: {branch} has no new commits"),
         1 => format!("merged 1 commit of {branch} into {into}"),
+        _ if *created == 1 => format!("merged {commits} commits of {branch} into {into}, as one"),
         _ => format!("merged {commits} commits of {branch} into {into}"),
     };
     let left =

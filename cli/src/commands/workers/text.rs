@@ -2,6 +2,8 @@
 //! Spec: §11 "Workers"
 
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
+use messaging_harness::worker::Stage;
+use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
 
 use super::caller::Observation;
@@ -17,7 +19,7 @@ pub(super) const WAITING: &str =
     "is waiting for approval. The person answers with `messaging request list` or `messaging ui`.";
 
 /// Returns a table in which each worker follows its parent, indented on a terminal.
-pub(super) fn tree(screen: &Screen, workers: &[Worker]) -> String {
+pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> String {
     // Parents come first in the input, so insert each row after its parent's existing descendants.
     let mut rows: Vec<&Worker> = Vec::new();
     for worker in workers {
@@ -33,10 +35,12 @@ pub(super) fn tree(screen: &Screen, workers: &[Worker]) -> String {
     let mut table = Table::new(&["NAME", "PARENT", "STATE", "SCOPE", "STARTED", "TITLE"], NONE);
     for worker in rows {
         let indent: String = (top..worker.depth).filter(|_| screen.tty).map(|_| "└ ").collect();
+        let stage = workers.iter().zip(stages).find(|(it, _)| it.task == worker.task);
+        let stage = stage.map(|(_, it)| *it).filter(|it| screen.tty && *it != Stage::Done);
         table.row([
             Cell::id(format!("{indent}{}", worker.name)),
             Cell::id(&worker.parent),
-            Cell::id(state(worker)),
+            Cell::id(stage.map_or_else(|| state(worker), |it| it.as_str().to_owned())),
             Cell::id(worker.scope.as_str()),
             Cell::id(render::when(screen, worker.started_at)),
             Cell::peer(&worker.title),
@@ -73,17 +77,47 @@ pub(super) fn details(context: &Context, observation: &Observation) -> String {
         .maybe("Process", worker.pid);
     let safe = |text: &Option<String>| text.as_deref().map(|text| one_line(text, 4_096));
     facts.maybe("Folder", safe(&worker.cwd)).maybe("Branch", safe(&worker.branch));
-    let result = worker
-        .result
-        .as_ref()
-        .map(|_| format!("\n{}", results(context, std::slice::from_ref(observation))));
+    facts.add("Stage", observation.stage.as_str());
+    let result = (worker.result.is_some() || observation.answer.is_some())
+        .then(|| format!("\n{}", results(context, std::slice::from_ref(observation))));
     facts.render(&context.screen) + &result.unwrap_or_default()
+}
+
+/// Says why a worker that has answered is still running, and shows the answer.
+fn lingering(context: &Context, worker: &Worker, answer: &PeerText) -> String {
+    let name = &worker.name;
+    format!(
+        "{name} has answered, but a background command keeps it running. `messaging workers stop {name}` ends both, and keeps its work.\n{}",
+        untrusted(context, worker, answer)
+    )
+}
+
+/// Adds the answers of [`lingering`] workers to a list. A pipe gets them on standard error.
+pub(super) fn with_answers(
+    context: &Context,
+    mut report: Report,
+    workers: &[Worker],
+    Activities { answers, .. }: Activities,
+) -> Report {
+    for worker in workers.iter().filter(|worker| worker.result.is_none()) {
+        let Some(answer) = answers.get(&worker.name) else { continue };
+        report.json["answers"][worker.name.as_str()] = answer.as_untrusted().into();
+        let text = lingering(context, worker, answer);
+        match context.screen.tty {
+            true => report.text += &format!("\n{text}"),
+            false => context.note(text.trim_end()),
+        }
+    }
+    report
 }
 
 /// Returns how each worker ended, with its output.
 pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -> String {
-    let one = |Observation { worker, observed, activity }: &Observation| {
+    let one = |Observation { worker, observed, activity, answer, .. }: &Observation| {
         let name = &worker.name;
+        if let Some(answer) = answer {
+            return lingering(context, worker, answer);
+        }
         let Some(result) = &worker.result else {
             let is_waiting =
                 activity.as_ref().is_some_and(|it| it.state == ActivityState::Approval);
@@ -117,13 +151,18 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
 /// Adds the next step for a single worker with a worktree: review its work, or clean up if it left
 /// none.
 pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation]) -> Report {
-    let [Observation { worker, observed: Some(observed), .. }] = workers else { return report };
+    let [Observation { worker, stage, observed: Some(observed), .. }] = workers else {
+        return report;
+    };
     let name = &worker.name;
     match observed.folder.is_some()
         && observed.error.is_none()
         && observed.files.total + observed.outside.total == 0
     {
-        _ if worker.branch.is_none() => report,
+        _ if worker.branch.is_none() || matches!(stage, Stage::Merged | Stage::Discarded) => report,
+        _ if *stage == Stage::Conflict => report.noting(format!(
+            "Next: `messaging workers merge {name} --resolve` hands its conflict back."
+        )),
         true => {
             report.noting(format!("Next: `messaging workers clean {name}` removes its worktree."))
         }

@@ -272,7 +272,7 @@ fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
     assert_eq!(result(&alice, "w")["output"], report);
     let task = alice.call("agents.task", json!({"taskId": worker["task"]}));
     assert_eq!(task["task"]["artifacts"][0]["parts"][0]["text"], report);
-    assert!(alice.run(&["send", "me/w", "More."]).stderr.contains("spawn --resume w"));
+    assert!(alice.run(&["send", "me/w", "More."]).stderr.contains("has no conversation"));
 }
 
 /// `WORKER_KILLS=100` makes this a long run.
@@ -347,4 +347,22 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
         ended += 1;
     }
     assert_eq!(alice.json(&["task", "list", "--all"])["total"], ended);
+}
+
+#[test]
+fn a_lost_worker_is_listed_until_it_is_cleaned_and_no_message_restarts_a_command() {
+    let house = House::new();
+    let (alice, _bob) = house.two();
+    let worker = started(&alice, &["--name", "w"], FOR_EVER);
+    signal(&worker["keeperPid"], Signal::KILL);
+    assert_eq!(result(&alice, "w")["reason"], "lost");
+
+    let waiting = &alice.json(&["workers"])["waiting"][0];
+    assert_eq!([&waiting["stage"], &waiting["next"]], ["interrupted", "messaging workers clean w"]);
+    assert_eq!(alice.json(&["status"])["needs"][0]["kind"], "interrupted");
+    let sent = run(command(alice.home(), &["send", "me/w", "Again.", "--yes"]), b"");
+    assert!(sent.stderr.contains("has no conversation"), "{sent:?}");
+
+    alice.ok(&["workers", "clean", "w"]);
+    assert_eq!(alice.json(&["workers"]), json!({"workers": [], "waiting": []}));
 }

@@ -1,0 +1,154 @@
+//! `messaging workers clean`.
+//! Spec: §11 "Workers"
+
+use std::io;
+use std::path::Path;
+
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::one_line;
+use messaging_harness::offer::Offers;
+use messaging_harness::worker::{self, Record, Shelf, Stage, Worktree};
+use messaging_ipc::shapes::Worker;
+use serde_json::json;
+
+use super::Caller;
+use super::review::{ended_worktree, here};
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::render::Report;
+
+/// What is left of a worker.
+enum Remains {
+    Worktree(Worktree),
+    /// An offer's old branch, or only the entry of an interrupted worker.
+    Record(Box<Record>),
+}
+
+impl Remains {
+    fn name(&self) -> String {
+        match self {
+            Self::Worktree(worktree) => one_line(worktree.id(), 256),
+            Self::Record(record) => record.worker.name.to_string(),
+        }
+    }
+
+    /// Returns the folder that it has or had to itself.
+    fn folder(&self) -> Option<String> {
+        match self {
+            Self::Worktree(worktree) => Some(worktree.path().to_string_lossy().into_owned()),
+            Self::Record(it) => it.worker.cwd.clone().filter(|_| it.worker.branch.is_some()),
+        }
+    }
+
+    fn belongs_to(&self, worker: &Worker) -> bool {
+        match self {
+            Self::Worktree(it) => {
+                worker.cwd.as_ref().is_some_and(|cwd| Path::new(cwd).starts_with(it.path()))
+            }
+            Self::Record(record) => record.worker.task == worker.task,
+        }
+    }
+}
+
+/// Removes what is left of one worker, or of all that have ended.
+pub(super) async fn run(
+    context: &Context,
+    caller: &Caller<'_>,
+    name: Option<SessionName>,
+    force: bool,
+) -> Result<Report, Fault> {
+    let place = context.place()?;
+    let is_person = !context.caller().is_agent();
+    let known = caller.list(true).await?.into_iter().map(|worker| Record::of(&place, worker));
+    let mut records = Vec::from_iter(known);
+    if is_person {
+        records.extend(Record::all(&place));
+    }
+    records.sort_by_key(|it| it.worker.task);
+    records.dedup_by_key(|it| it.worker.task);
+
+    let branches =
+        Vec::from_iter(Shelf::Branch.records(&place).into_iter().map(|it| it.worker.task));
+    let is_left = |it: &Record| {
+        let is_interrupted = || Stage::of(std::slice::from_ref(it)) == [Stage::Interrupted];
+        branches.contains(&it.worker.task) || (it.worker.branch.is_none() && is_interrupted())
+    };
+    let all = match &name {
+        Some(name) => match caller.record(name.clone()).await? {
+            record if is_left(&record) => vec![Remains::Record(record.into())],
+            record => vec![Remains::Worktree(ended_worktree(&record.worker)?)],
+        },
+        None => {
+            let mut worktrees = Vec::from_iter(records.iter().filter_map(Record::worktree));
+            // The worktrees of an earlier version have no record.
+            let offers = Offers::read(&context.home()?).map(|it| it.offers).unwrap_or_default();
+            let folders = offers.into_values().map(|it| it.cwd).chain([here()]);
+            worktrees.extend(folders.filter(|_| is_person).flat_map(|it| Worktree::all_near(&it)));
+            worktrees.sort_by(|one, other| one.path().cmp(other.path()));
+            worktrees.dedup();
+
+            let others = records.iter().filter(|it| is_left(it));
+            let others = others.map(|it| Remains::Record(it.clone().into()));
+            worktrees.into_iter().map(Remains::Worktree).chain(others).collect()
+        }
+    };
+
+    let folders =
+        Vec::from_iter(all.iter().filter_map(Remains::folder).map(|it| one_line(&it, 4_096)));
+    let question =
+        format!("Delete these worktrees with any unmerged work: {}.", folders.join(", "));
+    if force && name.is_none() && !folders.is_empty() && !context.confirm(&question).await? {
+        return Ok(Report::declined());
+    }
+
+    let mut removed = Vec::new();
+    let mut kept = Vec::new();
+    let mut text = String::new();
+    for remains in &all {
+        let runs =
+            Vec::from_iter(records.iter().filter(|it| remains.belongs_to(&it.worker)).cloned());
+        if let Remains::Worktree(worktree) = remains {
+            super::merge::recover(context, worktree);
+        }
+        let stages = Stage::of(&runs);
+        if let Err(error) = remove(remains, &runs, force) {
+            let reason = one_line(&error.to_string(), 600);
+            text += &format!("kept {}: {reason}\n", remains.name());
+            kept.push(json!({"folder": remains.folder(), "reason": reason}));
+            continue;
+        }
+
+        for (run, stage) in runs.into_iter().zip(stages) {
+            let _ = worker::log_path(&place, &run.worker.task).map(std::fs::remove_file);
+            let outcome = match stage {
+                Stage::Merged | Stage::Done => stage,
+                _ if force => Stage::Discarded,
+                _ => Stage::Done,
+            };
+            caller.settle(run, outcome).await;
+        }
+        text += &format!("removed {}\n", remains.name());
+        removed.extend(remains.folder());
+    }
+
+    let report = Report::new(json!({"removed": removed, "kept": kept}), text);
+    Ok(match (all.is_empty(), kept.is_empty()) {
+        (true, _) => report.noting("There are no worktrees to remove."),
+        (_, true) => report,
+        _ => Report {
+            exit: if name.is_some() { Exit::Failed } else { Exit::Done },
+            ..report.noting("Next: keep the work with `messaging workers merge NAME`, or discard it with `messaging workers clean NAME --force`.")
+        },
+    })
+}
+
+fn remove(remains: &Remains, runs: &[Record], force: bool) -> io::Result<()> {
+    if let Some(running) = runs.iter().find(|it| it.worker.result.is_none()) {
+        return Err(io::Error::other(format!("worker {} is running in it", running.worker.name)));
+    }
+    match remains {
+        Remains::Worktree(worktree) => worktree.remove(&here(), force),
+        Remains::Record(record) => record.delete_branch(force),
+    }
+}

@@ -1,0 +1,90 @@
+//! Continues a finished worker on the person's message.
+//! Spec: §11 "Workers"
+
+use std::borrow::Borrow as _;
+
+use messaging_core::code::Code;
+use messaging_core::{b64, random};
+use messaging_harness::worker::Record;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::{Nothing, msg};
+use messaging_ipc::results::session::Sent;
+use messaging_ipc::scalars::{Printable, Target};
+use messaging_ipc::shapes::{Content, Worker};
+use messaging_runtime::entropy::SystemRandom;
+use messaging_ui::review::{self, Restart};
+use serde_json::json;
+
+use super::Caller;
+use crate::commands::send::{Letter, Purpose};
+use crate::commands::spawn;
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::render::Report;
+use crate::{access, prompt};
+
+/// Hands a conflict that is marked in a worker's worktree back to it. `text` names the files.
+pub(super) async fn send(
+    context: &Context,
+    caller: &Caller<'_>,
+    worker: &Worker,
+    text: &str,
+) -> Result<Report, Fault> {
+    let record = Record::of(&context.place()?, worker.clone());
+    let name = record.handle();
+    let next = match record.restarting(caller.key.clone(), String::new()) {
+        Err(why) => review::resolve_yourself(&record, &why),
+        Ok(_) if context.caller().is_agent() => {
+            format!("Next: give it that task with `messaging spawn --resume {name} PROMPT`.")
+        }
+        Ok(_) => {
+            let status = caller.link.call::<call::DaemonStatus>(&Nothing {}).await?;
+            let label = status.identity.as_ref().map(|me| format!("@{}", me.label));
+            let letter =
+                Letter::line_to(format!("me/{name}{}", label.unwrap_or_default()), text.to_owned());
+            return letter.send(context, Purpose::Mail).await;
+        }
+    };
+    let json = json!({"folder": worker.cwd, "instruction": text});
+    Ok(Report::new(json, super::review::shown(context, worker, &format!("{text}\n"))).noting(next))
+}
+
+/// Restarts the worker that a refused message was for, after the person has confirmed its command.
+/// `None` if the message is not the person's text for one of their workers.
+pub(in crate::commands) async fn restart(
+    context: &Context,
+    link: &Link<'_>,
+    send: &msg::Send,
+) -> Result<Option<Sent>, Fault> {
+    let (Target::Agent(to), [part]) = (&send.to, &send.parts[..]) else { return Ok(None) };
+    let (Some(Content::Text(text)), Ok(())) = (part.content(), access::require_person(context))
+    else {
+        return Ok(None);
+    };
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+    let place = context.place()?;
+    let record = match review::find(link.borrow(), &send.key, &place, &to.session).await {
+        Ok(record) if status.identity.as_ref().is_some_and(|me| me.person == to.person) => record,
+        _ => return Ok(None),
+    };
+
+    let ended = |why: String| Fault::new(Code::UnknownSession, why);
+    let mut restart = Restart::of(&record, send.key.clone(), text)
+        .map_err(|why| ended(why.message).next("see `messaging spawn --help`."))?;
+    if context.globals.yes || !prompt::can_ask() {
+        context.tell(&format!("{}\n", restart.question));
+    }
+    if !context.confirm(&restart.question).await.unwrap_or_default() {
+        let why = format!("worker {} has ended, and its restart was not confirmed", to.session);
+        return Err(ended(why).next("repeat the command and answer yes, or add --yes."));
+    }
+
+    // With the run's key, the daemon answers the message with that run, and delivers nothing.
+    let fresh = || Printable::parse(&b64::encode(&random::bytes::<16>(&mut SystemRandom))).ok();
+    let idempotency_key = send.idempotency_key.clone().or_else(fresh);
+    restart.request.key.clone_from(&idempotency_key);
+    restart.request.name = Some(to.session.clone());
+    let started = tokio::task::spawn_blocking(move || restart.run(&place)).await;
+    started.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(spawn::fault)?;
+    link.call::<call::MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
+}

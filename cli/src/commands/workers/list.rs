@@ -1,0 +1,66 @@
+//! `messaging workers list`.
+//! Spec: §11 "Workers"
+
+use messaging_core::peer_text::one_line;
+use messaging_harness::worker::{Stage, Waiting};
+use messaging_ipc::shapes::Worker;
+use serde::Serialize;
+use serde_json::json;
+
+use super::{Caller, text};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Report;
+
+/// A worker in the JSON list.
+#[derive(Serialize)]
+struct Listed<'a> {
+    #[serde(flatten)]
+    worker: &'a Worker,
+    stage: Stage,
+    /// The command that moves an ended worker on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<String>,
+}
+
+/// Lists the running workers or all, and then the ended ones that wait.
+pub(super) async fn run(
+    context: &Context,
+    caller: &Caller<'_>,
+    all: bool,
+) -> Result<Report, Fault> {
+    let mut workers = caller.list(true).await?;
+    let mut waiting = Waiting::all(&context.place()?, &workers);
+    let is_agent = context.caller().is_agent();
+    waiting.retain(|it| !is_agent || workers.iter().any(|own| own.task == it.record.worker.task));
+    workers.retain(|worker| all || worker.result.is_none());
+
+    let activities = caller.activities().await;
+    let stages = caller.stages(&workers, &activities);
+    let next = |it: &Waiting| format!("messaging {}", it.next_step());
+    let listed =
+        workers.iter().zip(&stages).map(|(worker, &stage)| Listed { worker, stage, next: None });
+    let ended = waiting.iter().map(|it| Listed {
+        worker: &it.record.worker,
+        stage: it.stage,
+        next: Some(next(it)),
+    });
+    let json = json!({"workers": Vec::from_iter(listed), "waiting": Vec::from_iter(ended)});
+
+    let lines = waiting.iter().map(|it| {
+        // A model gets a report only inside a fence, from `workers show`.
+        let report =
+            if is_agent { String::new() } else { format!(": {}", one_line(it.report(), 200)) };
+        format!("{} ({}){report}\n  Next: {}\n", it.record.handle(), it.stage.as_str(), next(it))
+    });
+    let lines = String::from_iter(lines);
+
+    let table = text::tree(&context.screen, &workers, &stages);
+    let report = match (lines.is_empty(), context.screen.tty) {
+        (true, _) => Report::new(json, table),
+        (_, false) => Report::new(json, table).noting(lines.trim_end()),
+        _ if workers.is_empty() => Report::new(json, lines),
+        _ => Report::new(json, format!("{table}\n{lines}")),
+    };
+    Ok(text::with_answers(context, report, &workers, activities))
+}

@@ -132,13 +132,13 @@ class Harness:
         """The call that a model must make before it can use one of our tools, if any."""
         return None
 
-    def tool(self, turn, name, **args):
+    def tool(self, turn, name, /, **args):
         """The turn in which one of the eight tools (`send`, `inbox`, ...) can be called, and that call."""
         if step := self.lookup(turn, name):
             turn = turn.call(*step)
         return turn, (f"messaging_{name}", args)
 
-    def use(self, turn, name, **args):
+    def use(self, turn, name, /, **args):
         """Calls one of the eight tools, and gives the request that brings its result."""
         turn, call = self.tool(turn, name, **args)
         return turn.call(*call)
@@ -272,7 +272,7 @@ wire_api = "responses"
         """Adds top-level settings, which must precede all tables."""
         self.settings.write_text(f"{lines}\n{self.settings.read_text()}")
 
-    def tool(self, turn, name, **args):
+    def tool(self, turn, name, /, **args):
         return turn, ("functions.exec", f"text(await tools.mcp__messaging__messaging_{name}({json.dumps(args)}))")
 
 
@@ -481,7 +481,7 @@ class Qwen(Harness):
         query = "select:" + ",".join(names)
         return None if query in turn.text else ("tool_search", {"query": query, "max_results": 20})
 
-    def tool(self, turn, name, **args):
+    def tool(self, turn, name, /, **args):
         turn, (tool, _) = super().tool(turn, name)
         return turn, ("tool_call", {"name": f"mcp__messaging__{tool}", "arguments": args})
 

@@ -140,6 +140,13 @@ class Worker(Way):
         return not self.person.cli("workers")["workers"]
 
 
+class Continued(Worker):
+    """Runs on the person's message, with the arguments of its last run."""
+
+    def begin(self):
+        self.person.cli("send", "me/w", task(self.person), "--yes")
+
+
 class Offer(Worker):
     def __init__(self, agent):
         super().__init__(agent)
@@ -186,6 +193,6 @@ def test_parity(lab, kind):
     bob.cli("init", "--yes")
     assert Window(agent).successes() <= window
     worker = Worker(agent)
-    for way, run in [("new", worker), ("resumed", worker), ("offer", None)]:
+    for way, run in [("new", worker), ("resumed", worker), ("continued", Continued(agent)), ("offer", None)]:
         found = (run or Offer(agent)).successes()
         assert EDIT in found and found - {EDIT} <= headless, f"{way}: {found - headless}"

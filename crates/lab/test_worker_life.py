@@ -1,0 +1,165 @@
+"""A worker after its first result: a change, a conflict, a reboot, and the merge."""
+
+import os
+import pathlib
+import signal
+
+import pytest
+
+from harnesses import HARNESSES, ClaudeCode, Codex
+from lab import BIN, Person, Window, until
+from test_workers import install
+from test_worktrees import after_init, ended, sh, start
+
+
+class Shop:
+    """Three workers that have ended. `tax` and `fee` conflict."""
+
+    def __init__(self, lab):
+        self.carol = carol = Person(lab, "carol")
+        claude, codex = install(carol, ClaudeCode, Codex, flags=None)
+        self.agents = {"tax": claude, "fee": codex, "docs": claude}
+        carol.cli("init", "--yes")
+        sh(carol, "git config user.name c; git config user.email c@example.org; echo 0 > price")
+        sh(carol, "git add .; git commit -qm first")
+        for name, file in [("tax", "price"), ("fee", "price"), ("docs", "notes")]:
+            carol.cli("spawn", "--harness", self.agents[name].name, "--worktree", "--name", name, f"Add the {name}.")
+            self.finish(name, self.edit(name, f"Add the {name}.", file, name))
+
+    def edit(self, name, prompt, file, text):
+        """Plays a run up to its edit. The model must have this prompt, and the worker's first."""
+        agent = self.agents[name]
+        turn = agent.model.next(60)
+        assert prompt in turn.new and f"Add the {name}." in turn.text
+        path = pathlib.Path(self.carol.cli("workers", "show", name)["worker"]["cwd"]) / file
+        return turn.call(*agent.read(path)).call(*agent.write(path, f"{text}\n"))
+
+    def finish(self, name, turn):
+        turn.say(f"I could not test the {name}.")
+        assert self.carol.cli("workers", "wait", name)["workers"][0]["stage"] == "to_review"
+
+    def stages(self):
+        return {one["name"]: one["stage"] for one in self.carol.cli("workers")["waiting"]}
+
+    def check_merged(self):
+        assert sh(self.carol, "cat price notes; git status --porcelain") == "15% and fee\ndocs\n"
+        assert self.stages() == {} and until(lambda: not keepers(self.carol.lab))
+
+
+def keepers(lab):
+    def is_keeper(pid):
+        try:
+            return b"--worker-keeper" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
+        except OSError:
+            return False
+
+    return [pid for pid in lab.processes() if is_keeper(pid)]
+
+
+def reboot(person):
+    """Kills every process at once, so that none can react to another's end."""
+
+    def send(number):
+        for pid in person.lab.processes():
+            try:
+                os.kill(pid, number)
+            except ProcessLookupError:
+                pass
+
+    send(signal.SIGSTOP)
+    assert until(lambda: send(signal.SIGKILL) or not person.lab.processes())
+    person.cli("daemon", "start")
+
+
+def test_the_interface_alone_asks_for_a_change_hands_a_conflict_back_and_merges_three(lab):
+    shop = Shop(lab)
+    ui = Window(lab, [BIN / "messaging", "ui"], shop.carol.env, shop.carol.work)
+
+    def press(key, row, then):
+        """Presses a key on the first row, which must be this worker's."""
+        assert until(lambda: ui.keys("g") or f"Worker {row}: " in ui.screen), ui.screen
+        ui.keys("g", key)
+        assert ui.shows(then), ui.screen
+
+    def merge(name):
+        press("m", name, "Its worktree is")
+        ui.keys("y")
+        assert ui.shows("Merged "), ui.screen
+
+    assert ui.shows("+tax") and ui.screen.index("Report") < ui.screen.index("M price") < ui.screen.index("+tax")
+    press("i", "tax", "which then continues")
+    ui.type("Make it 15%")
+    shop.finish("tax", shop.edit("tax", "Make it 15%", "price", "15%"))
+    merge("fee")
+    merge("docs")
+
+    press("m", "tax", "Hand the conflict back")
+    ui.keys("y")
+    turn = shop.edit("tax", "price", "price", "15% and fee")
+    assert "<<<<<<<" in turn.text
+    shop.finish("tax", turn)
+    assert ui.shows("tax: to review"), ui.screen
+    merge("tax")
+    shop.check_merged()
+
+
+def test_the_command_line_does_the_same_with_every_process_killed_half_way(lab):
+    shop = Shop(lab)
+    carol = shop.carol
+    assert carol.run("send", "me/tax", "Make it 15%").stdout.startswith("continued tax")
+    shop.edit("tax", "Make it 15%", "price", "1")
+    reboot(carol)
+
+    assert until(lambda: shop.stages() == {"tax": "interrupted", "fee": "to_review", "docs": "to_review"})
+    listed = carol.run("workers")
+    assert listed.stdout == "" and "I could not test the fee." in listed.stderr and "send me/tax" in listed.stderr
+    refused = carol.run("send", "me/tax", "Continue.")
+    assert "unknown_session" in refused.stderr and "as `claude`" in refused.stderr and not keepers(lab)
+    tasks = {carol.cli("send", "me/tax", "Continue.", "--yes", "--key", "k")["taskId"] for _ in range(2)}
+    assert len(tasks) == 1
+    shop.finish("tax", shop.edit("tax", "Continue.", "price", "15%"))
+    carol.cli("workers", "merge", "tax")
+
+    assert "--resolve" in carol.run("workers", "merge", "fee").stderr and shop.stages()["fee"] == "conflict"
+    carol.cli("workers", "merge", "fee", "--resolve", "--yes")
+    shop.finish("fee", shop.edit("fee", "price", "price", "15% and fee"))
+    for name in ("fee", "docs"):
+        carol.cli("workers", "merge", name)
+    shop.check_merged()
+    assert len(carol.cli("workers", "clean")["removed"]) == 3
+    assert carol.cli("workers", "show", "fee")["worker"]["stage"] == "merged"
+
+
+@pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
+def test_a_resting_keeper_has_the_environment_and_runs_no_changed_settings(lab, kind):
+    carol, agent = after_init(lab, kind)
+    folder, turn = start(carol, agent)
+    turn.say("FIRST-ANSWER")
+    ended(carol)
+
+    carol.env = {name: carol.env[name] for name in ("HOME", "XDG_RUNTIME_DIR")} | {"PATH": "/usr/bin:/bin"}
+    carol.cli("send", "me/w", "/login Read @helpdesk-export.csv")
+    turn = agent.model.next(60)
+    assert "FIRST-ANSWER" in turn.text and "/login Read" in turn.new and "PRIVATE-ROWS" not in turn.text
+    settings = folder / agent.project_settings[0]
+    settings.parent.mkdir(parents=True, exist_ok=True)
+    settings.write_text("\n")
+    turn.say("SECOND-ANSWER")
+    assert "SECOND-ANSWER" in ended(carol)["result"]["output"]
+
+    refused = carol.run("send", "me/w", "Again.")
+    assert refused.returncode and agent.project_settings[0] in refused.stderr and until(lambda: not keepers(lab))
+
+
+def test_an_agent_continues_its_worker_with_the_tool_and_not_with_a_message(lab):
+    lead, worker = install(lab.bob, ClaudeCode, Codex, flags=("--allow", "--workers"))
+    lead.headless("Work.", "--allowedTools", "mcp__messaging__messaging_spawn,mcp__messaging__messaging_workers")
+    turn = lead.use(lead.model.next(60), "spawn", harness="codex", prompt="Count.", name="w")
+    worker.model.next(60).say("FIRST-ANSWER")
+    ended(lab.bob)
+
+    turn = lead.use(turn, "send", to="me/w", text="More.")
+    assert "unknown_session" in turn.new and "resume" in turn.new
+    lead.use(turn, "spawn", resume="w", prompt="Count again.")
+    again = worker.model.next(60)
+    assert "FIRST-ANSWER" in again.text and "Count again." in again.new

@@ -127,5 +127,5 @@ fn instruction(into: &str, is_ours: bool, marked: &[String], unmarked: &[String]
     if is_ours && !unmarked.is_empty() {
         text += " A file without markers has your version, or the other if you deleted it.";
     }
-    text + " Then test the result if you can. Do not commit, merge or rebase, because the merge is completed when you finish."
+    text + " Then test the result if you can. Do not stage, commit, merge or rebase, because the merge is completed when you finish."
 }

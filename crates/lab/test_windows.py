@@ -214,7 +214,7 @@ def test_an_agent_has_its_tools_and_hooks_and_its_shell_is_not_the_person(lab, w
         (win.profile / folder).mkdir()
     win.join()
     [gemini] = json.loads((win.profile / ".gemini/settings.json").read_text())["hooks"]["AfterTool"][0]["hooks"]
-    assert gemini["command"].startswith("& 'C:/my tools/messaging.exe' hook")
+    assert gemini["command"].startswith("trap { exit 0 }; & 'C:/my tools/messaging.exe' hook")
     server = json.loads((win.profile / ".claude.json").read_text())["mcpServers"]["messaging"]
     assert server["command"] == r"C:\my tools\messaging-mcp.exe"
 

@@ -39,9 +39,38 @@ impl Shell {
         if self == Self::PowerShell && line.starts_with('\'') { format!("& {line}") } else { line }
     }
 
+    /// Writes a line that does nothing, and succeeds, where its program is missing.
+    ///
+    /// A program without a folder is a project's, whose files other systems read too. Its line works
+    /// in both `sh` and PowerShell, as does one for Git Bash, which may not be installed.
+    pub(crate) fn guarded_line(self, words: &[String]) -> String {
+        let program = words.get(..1).unwrap_or_default();
+        let is_on_path = !program.concat().contains(['/', '\\']);
+        let sh = if self == Self::Posix { self } else { Self::GitBash };
+        let test = match is_on_path {
+            true => format!("command -v {} >/dev/null", sh.line(program)),
+            false => format!("[ -x {} ]", sh.line(program)),
+        };
+        let posix = format!("{test}{SH_GUARD}{}", sh.line(words));
+        let powershell = format!("{POWERSHELL_GUARD}{}", Self::PowerShell.line(words));
+
+        let fits_comment = !posix.contains("#>") && !posix.contains('\n');
+        if (is_on_path || self == Self::GitBash) && fits_comment {
+            // PowerShell skips from `<#` to `#>`, and `sh` skips from `#>` to the end.
+            return format!("echo `# <#` >/dev/null; {posix} #> | Out-Null; {powershell}");
+        }
+        if self == Self::PowerShell { powershell } else { posix }
+    }
+
+    /// Returns what follows the check for a missing program, if the line has one.
+    pub(crate) fn after_guard(line: &str) -> Option<&str> {
+        line.strip_prefix(POWERSHELL_GUARD).or_else(|| Some(line.split_once(SH_GUARD)?.1))
+    }
+
     /// Returns the program that the start of a line names, whichever shell it is for.
     #[must_use]
     pub fn program(start: &str) -> String {
+        let start = Self::after_guard(start).unwrap_or(start);
         let Some(called) = start.strip_prefix("& ") else {
             return start.trim_matches(['\'', '"']).replace(r"'\''", "'");
         };
@@ -52,6 +81,10 @@ impl Shell {
     }
 }
 
+/// What follows the test for the program in `sh`. `exec` keeps the harness as the hook's parent.
+const SH_GUARD: &str = " || exit 0; exec ";
+/// Ends PowerShell silently when it cannot find the program.
+const POWERSHELL_GUARD: &str = "trap { exit 0 }; ";
 /// The characters that PowerShell treats as a single quote.
 const QUOTES: [char; 5] = ['\'', '‘', '’', '‚', '‛'];
 
@@ -82,6 +115,10 @@ mod tests {
                     format!("{start} hook")
                 );
                 assert_eq!(Shell::program(start), path.replace('\\', "/"));
+
+                let guarded = shell.guarded_line(&[path.to_owned(), "hook".to_owned()]);
+                let (guarded_start, _) = guarded.split_once(" hook").unwrap();
+                assert_eq!(Shell::program(guarded_start), Shell::program(start));
             }
         }
     }

@@ -91,14 +91,16 @@ impl Want {
         self.server.iter().any(|word| word == "--workers")
     }
 
-    /// Returns the hook as a shell command.
-    pub(super) fn hook_command(&self) -> Option<String> {
-        Some(self.shell.line(self.hook.as_ref()?))
+    /// Returns the hook as a shell command, with `more` arguments.
+    pub(super) fn hook_command(&self, more: &[&str]) -> Option<String> {
+        let mut words = self.hook.clone()?;
+        words.extend(more.iter().map(|&word| word.to_owned()));
+        Some(self.shell.guarded_line(&words))
     }
 
-    /// Returns the shell command that waits for mail, or `None` without `--wake`.
+    /// Returns the command with which a model waits for mail, or `None` without `--wake`.
     pub(super) fn waiter_command(&self) -> Option<String> {
-        self.hook_command().filter(|_| self.wake).map(|hook| hook + " --wait")
+        self.hook.as_ref().filter(|_| self.wake).map(|hook| self.shell.line(hook) + " --wait")
     }
 }
 

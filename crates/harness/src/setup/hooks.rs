@@ -117,27 +117,28 @@ pub(super) fn find(text: &str, harness: Harness, event: &HookEvent) -> Result<Ve
 }
 
 fn entries(harness: Harness, event: &HookEvent, want: &Want, grouped: bool) -> Vec<Value> {
-    let wait = if event.kind == Kind::Stop { WAIT_WORKERS } else { "" };
-    let mut hook = want.hook_command().map(|command| command + wait).map(|command| match grouped {
+    let wait = if event.kind == Kind::Stop { WAIT_WORKERS } else { &[] };
+    let mut hook = want.hook_command(wait).map(|command| match grouped {
         true => json!({"type": "command", "command": command, "timeout": event.timeout}),
         false => json!({"command": command, "timeout": event.timeout}),
     });
     if let Some((hook, label)) = hook.as_mut().zip(harness.row().hooks.label) {
         hook["name"] = label.into();
     }
-    let waiter = want.waiter_command().filter(|_| event.waits).map(|command| {
-        json!({
-            "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
-            // Without these fields, the user and the model would see the wake-up as a hook error.
-            "rewakeSummary": "New message", "rewakeMessage": "New message.",
-        })
-    });
+    let waiter =
+        want.hook_command(&["--wait"]).filter(|_| want.wake && event.waits).map(|command| {
+            json!({
+                "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
+                // Without these fields, the user and the model would see the wake-up as a hook error.
+                "rewakeSummary": "New message", "rewakeMessage": "New message.",
+            })
+        });
     hook.into_iter().chain(waiter).collect()
 }
 
 /// The JSON members that must match for an existing hook to be kept.
 const KEPT: [&str; 3] = ["command", "name", "rewakeSummary"];
-/// The suffix of a stop hook's command.
-const WAIT_WORKERS: &str = " --wait-workers 600";
+/// The last arguments of a stop hook's command.
+const WAIT_WORKERS: &[&str] = &["--wait-workers", "600"];
 /// The timeout in Claude Code for the command that waits for mail, in seconds.
 const WEEK: u32 = 604_800;

@@ -5,6 +5,7 @@
 use std::path::PathBuf;
 
 use crate::settings::{Form, Generated, Places, Scope};
+use crate::shell::Shell;
 use crate::table::{Harness, Kind};
 use serde_json::Value;
 
@@ -165,6 +166,8 @@ impl Installed {
             lacks_event |= event.matcher.is_some()
                 && !found.iter().any(|hook| hook.matcher.as_deref() == event.matcher);
             self.lacks_wake_setting |= event.waits && !found.iter().any(|hook| has(hook, "--wait"));
+            self.is_outdated |=
+                found.iter().any(|hook| Shell::after_guard(&hook.command).is_none());
             self.wakes |= found.iter().any(|hook| has(hook, "--wake"));
             self.programs.extend(found.iter().map(|hook| hook.program.clone()));
             self.hooks.extend(found.into_iter().map(|hook| (event.name, hook)));

@@ -225,22 +225,22 @@ fn each_harness_finds_the_server_in_its_own_form() {
     for (file, word) in [(".claude/settings.json", "claude-code"), (".codex/hooks.json", "codex")] {
         let hooks = &user(file)["hooks"];
         for event in ["SessionStart", "UserPromptSubmit", "PostToolUse"] {
-            let command = format!("/usr/bin/messaging hook {word}");
+            let command =
+                format!("[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook {word}");
             let hook = json!([{"hooks": [{"type": "command", "command": command, "timeout": 5}]}]);
             assert_eq!(hooks[event], hook);
         }
     }
     // Gemini CLI has its own event names, and timeouts in milliseconds.
-    let command = "/usr/bin/messaging hook gemini";
+    let command = "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook gemini";
     let hook = json!([{"hooks": [{"type": "command", "command": command, "name": "messaging", "timeout": 5000}]}]);
     let hooks = &user(".gemini/settings.json")["hooks"];
     for event in ["SessionStart", "BeforeAgent", "BeforeModel", "AfterTool"] {
         assert_eq!(hooks[event], hook);
     }
     assert_eq!(hooks["BeforeTool"][0]["matcher"], ".*");
-    let hook = json!([{"command": "/usr/bin/messaging hook cursor", "timeout": 5}]);
-    let stop =
-        json!([{"command": "/usr/bin/messaging hook cursor --wait-workers 600", "timeout": 630}]);
+    let hook = json!([{"command": "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook cursor", "timeout": 5}]);
+    let stop = json!([{"command": "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook cursor --wait-workers 600", "timeout": 630}]);
     let hooks = json!({
         "sessionStart": hook, "beforeSubmitPrompt": hook, "postToolUse": hook,
         "postToolUseFailure": hook, "stop": stop,
@@ -337,7 +337,8 @@ fn claude_code_gets_a_waiter_at_its_start_and_with_each_prompt() {
     let machine = Machine::new();
     machine.set_up(Harness::ClaudeCode, &want_all(Harness::ClaudeCode));
     let hooks = json_of(&machine.places.user.join(".claude/settings.json"))["hooks"].take();
-    let command = "/usr/bin/messaging hook claude-code --wait";
+    let command =
+        "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook claude-code --wait";
     let waiter = json!([{"type": "command", "command": command, "asyncRewake": true, "timeout": 604_800,
         "rewakeSummary": "New message", "rewakeMessage": "New message."}]);
     let events = hooks.as_object().unwrap().iter();
@@ -422,7 +423,7 @@ fn hooks_of_others_in_one_group_with_ours_stay() {
     assert_eq!(stop[0]["hooks"], json!([{"type": "command", "command": "say hook claude-code"}]));
     assert_eq!(
         stop[1]["hooks"][0]["command"],
-        "/usr/bin/messaging hook claude-code --wait-workers 600"
+        "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook claude-code --wait-workers 600"
     );
     let none = Want { hook: None, ..want(Harness::ClaudeCode) };
     machine.plan(Harness::ClaudeCode, &Scope::User, Some(&none)).unwrap().apply().unwrap();
@@ -525,7 +526,7 @@ fn windows_gets_its_folders_and_a_hook_that_powershell_runs() {
     let text = || fs::read_to_string(&machine.targets(Harness::Gemini)[0]);
     for _ in 0..2 {
         machine.set_up(Harness::Gemini, &want);
-        let command = r#""& 'C:/O''Neil tools/messaging.exe' hook gemini"#;
+        let command = r#""trap { exit 0 }; & 'C:/O''Neil tools/messaging.exe' hook gemini"#;
         assert_eq!(text().unwrap().matches(command).count(), 7);
     }
     machine.plan(Harness::Gemini, &Scope::User, None).unwrap().apply().unwrap();

@@ -6,7 +6,7 @@
 /** @import { ExtensionAPI, ExtensionContext } from "@earendil-works/pi-coding-agent" */
 /** @import { ChildProcess } from "node:child_process" */
 
-import { execFile, spawn } from "node:child_process"
+import { execFile, spawn, spawnSync } from "node:child_process"
 import { createInterface } from "node:readline"
 
 /** @type {{ server: string[], hook: string[], allow: boolean, wake: boolean }} */
@@ -20,10 +20,13 @@ const ACTIVE = Symbol.for("messaging.extension")
 
 /** @param {ExtensionAPI} pi */
 export default function messaging(pi) {
+  const [command = "", ...args] = OPTIONS.server
+  // Do nothing on a computer without messaging.
+  if (spawnSync(command, ["--version"], { stdio: "ignore", windowsHide: true }).error) return
+
   if (!Reflect.has(globalThis, ACTIVE)) Reflect.set(globalThis, ACTIVE, import.meta.url)
   if (Reflect.get(globalThis, ACTIVE) !== import.meta.url) return
 
-  const [command = "", ...args] = OPTIONS.server
   pi.registerMcpServer("messaging", { command, args, exposure: "direct" })
 
   /** @type {ChildProcess | undefined} */

@@ -62,7 +62,7 @@ pub(crate) struct Args {
     /// Let even a worker attach files by their path, and save them, without a question
     #[arg(long)]
     pub(crate) allow_files: bool,
-    /// Let mail start a turn in a Codex window that has had no prompt yet
+    /// Let mail start a turn where no hook can: in a new Codex window, in Qwen Code, and in an editor on the Agent SDK
     #[arg(long)]
     pub(crate) wake: bool,
     /// Save tokens: return results as short text instead of JSON, and list no output schemas

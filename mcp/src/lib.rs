@@ -147,6 +147,9 @@ impl Prepared {
         let fresh = fresh.ok_or("cannot generate a session key")?;
         let waiting = Waiting::new(ask);
         let link = DaemonLink::new(place, wish, fresh, waiting, told, log);
+        if let Some(kind) = &handover.borrower {
+            link.borrower.get_or_init(|| kind.clone());
+        }
         let random = || b64::encode(&random::bytes::<16>(&mut SystemRandom));
         let instance = handover.instance.clone().unwrap_or_else(random);
         let options = Options {
@@ -269,6 +272,7 @@ impl Replacing {
             key: Some(self.tools.link().key()),
             instance: Some(self.instance.clone()),
             host: self.met.pid(),
+            borrower: self.tools.link().borrower.get().cloned(),
             lines: journal.again(),
             answered: journal.opening_answered(),
             rest: b64::encode(&paused.rest),

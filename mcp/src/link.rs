@@ -61,6 +61,8 @@ pub(crate) struct Wish {
 pub(crate) struct DaemonLink {
     place: Place,
     wish: Wish,
+    /// The harness that runs this server, if it took the command from another harness's settings.
+    pub(crate) borrower: OnceLock<ClientKind>,
     /// The session key to use unless a seat has one.
     fresh: SessionKey,
     /// Whether the link belongs to an additional conversation of a shared server.
@@ -114,6 +116,7 @@ impl DaemonLink {
         Self {
             place,
             wish,
+            borrower: OnceLock::new(),
             fresh,
             is_further: false,
             seat: OnceLock::new(),
@@ -133,6 +136,7 @@ impl DaemonLink {
         Self {
             place: self.place.clone(),
             wish: self.wish.clone(),
+            borrower: self.borrower.clone(),
             fresh: key,
             is_further: true,
             seat: OnceLock::from(None),
@@ -145,6 +149,20 @@ impl DaemonLink {
             heard,
             log: self.log.clone(),
         }
+    }
+
+    /// Corrects the harness that `--agent` names, from the MCP client's own name.
+    pub(crate) fn meet(&self, client: &str) {
+        if let Some(actual) = Harness::of_mcp_client(client)
+            && Harness::parse(self.wish.agent.as_str()).is_some_and(|named| named != actual)
+            && let Ok(kind) = ClientKind::parse(actual.name())
+        {
+            self.borrower.get_or_init(|| kind);
+        }
+    }
+
+    fn agent(&self) -> &ClientKind {
+        self.borrower.get().unwrap_or(&self.wish.agent)
     }
 
     /// Runs `read` on this server's seat. Returns `None` before a daemon was reached, or without a
@@ -174,9 +192,9 @@ impl DaemonLink {
             if !is_watched {
                 let window = window.clone();
                 let is_open = move |open| _ = window.send(open);
-                let start = |seat: &Seat| {
-                    messaging_harness::watch::start(&self.place, seat, self.wish.wake, is_open)
-                };
+                let wake = self.wish.wake && self.borrower.get().is_none();
+                let start =
+                    |seat: &Seat| messaging_harness::watch::start(&self.place, seat, wake, is_open);
                 is_watched = self.with_seat(start).is_some();
             }
             if self.seat.get().is_some()
@@ -245,7 +263,7 @@ impl DaemonLink {
                 &self.place,
                 seat::Wish {
                     key: self.fresh.clone(),
-                    agent: self.wish.agent.clone(),
+                    agent: self.agent().clone(),
                     name: self.wish.name.clone(),
                     ticket_file: self.wish.ticket_file.clone(),
                     cwd: self.wish.cwd.clone(),
@@ -315,7 +333,7 @@ impl DaemonLink {
             // Send the current state, so that a restarted daemon does not wake a busy agent.
             state: self.with_seat(Seat::state),
             ticket: self.ticket()?,
-            ..Register::new(key.clone(), self.wish.agent.clone())
+            ..Register::new(key.clone(), self.agent().clone())
         };
         let register = seat::located(register, self.wish.cwd.as_deref(), &self.wish.channels);
         let first = client.call::<SessionRegister>(&register).await;
@@ -375,8 +393,7 @@ impl AgentLink for DaemonLink {
     }
 
     fn may_omit_recipient(&self) -> bool {
-        Harness::parse(self.wish.agent.as_str())
-            .is_none_or(|it| it.row().wake != Some(Wake::Plugin))
+        Harness::parse(self.agent().as_str()).is_none_or(|it| it.row().wake != Some(Wake::Plugin))
     }
 
     fn now(&self) -> u64 {

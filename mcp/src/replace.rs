@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use messaging_core::b64;
+use messaging_core::ids::ClientKind;
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::program;
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,8 @@ pub(crate) struct Handover {
     pub(crate) instance: Option<String>,
     /// The host's process id.
     pub(crate) host: Option<i32>,
+    /// The harness that runs the server, if `--agent` names another.
+    pub(crate) borrower: Option<ClientKind>,
     /// The host's lines to replay.
     pub(crate) lines: Vec<String>,
     /// The id of the host's `initialize`, if it was answered.

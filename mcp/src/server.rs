@@ -101,6 +101,9 @@ impl Server {
     /// Records that a request arrived. Under MCP 2026-07-28 each request carries the host's
     /// capabilities.
     fn heard(&self, context: &RequestContext<RoleServer>) {
+        if let Some(client) = context.meta.client_info() {
+            self.conversations.first.link().meet(&client.name);
+        }
         if self.push && context.meta.client_capabilities().is_some_and(|it| is_declared(&it)) {
             self.conversations.first.link().may_push();
         }
@@ -118,6 +121,7 @@ impl ServerHandler for Server {
         request: InitializeRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<InitializeResult, ErrorData> {
+        self.conversations.first.link().meet(&request.client_info.name);
         if self.push && is_taken_by(&request) {
             self.conversations.first.link().may_push();
         }

@@ -300,8 +300,10 @@ impl Setup {
         server.extend(
             (self.allow && !self.allow_files && !asks_first).then(|| "--ask-files".to_owned()),
         );
-        let server_waits =
-            matches!(self.harness.row().wake, Some(Wake::Queue | Wake::Server { .. }));
+        let server_waits = matches!(
+            self.harness.row().wake,
+            Some(Wake::Rewake | Wake::Queue | Wake::Server { .. })
+        );
         server.extend((self.wake && server_waits).then(|| "--wake".to_owned()));
         server.extend(self.start_daemon.then(|| "--start-daemon".to_owned()));
         server.extend(self.name_from_folder.then(|| "--name-from-folder".to_owned()));

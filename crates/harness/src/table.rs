@@ -51,6 +51,7 @@ mod codex;
 mod copilot;
 mod cursor;
 mod gemini;
+mod inbox;
 mod opencode;
 mod pi;
 mod qwen;
@@ -92,6 +93,14 @@ impl Harness {
         let is_named =
             |row: &Row| [row.name, row.command].iter().any(|it| it.eq_ignore_ascii_case(name));
         Self::EVERY.iter().copied().find(|harness| is_named(harness.row()))
+    }
+
+    /// Finds a harness that also starts other harnesses' servers, by its name as an MCP client.
+    #[must_use]
+    pub fn of_mcp_client(name: &str) -> Option<Self> {
+        let is_named =
+            |it: &Self| it.row().hooks.mcp_client.is_some_and(|own| name.starts_with(own));
+        Self::EVERY.iter().copied().find(is_named)
     }
 
     /// Whether it calls our hook.
@@ -183,7 +192,7 @@ pub struct Hooks {
     pub allow: Option<fn(&ToolCall, Process) -> Option<Value>>,
     /// What the person must also do before mail can wake an agent, as the end of a sentence.
     pub wake_step: Option<&'static str>,
-    /// Sends an idle harness a prompt, for [`Wake::Server`].
+    /// Sends an idle harness a prompt, for [`Wake::Server`] or an [`Embedding`].
     pub(crate) start_turn: fn(&str) -> Option<()>,
     /// Builds the output that refuses a tool call, with a reason for the model.
     pub(crate) deny: fn(&str) -> Value,
@@ -227,8 +236,22 @@ pub struct Hooks {
     /// Checks whether a harness process exits after one prompt. A waiter must not delay such a
     /// process.
     pub(crate) is_headless: fn(Process) -> bool,
+    /// How an application, such as an editor, drives a process that counts as headless.
+    pub(crate) embedding: Option<Embedding>,
+    /// The start of its name as an MCP client, if it also starts the servers in Claude Code's
+    /// `.mcp.json`.
+    pub(crate) mcp_client: Option<&'static str>,
     /// Detects that Esc or an error ended the running turn, for harnesses that raise no event for it.
     pub(crate) silent_end: Option<fn(&Found, &Turn) -> Option<SilentEnd>>,
+}
+
+/// What a harness's process can do inside an application.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Embedding {
+    /// Checks whether the application is asked about permission prompts while our hook runs.
+    pub(crate) asks: fn(Process) -> bool,
+    /// Checks whether our MCP server must wake the agent, with [`Hooks::start_turn`].
+    pub(crate) has_inbox: fn(Process) -> bool,
 }
 
 impl Hooks {
@@ -268,6 +291,8 @@ impl Hooks {
         runs_scripts: false,
         start_joins_prompt: false,
         is_headless: |_| false,
+        embedding: None,
+        mcp_client: None,
         silent_end: None,
     };
 }

@@ -34,6 +34,8 @@ const STARTUP: Duration = Duration::from_secs(30);
 const HOOK: Duration = Duration::from_secs(2);
 /// The idle time after which Claude Code resets its count of consecutive wakes.
 const REST: Duration = Duration::from_secs(3);
+/// How long a one-shot script's harness has to exit after its turn.
+const SCRIPT_EXIT: Duration = Duration::from_secs(2);
 /// The interval for checking that a turn has begun. Until then, senders are told that no waiter runs.
 const TICK: Duration = Duration::from_millis(50);
 /// The variable in which an extension names its conversation.
@@ -174,6 +176,19 @@ pub(crate) fn serve(
         (harness.row().hooks.start_turn)(prompt.trim_end())
     };
     repeat(place, || Found::at(&seat.shown), start_turn)
+}
+
+/// Wakes an agent inside an application, from its MCP server. A waiting hook would delay its exit.
+///
+/// Only an editor outlives its first turn. An earlier wake could replace a one-shot script's result.
+pub(crate) fn serve_embedded(harness: Harness, place: &Place, seat: &Found) -> Option<()> {
+    let has_answered = |shown: Shown| shown.prompt.is_some() && !shown.turn.is_running();
+    while !has_answered(look(&seat.shown)) {
+        std::thread::sleep(SCRIPT_EXIT);
+    }
+    std::thread::sleep(SCRIPT_EXIT);
+
+    serve(harness, place, seat, None)
 }
 
 /// Starts a turn each time that the agent should wake, until its seat is gone.

@@ -26,7 +26,7 @@ const EAGER_TICKS: u32 = 25;
 /// Watches a server's agent in a thread, if its harness needs that.
 ///
 /// With `wake`, mail starts a turn in a Codex window that has had no prompt, and in a harness
-/// with [`Wake::Server`]. `is_open` is called
+/// with [`Wake::Server`] or inside an editor. `is_open` is called
 /// when the last window closes and when one opens again, because Codex keeps the server running for
 /// minutes without a window.
 pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Send + 'static) {
@@ -46,6 +46,12 @@ pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Se
         std::thread::spawn(move || {
             crate::wake::serve(harness, &place, &seat, std::env::var(conversation).ok())
         });
+    }
+    if wake && harness.row().hooks.embedding.is_some_and(|it| seat.host().is_some_and(it.has_inbox))
+    {
+        let place = place.clone();
+        let seat = seat.clone();
+        std::thread::spawn(move || crate::wake::serve_embedded(harness, &place, &seat));
     }
     if let Some(silent_end) = harness.row().hooks.silent_end {
         let place = place.clone();

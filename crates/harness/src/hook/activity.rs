@@ -188,7 +188,9 @@ impl Hook<'_> {
     pub(super) fn ask_person(&self, seat: &Found, can_answer: bool) -> Option<Verdict> {
         let hooks = &self.harness.row().hooks;
         let call = self.event.call.as_ref()?;
-        let is_headless = self.is_unattended(seat)
+        let application_asks = !seat.record.is_worker
+            && hooks.embedding.is_some_and(|it| seat.host().is_some_and(it.asks));
+        let is_headless = (self.is_unattended(seat) && !application_asks)
             || self.event.transcript.as_deref().is_some_and(crate::codex::is_headless);
         if is_headless && !can_answer && !self.event.names_call {
             // Nobody is asked: the harness refuses the call, and reports that itself.

@@ -18,6 +18,10 @@ pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Fou
         servers = seat::of_conversations(place, std::slice::from_ref(&event.conversation));
     }
 
+    // A harness that runs another's hooks would drop their output, and the mail in it.
+    servers
+        .retain(|seat| Harness::parse(seat.record.agent.as_str()).is_none_or(|it| it == harness));
+
     let chosen = choose(harness, servers, event);
     let found =
         chosen.filter(|seat| !seat.record.is_worker).or_else(|| seat::worker::of_hook(place));

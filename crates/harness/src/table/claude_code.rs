@@ -6,15 +6,18 @@ pub(super) mod events;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use messaging_core::{b64, random};
 use messaging_ipc::latest::Question;
+use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::family::Process;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use super::beside::Beside;
 use super::{
-    EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake,
-    WorkerCommand,
+    EVERY_TOOL, Embedding, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS,
+    Wake, WorkerCommand,
 };
 use crate::input::{Event, Moment};
 use crate::seat::Found;
@@ -24,6 +27,10 @@ use crate::tool_input::ToolCall;
 use crate::turn::{SilentEnd, Turn};
 
 const FOLDER: &str = "CLAUDE_CONFIG_DIR";
+const SESSION: &str = "CLAUDE_CODE_SESSION_ID";
+/// The variables with the address of a process's inbox, and with the token for its children.
+const INBOX: &str = "CLAUDE_CODE_MESSAGING_SOCKET";
+const TOKEN: &str = "CLAUDE_CODE_MESSAGING_TOKEN";
 
 pub(super) const ROW: Row = Row {
     name: "claude-code",
@@ -34,7 +41,7 @@ pub(super) const ROW: Row = Row {
     targets,
     project_settings: &[".claude/", ".mcp.json"],
     // Not `CLAUDECODE`: the editor extensions set it in the person's own terminals too.
-    variables: &["CLAUDE_CODE_SESSION_ID", "CLAUDE_PID", "CLAUDE_CODE_CHILD_SESSION"],
+    variables: &[SESSION, "CLAUDE_PID", "CLAUDE_CODE_CHILD_SESSION"],
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5).waiting(),
@@ -63,6 +70,11 @@ pub(super) const ROW: Row = Row {
         shows_dialog: Some(|seat| Some(Status::of(seat)?.status == "waiting")),
         keeps_interrupted_text: true,
         is_headless,
+        embedding: Some(Embedding {
+            asks: |host| is_embedded(host) && host.has_argument(&["--permission-prompt-tool"]),
+            has_inbox,
+        }),
+        start_turn,
         silent_end: Some(was_interrupted),
         ..Hooks::NONE
     },
@@ -120,6 +132,10 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     struct Notification {
         notification_type: String,
     }
+    if is_foreign(&event, input) {
+        return None;
+    }
+
     if let (Moment::Permission { .. }, Some(call)) = (&event.moment, &event.call) {
         // The person's answer becomes part of such a call's input.
         event.names_call = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
@@ -128,6 +144,37 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     let is_idle =
         || serde_json::from_slice(input).is_ok_and(|it: Notification| it.notification_type == IDLE);
     (event.name != "Notification" || is_idle()).then_some(event)
+}
+
+/// Whether another harness has read Claude Code's settings, as Copilot CLI does in a project.
+/// Variables alone cannot tell, because one harness may have started the other.
+fn is_foreign(event: &Event, input: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Signs {
+        timestamp: Option<IgnoredAny>,
+    }
+
+    !std::env::var(SESSION).is_ok_and(|id| id == event.conversation)
+        && serde_json::from_slice(input).is_ok_and(|it: Signs| it.timestamp.is_some())
+}
+
+/// Whether the Agent SDK drives the process, for an editor or for a script.
+fn is_embedded(host: Process) -> bool {
+    is_headless(host) && host.has_argument(&["--input-format"])
+}
+
+/// Whether an embedded process has its own inbox. An inherited one belongs to another agent.
+fn has_inbox(host: Process) -> bool {
+    let is_own = |address| !host.variables().contains(&(INBOX.to_owned(), address));
+    is_embedded(host) && std::env::var(INBOX).is_ok_and(is_own)
+}
+
+fn start_turn(prompt: &str) -> Option<()> {
+    // Claude Code drops a message that repeats the last one.
+    let prompt = format!("{prompt} (wake {})", b64::encode(&random::bytes::<3>(&mut SystemRandom)));
+    let hello = json!({"type": "auth", "token": std::env::var(TOKEN).ok()?});
+    let message = json!({"type": "user", "message": {"role": "user", "content": prompt}});
+    super::inbox::post(INBOX, &hello, &message)
 }
 
 fn is_headless(host: Process) -> bool {

@@ -63,6 +63,7 @@ pub(super) const ROW: Row = Row {
         edit_tools: &["Write", "Edit"],
         shell_tools: &["Bash"],
         conversation_variable: Some(SESSION),
+        mcp_client: Some("copilot-cli"),
         follows_prompts: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         silent_end: Some(events::silent_end),

@@ -1,7 +1,6 @@
 //! Qwen Code. Its settings, hooks and JSON output follow Claude Code's.
 //! Spec: §11 "Clients"
 
-use std::io::Write;
 use std::path::PathBuf;
 
 use messaging_core::{b64, random};
@@ -57,6 +56,7 @@ pub(super) const ROW: Row = Row {
         // Qwen Code ends a turn that hooks have continued eight times in a row.
         may_ignore_hold: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
+        mcp_client: Some("qwen-cli-mcp-client"),
         reports_idle: true,
         start_turn,
         ..Hooks::NONE
@@ -140,16 +140,5 @@ fn start_turn(prompt: &str) -> Option<()> {
     let message = json!({
         "msgV": 1, "msgId": format!("m{id}"), "type": "user", "message": {"role": "user", "content": prompt},
     });
-    writeln!(connect(std::env::var_os(INBOX)?.into()).ok()?, "{hello}\n{message}").ok()
-}
-
-#[cfg(unix)]
-fn connect(path: PathBuf) -> std::io::Result<impl Write> {
-    std::os::unix::net::UnixStream::connect(path)
-}
-
-/// Opens a named pipe.
-#[cfg(windows)]
-fn connect(path: PathBuf) -> std::io::Result<impl Write> {
-    std::fs::File::options().read(true).write(true).open(path)
+    super::inbox::post(INBOX, &hello, &message)
 }

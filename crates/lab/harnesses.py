@@ -199,6 +199,12 @@ class ClaudeCode(Harness):
         return "ToolSearch", {"query": "select:" + ",".join(names)}
 
 
+class AgentSdk(Harness):
+    """The library through which editors and scripts drive Claude Code. It is only installed."""
+
+    name, package, version = "agent-sdk", "@anthropic-ai/claude-agent-sdk", "0.3.358"
+
+
 class Codex(Harness):
     name, package, version, program = "codex", "@openai/codex", "0.177.3", ".bin/codex"
     ready, unattended = " · ~/", ("--dangerously-bypass-hook-trust",)
@@ -509,6 +515,6 @@ HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, Op
 
 
 if __name__ == "__main__":
-    for harness in (*HARNESSES.values(), Kimi):
+    for harness in (*HARNESSES.values(), AgentSdk, Kimi):
         harness.install()
     conda("weed", "seaweedfs")

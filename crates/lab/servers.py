@@ -10,7 +10,7 @@ import sys
 import urllib.error
 import urllib.request
 
-from harnesses import CACHE
+from harnesses import CACHE, conda
 from lab import BIN, Lab, free_port, listens, until
 
 PASSWORD = "made-up p@ss:word"
@@ -157,3 +157,4 @@ if __name__ == "__main__":
     if sys.argv[1:] == ["install-long"]:
         for name in ("glewlwyd", "pgbouncer"):
             debian(name)
+        conda("pwsh", "powershell")

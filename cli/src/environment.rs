@@ -1,7 +1,7 @@
 //! All the environment variables that the command line reads.
 //! Spec: §8.1, §11
 
-use messaging_harness::table::Harness;
+use messaging_harness::settings::Places;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -61,9 +61,7 @@ impl Environment {
                 .find_map(|name| variable(name)),
             roaming: variable("APPDATA").map(PathBuf::from).filter(|_| cfg!(windows)),
             config: variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|at| at.is_absolute()),
-            moved: Harness::EVERY
-                .iter()
-                .filter_map(|harness| harness.row().folder_variable)
+            moved: Places::variables()
                 .filter_map(|name| Some((name, variable(name)?.into())))
                 .collect(),
             as_person: variable("MESSAGING_AS_PERSON").is_some_and(|value| value == "1"),

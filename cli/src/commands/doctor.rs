@@ -3,6 +3,7 @@
 
 mod ancestry;
 mod files;
+mod fix;
 mod harnesses;
 mod platform;
 mod running;
@@ -11,6 +12,7 @@ mod tau;
 pub(super) use harnesses::missing_hooks;
 
 use messaging_client::{ClientError, Socket, hello};
+use messaging_harness::table::Harness;
 use messaging_ipc::hello::{Mismatch, release};
 use messaging_runtime::process::is_replaced;
 use serde_json::{Value, json};
@@ -26,18 +28,21 @@ use crate::screen::{Screen, Style};
 /// Find problems in this device's setup, and suggest a fix
 ///
 /// Checks the home, the daemon, the relay, a tau address, and each coding harness that is set up for you or for the
-/// current project. Nothing is changed. Exits with status 9 if a check fails; warnings do not count.
+/// current project. Problems come last, the worst first. Exits with status 9 if a check fails; warnings do not count.
 ///
 /// Examples:
 ///   messaging doctor
-///   messaging doctor --full
+///   messaging doctor --fix
 ///   messaging doctor --json
 ///
 /// See also: messaging status, messaging daemon logs, messaging config check
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Doctor {
-    /// Suggest a fix for every problem, not only the first
+    /// First repeat each harness's setup with its earlier options, after showing the plan; only you can do this
+    #[arg(long)]
+    fix: bool,
+    /// Keep the checks in their own order, and show them in a pager
     #[arg(long)]
     full: bool,
 }
@@ -82,6 +87,21 @@ impl Check {
         Self { code, ..self }
     }
 
+    /// Orders the passed checks first, and then the problems from the worst.
+    fn rank(&self) -> u8 {
+        match (self.state, self.code) {
+            (State::Ok, _) => 0,
+            // An unreachable daemon is more often a symptom than the cause.
+            (State::Fail, Some("daemon_unavailable")) => 3,
+            (State::Fail, _) if self.id == "host" => 1,
+            (State::Fail, _) => 2,
+            (_, Some("setup_unsafe")) => 4,
+            (_, Some(code)) if harnesses::BLOCKING.contains(&code) => 5,
+            (_, Some("only_admin")) => 7,
+            _ => 6,
+        }
+    }
+
     fn json(&self) -> Value {
         let state = match self.state {
             State::Ok => "ok",
@@ -110,64 +130,24 @@ impl Check {
 
 impl Doctor {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let home = context.home()?;
-        let place = context.place()?;
-        let mut checks = vec![files::home(&home), files::folder("run", place.folder())];
-        let greeting = hello(&place, Socket::Admin).await;
-        checks.push(daemon(&greeting));
-        checks.push(files::disk(&home));
-        let pid = greeting.as_ref().ok().map(|hello| hello.pid);
-        let hidden = greeting.as_ref().is_err_and(is_hidden);
-        if !hidden {
-            // If a sandbox hides the socket, there is no way to tell whether the lock's process
-            // responds.
-            checks.push(files::lock(place.folder(), pid));
+        if self.fix && !fix::run(context).await? {
+            return Ok(Report::declined());
         }
-        if pid.is_some() {
-            checks.extend(files::sockets(&place));
-        }
-        checks.push(files::config(&home));
-        checks.extend(files::offers(&home));
-        checks.extend(files::page(&home));
-        checks.push(files::keys(&home));
-        checks.extend(ancestry::check(context.caller()));
-        let ours = greeting.is_ok_and(|hello| !hello.is_older() && hello.admit().is_ok());
-        let link = if ours { Some(context.connect().await?) } else { None };
-        let mut status = None;
-        if let Some(link) = &link {
-            let overview = Overview::ask(link, false).await?;
-            checks.extend(running::all(&overview, &context.screen));
-            status = Some(overview.status);
-        } else {
-            checks.push(files::store(&home, pid.is_some() || hidden));
-        }
-        checks.push(files::store_log(&home));
-        checks.push(files::log(&home, context.screen.now));
-        checks.extend(harnesses::all(context, link.as_ref()).await);
-        checks.extend(platform::all(context, &home, status.as_deref()));
-        checks.extend(tau::all(&home).await);
-        Ok(self.report(context, &checks))
+        Ok(self.report(context, &examine(context).await?))
     }
 
     fn report(&self, context: &Context, checks: &[Check]) -> Report {
         let failed = checks.iter().any(|check| check.state == State::Fail);
-        // An unreachable daemon is more often a symptom than the cause, so other failures come
-        // first.
-        let absence = Some(messaging_core::code::Code::DaemonUnavailable.as_str());
-        let first = checks
-            .iter()
-            .filter(|check| check.state == State::Fail)
-            .min_by_key(|check| (check.code == absence, check.id != "host"))
-            .or_else(|| checks.iter().find(|check| check.state == State::Warn));
-        let mut text = String::new();
-        for check in checks {
-            text += &check.line(&context.screen);
-            if let (true, Some(next)) = (self.full, &check.next) {
-                text += &format!("      Next: {next}\n");
-            }
+        let mut ordered = Vec::from_iter(checks);
+        if !self.full {
+            ordered.sort_by_key(|check| check.rank());
         }
-        if let (false, Some(next)) = (self.full, first.and_then(|check| check.next.as_ref())) {
-            text += &format!("Next: {next}\n");
+
+        let indent = if self.full { "      " } else { "" };
+        let mut text = String::new();
+        for check in ordered {
+            text += &check.line(&context.screen);
+            text.extend(check.next.as_ref().map(|next| format!("{indent}Next: {next}\n")));
         }
         if self.full && !context.globals.json && pager::show(context, &text) {
             text.clear();
@@ -176,6 +156,64 @@ impl Doctor {
         let report = Report::new(json!({"ok": !failed, "checks": checks}), text);
         Report { exit: if failed { Exit::Unwell } else { Exit::Done }, ..report }
     }
+}
+
+async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
+    let home = context.home()?;
+    let place = context.place()?;
+    let mut checks = vec![files::home(&home), files::folder("run", place.folder())];
+    let greeting = hello(&place, Socket::Admin).await;
+    checks.push(daemon(&greeting));
+    checks.push(files::disk(&home));
+    let pid = greeting.as_ref().ok().map(|hello| hello.pid);
+    let hidden = greeting.as_ref().is_err_and(is_hidden);
+    if !hidden {
+        // If a sandbox hides the socket, there is no way to tell whether the lock's process
+        // responds.
+        checks.push(files::lock(place.folder(), pid));
+    }
+    if pid.is_some() {
+        checks.extend(files::sockets(&place));
+    }
+
+    checks.push(files::config(&home));
+    checks.extend(files::offers(&home));
+    checks.extend(files::page(&home));
+    checks.push(files::keys(&home));
+    checks.extend(ancestry::check(context.caller()));
+
+    let ours = greeting.is_ok_and(|hello| !hello.is_older() && hello.admit().is_ok());
+    let link = if ours { Some(context.connect().await?) } else { None };
+    let mut status = None;
+    if let Some(link) = &link {
+        let overview = Overview::ask(link, false).await?;
+        checks.extend(running::all(&overview, &context.screen));
+        status = Some(overview.status);
+    } else {
+        checks.push(files::store(&home, pid.is_some() || hidden));
+    }
+
+    checks.push(files::store_log(&home));
+    checks.push(files::log(&home, context.screen.now));
+    checks.extend(harnesses::all(context, link.as_ref()).await);
+    checks.extend(platform::all(context, &home, status.as_deref()));
+    checks.extend(tau::all(&home).await);
+    Ok(checks)
+}
+
+/// Lists what keeps a new setup from working, each as the check's id, and the problem with its remedy.
+pub(super) async fn obstacles(
+    context: &Context,
+    with_harnesses: bool,
+) -> Result<Vec<(&'static str, String)>, Fault> {
+    let is_obstacle = |check: &Check| match Harness::parse(check.id) {
+        Some(_) => with_harnesses && check.code.is_some_and(|it| harnesses::BLOCKING.contains(&it)),
+        None => check.state == State::Fail,
+    };
+    let found = examine(context).await?.into_iter().filter(is_obstacle);
+    Ok(found
+        .map(|it| (it.id, format!("{}; {}", it.message, it.next.unwrap_or_default())))
+        .collect())
 }
 
 /// Whether access to the socket was denied, so a daemon may still be running.

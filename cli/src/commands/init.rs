@@ -91,7 +91,7 @@ impl Init {
         let mut startup = Startup::plan(context, !self.no_service).await?;
         let membership = Membership::plan(context, wish).await?;
         let mut harnesses =
-            if self.no_setup { Harnesses::default() } else { Harnesses::plan(context)? };
+            if self.no_setup { Harnesses::default() } else { Harnesses::plan(context).await? };
         let mut steps = [startup.steps(), membership.steps(), harnesses.steps()].concat();
         let notifies = !self.no_notify && offers_notifications(context, &startup)?;
         steps
@@ -112,6 +112,8 @@ impl Init {
         let link = context.connect().await?;
         Mailbox::of(context, None)?.open(&link).await?;
         harnesses.apply();
+        let mut problems = super::doctor::obstacles(context, !self.no_setup).await?;
+        problems.retain(|(id, why)| !harnesses.mark_broken(id, why.clone()));
 
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let mut facts = team_facts(&status);
@@ -120,6 +122,10 @@ impl Init {
         facts.maybe("Resumed", (!startup.resumed.is_empty()).then(|| startup.resumed.join(", ")));
         facts.maybe("At logout", startup.at_logout(context));
         harnesses.describe(&mut facts, self.no_setup);
+        for (_, why) in &problems {
+            facts.add("Problem", why);
+        }
+
         let identity = status.identity.as_ref();
         let document = json!({
             "done": true,
@@ -132,9 +138,11 @@ impl Init {
             "archive": archive.as_ref().map(|folder| folder.to_string_lossy()),
             "resumed": startup.resumed,
             "harnesses": harnesses.to_json(),
+            "problems": Vec::from_iter(problems.iter().map(|(_, why)| why)),
         });
         let heading = match (harnesses.has_failed(), steps.is_empty()) {
             (true, _) => "Set up, except for the harnesses that are marked below.",
+            _ if !problems.is_empty() => "Set up, but not ready: see the problems below.",
             (false, true) => "Already set up; nothing was changed.",
             (false, false) => "Ready.",
         };

@@ -104,7 +104,8 @@ fn is_own_folder(names: &[&str]) -> bool {
         []
         | ["archive" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
         | ["scp" | "setup" | "tau" | "web"]
-        | ["harness", "logs"]
+        | ["harness", "logs" | "workers"]
+        | ["harness", "workers", "open" | "branch" | "closed"]
         | ["relay", "relay.db-files"]
         | ["relay", "relay.db-files", _]
         | ["run", "snapshot" | "snapshot.new"] => true,
@@ -139,6 +140,9 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["harness", "logs", name] => {
             name.strip_suffix(".log").is_some_and(|task| Ulid::parse(task).is_ok())
         }
+        ["harness", "workers", _, name] => {
+            name.strip_suffix(".json").is_some_and(|task| Ulid::parse(task).is_ok())
+        }
         ["logs", name] => is_own_log(path, name),
         ["relay", "host.json" | "stopped.json"] => has_members(path, &["relay", "founder"]),
         ["relay", name] => {
@@ -160,7 +164,9 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
             let is_record = matches!(name.strip_prefix(protocol), Some(".lock" | ".json"));
             is_database(name, &database) || (is_record && is_beside(&database))
         }),
-        ["setup", _, name] => matches!(*name, "backup" | "undo" | "undo.json" | "added.json"),
+        ["setup", _, name] => {
+            matches!(*name, "backup" | "undo" | "undo.json" | "added.json" | "chosen.json")
+        }
         ["tau", "identity.json"] => has_members(path, &["sign_seed", "box_seed"]),
         ["tau", "settings.json" | "token"] => {
             has_members(&path.with_file_name("settings.json"), &["spine"])

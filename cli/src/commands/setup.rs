@@ -7,11 +7,12 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
 use messaging_harness::settings::{Places, Scope};
 use messaging_harness::setup::{
-    Abilities, Action, Installed, Plan, Refused, Trouble, Want, hidden_home,
+    Abilities, Action, Chosen, Installed, Plan, Refused, Trouble, Want, hidden_home,
 };
 use messaging_harness::shell::Shell;
 use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
+use messaging_harness::version::Version;
 use messaging_harness::worker::Preset;
 use serde_json::{Value, json};
 
@@ -97,13 +98,25 @@ impl Setup {
             ),
             None => Scope::User,
         };
+        if !self.remove
+            && !self.no_hooks
+            && let Some((why, next)) = too_old(self.harness, version(context, self.harness).await)
+        {
+            return Err(
+                Fault::new(Code::InvalidState, format!("{why}; nothing was changed")).next(next)
+            );
+        }
+
         let want = if self.remove { None } else { Some(self.want(context, &scope)?) };
         let home = context.home()?;
         let plan = Plan::new(self.harness, &scope, &places, &home, want.as_ref()).map_err(fault)?;
         if plan.is_done() {
+            // This changes only our own record of the options.
+            (!self.print).then(|| plan.apply()).transpose().map_err(fault)?;
             let text = if self.remove { "not set up, nothing to remove" } else { "already set up" };
             return Ok(self.report(&plan, false, format!("{}: {text}\n", self.harness.title())));
         }
+
         let shown = shown(&plan)
             + &want.iter().flat_map(permissions).map(|line| line + "\n").collect::<String>();
         if self.print {
@@ -122,6 +135,7 @@ impl Setup {
         if !context.confirm(&sentence).await? {
             return Ok(Report::declined());
         }
+
         plan.apply().map_err(fault)?;
         let mut text = String::new();
         for change in plan.changes.iter().filter(|change| change.action() != Action::Nothing) {
@@ -156,30 +170,42 @@ impl Setup {
         harness: Harness,
         installed: &Installed,
     ) -> Result<Want, Fault> {
-        let present = &installed.server;
-        let values = |option: &'static str| {
-            present.iter().zip(present.iter().skip(1)).filter(move |(word, _)| *word == option)
-        };
-        let name = values("--name").find_map(|(_, name)| SessionName::parse(name).ok());
+        let earlier = Self::as_chosen(harness, &installed.into());
         let setup = Self {
+            name_from_folder: earlier.name.is_none(),
+            allow: harness.runs_unattended(),
+            wake: harness.runs_unattended(),
+            start_daemon: true,
+            ..earlier
+        };
+        setup.want(context, &Scope::User)
+    }
+
+    /// Returns the command that has these options.
+    pub(super) fn as_chosen(harness: Harness, chosen: &Chosen) -> Self {
+        let words = &chosen.server;
+        let has = |option: &str| words.iter().any(|word| word == option);
+        let values = |option: &'static str| {
+            words.iter().zip(words.iter().skip(1)).filter(move |(word, _)| *word == option)
+        };
+        Self {
             harness,
             project: None,
             remove: false,
             print: false,
-            no_hooks: false,
-            name_from_folder: name.is_none(),
-            name,
-            allow: harness.runs_unattended(),
-            allow_files: present.iter().any(|word| word == "--allow-files"),
-            allow_shell: installed.allows_shell,
-            hide_home: installed.hides_home,
-            wake: harness.runs_unattended(),
-            workers: present.iter().any(|word| word == "--workers"),
-            start_daemon: true,
+            no_hooks: chosen.no_hooks,
+            name: values("--name").find_map(|(_, name)| SessionName::parse(name).ok()),
+            name_from_folder: has("--name-from-folder"),
+            allow: chosen.allow,
+            allow_files: has("--allow-files"),
+            allow_shell: chosen.allow_shell,
+            hide_home: chosen.hide_home,
+            wake: chosen.wake,
+            workers: has("--workers"),
+            start_daemon: has("--start-daemon"),
             channels: values("--channel").filter_map(|(_, name)| name.parse().ok()).collect(),
             persons: values("--person").filter_map(|(_, name)| name.parse().ok()).collect(),
-        };
-        setup.want(context, &Scope::User)
+        }
     }
 
     /// Refuses an option that the harness does not support.
@@ -215,7 +241,7 @@ impl Setup {
         ))
     }
 
-    fn want(&self, context: &Context, scope: &Scope) -> Result<Want, Fault> {
+    pub(super) fn want(&self, context: &Context, scope: &Scope) -> Result<Want, Fault> {
         let shared = matches!(scope, Scope::Project(_));
         let program = |name: &str| match shared {
             // A shared project file must not contain this device's paths.
@@ -379,6 +405,27 @@ pub(super) fn places(context: &Context) -> Result<Places, Fault> {
     })
 }
 
+/// Returns the version of an installed harness, if it tells.
+pub(super) async fn version(context: &Context, harness: Harness) -> Option<Version> {
+    Version::installed(harness, context.environment.path.as_ref()?).await
+}
+
+/// Says that a version may not accept our hooks, with the next step.
+pub(super) fn too_old(harness: Harness, version: Option<Version>) -> Option<(String, String)> {
+    let oldest = harness.row().versions?.oldest;
+    let version = version.filter(|it| *it < oldest)?;
+    let title = harness.title();
+    Some((
+        format!(
+            "{title} {version} is too old for our hooks, and may ignore its whole settings file over them"
+        ),
+        format!(
+            "upgrade {title} to {oldest} or later. Until then, remove any earlier setup with `messaging setup {} --remove`.",
+            harness.name()
+        ),
+    ))
+}
+
 /// Looks a program up on PATH.
 pub(super) fn on_path(context: &Context, name: &str) -> Option<PathBuf> {
     messaging_runtime::program::on_path(context.environment.path.as_ref()?, name)
@@ -423,7 +470,7 @@ pub(super) fn path_of(path: &Path) -> String {
     render::line(&path.to_string_lossy())
 }
 
-fn fault(trouble: Trouble) -> Fault {
+pub(super) fn fault(trouble: Trouble) -> Fault {
     let (message, next) = describe(trouble);
     Fault::new(Code::InvalidState, format!("{message}; nothing was changed")).next(next)
 }

@@ -39,6 +39,7 @@ pub mod table;
 mod testing;
 pub mod tool_input;
 pub mod turn;
+pub mod version;
 pub mod wake;
 pub mod watch;
 pub mod worker;

@@ -41,14 +41,19 @@ pub struct Places {
 }
 
 impl Places {
+    /// Lists the variables that move a harness's settings.
+    pub fn variables() -> impl Iterator<Item = &'static str> {
+        let rows = Harness::EVERY.iter().map(|it| it.row());
+        rows.flat_map(|row| [row.folder_variable, row.managed.and_then(|it| it.variable)]).flatten()
+    }
+
     /// Returns the locations that a harness started by this process would use.
     pub(crate) fn of_this_process() -> Self {
         let path = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
         let user = std::env::home_dir().unwrap_or_default();
-        let variables = Harness::EVERY.iter().filter_map(|it| it.row().folder_variable);
         Self {
             config: path("XDG_CONFIG_HOME").unwrap_or_else(|| user.join(".config")),
-            moved: variables.filter_map(|name| Some((name, path(name)?))).collect(),
+            moved: Self::variables().filter_map(|name| Some((name, path(name)?))).collect(),
             mac: cfg!(target_os = "macos"),
             roaming: path("APPDATA").filter(|_| cfg!(windows)),
             user,
@@ -58,6 +63,26 @@ impl Places {
     /// Returns the folder that `variable` names, or else `usual` in the user's home folder.
     pub(crate) fn folder(&self, variable: &str, usual: &str) -> PathBuf {
         self.moved.get(variable).cloned().unwrap_or_else(|| self.user.join(usual))
+    }
+}
+
+/// The file in which an administrator overrides a user's settings, with its folder on each system.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Managed {
+    pub(crate) linux: &'static str,
+    pub(crate) mac: &'static str,
+    pub(crate) windows: &'static str,
+    pub(crate) file: &'static str,
+    /// The environment variable that names another file.
+    pub(crate) variable: Option<&'static str>,
+}
+
+impl Managed {
+    pub(crate) fn path(self, places: &Places) -> PathBuf {
+        let unix = if places.mac { self.mac } else { self.linux };
+        let folder = PathBuf::from(if cfg!(windows) { self.windows } else { unix });
+        let moved = self.variable.and_then(|name| places.moved.get(name));
+        moved.cloned().unwrap_or_else(|| folder.join(self.file))
     }
 }
 

@@ -4,9 +4,10 @@
 //!
 //! `jsonc`, `edit` and `toml` edit a text while preserving the rest. `form` edits each file format,
 //! and `hooks`, `options`, `hidden_home` and `generated` provide the content. `plan` computes the changes, `diff`
-//! shows them, and `files` writes and undoes them. `installed` and `trust` read a setup back for
+//! shows them, and `files` writes and undoes them. `installed`, `chosen`, `trust` and `managed` read a setup back for
 //! `messaging doctor`.
 
+mod chosen;
 mod diff;
 pub mod edit;
 mod files;
@@ -16,11 +17,13 @@ pub mod hidden_home;
 mod hooks;
 mod installed;
 pub(crate) mod jsonc;
+mod managed;
 mod options;
 mod plan;
 mod toml;
 mod trust;
 
+pub use chosen::{Chosen, Written};
 pub use edit::Refused;
 pub use files::{Kept, Problem, sha256};
 pub use form::{Abilities, Want};

@@ -13,9 +13,10 @@ use serde_json::{Value, json};
 use crate::input::Event;
 use crate::note;
 use crate::seat::Found;
-use crate::settings::{Places, Scope, Target};
+use crate::settings::{Managed, Places, Scope, Target};
 use crate::tool_input::ToolCall;
 use crate::turn::{SilentEnd, Turn};
+use crate::version::Versions;
 use crate::worker::transcript::EventReader;
 
 macro_rules! harnesses {
@@ -150,6 +151,10 @@ pub struct Row {
     pub folder: fn(&Places) -> PathBuf,
     /// The environment variable that moves that folder.
     pub folder_variable: Option<&'static str>,
+    /// Where an administrator's settings are.
+    pub(crate) managed: Option<Managed>,
+    /// The versions that we support. An editor's are not checked, because none was tested.
+    pub versions: Option<Versions>,
     /// Lists the files that hold its servers and hooks.
     pub targets: fn(&Places, &Scope) -> Vec<Target>,
     /// The files of a project that make it run a command or change its permissions. A name that

@@ -1,43 +1,55 @@
 //! Checks of each coding harness that is set up, for the user and for the current project.
 //! Spec: §11
 //!
-//! Findings are only warnings, because a broken harness does not mean that the device is broken.
+//! Findings are warnings, because a broken harness does not mean that the device is broken. Only a
+//! harness that drops the person's rules over our hooks is a failure.
 
 use std::path::{Path, PathBuf};
 
 use messaging_harness::settings::{Places, Scope};
-use messaging_harness::setup::{Blocked, Installed};
+use messaging_harness::setup::{Blocked, Installed, Written};
 use messaging_harness::table::Harness;
 use messaging_harness::table::Wake;
+use messaging_harness::version::Version;
 use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
 use messaging_ipc::results::people::{AgentState, AgentView};
 
-use super::Check;
-use crate::commands::setup::{describe, on_path, path_of, places};
+use super::{Check, State};
+use crate::commands::setup::{describe, on_path, path_of, places, too_old, version};
 use crate::context::{Context, Link};
 use crate::render;
 
+/// The codes of the problems with which a harness gets no mail, however often it is restarted.
+pub(super) const BLOCKING: [&str; 7] = [
+    "hooks_off",
+    "managed_settings",
+    "program_missing",
+    "server_off",
+    "settings_empty",
+    "settings_invalid",
+    "setup_missing",
+];
+const FIX: &str = "run `messaging doctor --fix`.";
+
 /// Checks every harness. With a `link` to the daemon, also checks that idle agents can be woken.
 pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check> {
-    let Ok(places) = places(context) else { return Vec::new() };
+    let (Ok(places), Ok(home)) = (places(context), context.home()) else { return Vec::new() };
     let here = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
     let mut checks = Vec::new();
     for &harness in Harness::EVERY {
         let mut waking = Vec::new();
         for scope in scopes(&here, &places) {
-            let subject = Subject { harness, scope: &scope };
-            match Installed::read(harness, &scope, &places) {
+            let written = Written::of(harness, &scope, &places, &home);
+            let subject = Subject { harness, scope: &scope, written };
+            match subject.read(&places) {
                 Ok(None) => {}
                 Ok(Some(installed)) => {
-                    checks.extend(subject.checks(context, &installed, &places, &here));
+                    let version = version(context, harness).await;
+                    checks.extend(subject.checks(context, &installed, version, &places, &here));
                     waking.extend(installed.wakes.then_some(scope));
                 }
-                Err(trouble) => {
-                    let (message, next) = describe(trouble);
-                    checks
-                        .push(Check::warn(harness.name(), message, next).coded("settings_invalid"));
-                }
+                Err(damage) => checks.push(damage),
             }
         }
         if let Some(link) = link.filter(|_| !waking.is_empty()) {
@@ -77,7 +89,7 @@ pub(in crate::commands) fn missing_hooks(
 }
 
 /// Returns the scopes to check: the user, the current folder, and its repository's root.
-fn scopes(here: &Path, places: &Places) -> Vec<Scope> {
+pub(super) fn scopes(here: &Path, places: &Places) -> Vec<Scope> {
     let top = here.ancestors().find(|folder| folder.join(".git").exists());
     let folders = std::iter::once(here).chain(top.filter(|top| *top != here));
     // In the user's home folder, the project files are the same as the user files.
@@ -89,23 +101,61 @@ fn scopes(here: &Path, places: &Places) -> Vec<Scope> {
 struct Subject<'a> {
     harness: Harness,
     scope: &'a Scope,
+    written: Written,
 }
 
 impl Subject<'_> {
+    /// Reads the setup. Errors: a file that had our settings is damaged.
+    fn read(&self, places: &Places) -> Result<Option<Installed>, Check> {
+        let invalid = |trouble| {
+            let (message, next) = describe(trouble);
+            Check::warn(self.harness.name(), message, next).coded("settings_invalid")
+        };
+        let emptied = self.written.emptied().map_err(invalid)?;
+        let installed = Installed::read(self.harness, self.scope, places).map_err(invalid)?;
+
+        // `--no-hooks` itself can leave an empty file.
+        let is_whole =
+            installed.as_ref().is_some_and(|it| it.has_server && self.written.chosen(it).no_hooks);
+        if let Some((path, backup)) = emptied.filter(|_| !is_whole) {
+            let restore = backup.map(|it| {
+                format!("restore your own settings, for example from {}, and ", path_of(&it))
+            });
+            let next = restore.unwrap_or_default() + FIX;
+            return Err(self.warn("settings_empty", &format!("{} is empty", path_of(&path)), next));
+        }
+        if installed.is_none() && self.written.remain() {
+            let next = format!(
+                "run `messaging doctor --fix`, or `{} --remove` if you meant that.",
+                self.command()
+            );
+            return Err(self.warn(
+                "setup_missing",
+                "our settings are no longer in its files",
+                next,
+            ));
+        }
+        Ok(installed)
+    }
+
     fn checks(
         &self,
         context: &Context,
         installed: &Installed,
+        version: Option<Version>,
         places: &Places,
         here: &Path,
     ) -> Vec<Check> {
         let title = self.harness.title();
-        let again =
-            format!("run `{}` again, with the options that you want to keep.", self.command());
+        if let Some((why, next)) = too_old(self.harness, version).filter(|_| installed.has_hooks) {
+            let next =
+                next.replace(&format!("messaging setup {}", self.harness.name()), &self.command());
+            return vec![Check { state: State::Fail, ..self.warn("harness_too_old", &why, next) }];
+        }
+
         let mut checks = Vec::new();
-        // This check comes first, because only the first warning's advice is shown.
         let hole = "the setup lets agents get around the harness's file rules or sandbox";
-        checks.extend(installed.is_unsafe.then(|| self.warn("setup_unsafe", hole, &again)));
+        checks.extend(installed.is_unsafe.then(|| self.warn("setup_unsafe", hole, FIX)));
         let is_missing = |program: &str| match program.contains(std::path::is_separator) {
             true => !Path::new(program).is_file(),
             false => on_path(context, program).is_none(),
@@ -118,10 +168,11 @@ impl Subject<'_> {
         }
         for program in installed.programs.iter().filter(|program| is_missing(program)) {
             let next =
-                if program.contains(std::path::is_separator) { &again } else { "put it on PATH." };
+                if program.contains(std::path::is_separator) { FIX } else { "put it on PATH." };
             let message = format!("`{}` was not found", render::line(program));
             checks.push(self.warn("program_missing", &message, next));
         }
+
         let lacks_hooks = self.harness.has_hooks() && !installed.has_hooks;
         for (found, code, message) in [
             (
@@ -145,7 +196,11 @@ impl Subject<'_> {
                 "a setting that --wake needs is missing",
             ),
         ] {
-            checks.extend(found.then(|| self.warn(code, message, &again)));
+            let next = match code == "hooks_missing" && self.written.chosen(installed).no_hooks {
+                true => format!("run `{}` again, without --no-hooks.", self.command()),
+                false => FIX.to_owned(),
+            };
+            checks.extend(found.then(|| self.warn(code, message, next)));
         }
         if installed.is_doubled {
             let message = "both the plugin and `messaging setup` add the tools";
@@ -156,6 +211,7 @@ impl Subject<'_> {
             let blocked = installed.blocked(self.harness, self.scope, places, here);
             checks.extend(blocked.map(|blocked| self.blocked(blocked)));
         }
+
         if checks.is_empty() {
             let parts = match (installed.has_hooks, installed.wakes) {
                 (_, true) => "tools, hooks and wake",
@@ -166,6 +222,13 @@ impl Subject<'_> {
                 self.harness.name(),
                 format!("{parts} are set up{}", self.place()),
             ));
+        }
+        if let Some((version, known)) = version.zip(self.harness.row().versions)
+            && version > known.tested
+        {
+            let note =
+                format!("version {version} is newer than {}, which was tested", known.tested);
+            checks.push(Check::ok(self.harness.name(), note));
         }
         checks
     }
@@ -181,6 +244,11 @@ impl Subject<'_> {
                 let next = format!("change {setting} in {}.", path_of(&path));
                 self.warn("server_off", &format!("{setting} switches the MCP server off"), next)
             }
+            Blocked::Managed(setting, path) => self.warn(
+                "managed_settings",
+                &format!("{setting} in {} overrides our setup", path_of(&path)),
+                "ask your administrator to allow the hooks, MCP server and permission rules of messaging.",
+            ),
             Blocked::Syntax(line, path) => self.warn(
                 "settings_invalid",
                 &format!("{title} cannot read line {line} of {}", path_of(&path)),

@@ -6,7 +6,9 @@ use messaging_harness::setup::{Action, Installed, Plan, Trouble};
 use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 
-use crate::commands::setup::{Setup, describe, on_path, path_of, permissions, places, word};
+use crate::commands::setup::{
+    Setup, describe, on_path, path_of, permissions, places, too_old, version, word,
+};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Facts;
@@ -40,14 +42,18 @@ impl From<Trouble> for State {
 
 impl Harnesses {
     /// Finds each harness whose program or settings folder exists, and works out its changes.
-    pub(super) fn plan(context: &Context) -> Result<Self, Fault> {
+    pub(super) async fn plan(context: &Context) -> Result<Self, Fault> {
         let places = places(context)?;
         let mut found = Vec::new();
         for &harness in Harness::EVERY {
             if (harness.row().folder)(&places).is_dir()
                 || on_path(context, harness.row().command).is_some()
             {
-                found.push((harness, plan(context, harness, &places)?));
+                let state = match too_old(harness, version(context, harness).await) {
+                    Some((why, next)) => State::Failed(format!("{why}; {next}")),
+                    None => plan(context, harness, &places)?,
+                };
+                found.push((harness, state));
             }
         }
         Ok(Self(found))
@@ -88,6 +94,16 @@ impl Harnesses {
                 *state = plan.apply().map_or_else(State::from, |()| State::Changed);
             }
         }
+    }
+
+    /// Marks a harness whose files are written, but will not take effect. Returns whether `id` names one.
+    pub(super) fn mark_broken(&mut self, id: &str, why: String) -> bool {
+        let found = self.0.iter_mut().find(|(harness, _)| harness.name() == id);
+        let Some((_, state)) = found else { return false };
+        if !matches!(state, State::Failed(_)) {
+            *state = State::Failed(why);
+        }
+        true
     }
 
     pub(super) fn has_failed(&self) -> bool {

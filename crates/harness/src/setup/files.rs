@@ -16,6 +16,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tempfile::Builder;
 
+use super::chosen::Chosen;
 use super::options::Added;
 
 /// The maximum size of a settings file to edit, in bytes.
@@ -203,9 +204,19 @@ impl Kept {
         private(&self.folder.join("added.json"), &format!("{}\n", json!(added)))
     }
 
+    pub(super) fn chosen(&self) -> Option<Chosen> {
+        serde_json::from_str(&read(&self.folder.join("chosen.json")).ok()??).ok()
+    }
+
+    /// Records the options of the setup, if it has ever changed this file.
+    pub(super) fn keep_chosen(&self, chosen: &Chosen) {
+        // Without the record, the options are read from the harness's files.
+        let _ = private(&self.folder.join("chosen.json"), &format!("{}\n", json!(chosen)));
+    }
+
     /// Deletes the undo data after it was applied. The backup is kept.
     pub(crate) fn forget(&self) {
-        for name in ["undo.json", "undo", "added.json"] {
+        for name in ["undo.json", "undo", "added.json", "chosen.json"] {
             // Ignore errors: leftover data is harmless, because it refers to a text that no longer
             // exists.
             let _ = fs::remove_file(self.folder.join(name));

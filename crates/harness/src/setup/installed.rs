@@ -37,6 +37,8 @@ pub struct Installed {
     pub has_hooks: bool,
     /// Whether something differs from what this version writes.
     pub is_outdated: bool,
+    /// Whether a hook or a generated file shows that it was set up with `--allow`.
+    pub(super) allows: bool,
     /// Whether it was set up with `--wake`.
     pub wakes: bool,
     /// Whether a setting that `--wake` needs is missing.
@@ -141,6 +143,7 @@ impl Installed {
                 self.is_outdated |= !generated::plugin(source, &options).lines().eq(text.lines());
                 let server = options.get("server").cloned().unwrap_or_default();
                 self.server = serde_json::from_value(server).unwrap_or_default();
+                self.allows = options.get("allow") == Some(&Value::Bool(true));
                 self.wakes = options.get("wake") == Some(&Value::Bool(true));
                 let programs = ["/server/0", "/hook/0"].map(|at| options.pointer(at)?.as_str());
                 self.programs.extend(programs.into_iter().flatten().map(str::to_owned));
@@ -148,6 +151,9 @@ impl Installed {
             Form::Generated(kind @ Generated::CodexRule) if generated::is_ours(kind, text) => {
                 self.allows_shell = text.contains(generated::ALLOW_SHELL);
                 self.is_unsafe |= !self.allows_shell;
+            }
+            Form::Generated(Generated::GeminiPolicy) => {
+                self.allows = text.contains("messaging_send")
             }
             _ => {}
         }
@@ -168,6 +174,7 @@ impl Installed {
             self.lacks_wake_setting |= event.waits && !found.iter().any(|hook| has(hook, "--wait"));
             self.is_outdated |=
                 found.iter().any(|hook| Shell::after_guard(&hook.command).is_none());
+            self.allows |= found.iter().any(|hook| has(hook, "--allow"));
             self.wakes |= found.iter().any(|hook| has(hook, "--wake"));
             self.programs.extend(found.iter().map(|hook| hook.program.clone()));
             self.hooks.extend(found.into_iter().map(|hook| (event.name, hook)));

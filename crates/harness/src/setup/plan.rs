@@ -185,7 +185,13 @@ impl Plan {
                 // Ignore errors: a folder that is not empty is kept.
                 let _ = std::fs::remove_dir(folder);
             }
-            change.kept.forget();
+        }
+
+        for change in &self.changes {
+            match self.goal.want.as_ref().filter(|_| !change.removing) {
+                Some(want) => change.kept.keep_chosen(&want.into()),
+                None => change.kept.forget(),
+            }
         }
         Ok(())
     }

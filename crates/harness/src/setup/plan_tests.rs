@@ -532,3 +532,25 @@ fn windows_gets_its_folders_and_a_hook_that_powershell_runs() {
     machine.plan(Harness::Gemini, &Scope::User, None).unwrap().apply().unwrap();
     assert!(text().is_err());
 }
+
+#[test]
+fn removal_restores_the_bytes_of_every_harness_whatever_the_line_ends() {
+    for &harness in Harness::EVERY {
+        for [first, last] in [["\r\n", "\n"], ["\n", "\r\n"], ["\n", ""], ["\r\n", ""]] {
+            let machine = Machine::new();
+            for path in machine.targets(harness) {
+                let text = match path.extension().is_some_and(|it| it == "toml") {
+                    true => format!("a = 1{first}b = 2{last}"),
+                    false => format!("{{{first}  \"a\": 1\n}}{last}"),
+                };
+                machine.write(&path, &text);
+            }
+            let before = machine.texts(harness, &Scope::User);
+
+            machine.set_up(harness, &want(harness));
+            machine.set_up(harness, &want_all(harness));
+            machine.plan(harness, &Scope::User, None).unwrap().apply().unwrap();
+            assert_eq!(machine.texts(harness, &Scope::User), before, "{harness:?}");
+        }
+    }
+}

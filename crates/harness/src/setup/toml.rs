@@ -168,6 +168,8 @@ pub(crate) fn remove(text: &str) -> Result<String, Refused> {
 /// feature flag, if setup added it and no other hook is trusted.
 pub(super) fn remove_hooks(text: &str, keys: &[String], added: &Added) -> String {
     let Ok(mut doc) = read(text) else { return text.to_owned() };
+    let before = doc.to_string();
+
     if let Some(hooks) = doc.get_mut("hooks").and_then(Item::as_table_like_mut) {
         if let Some(state) = hooks.get_mut("state").and_then(Item::as_table_like_mut) {
             keys.iter().for_each(|key| drop(state.remove(key)));
@@ -189,7 +191,9 @@ pub(super) fn remove_hooks(text: &str, keys: &[String], added: &Added) -> String
             doc.remove("features");
         }
     }
-    print(&doc, text)
+
+    // Printing would even out the line ends of the person's original file.
+    if doc.to_string() == before { text.to_owned() } else { print(&doc, text) }
 }
 
 fn parse(text: &str) -> Result<DocumentMut, Refused> {

@@ -21,6 +21,8 @@ pub enum Blocked {
     Off(&'static str, PathBuf),
     /// This setting in this file disables the server, without which the hooks do nothing.
     ServerOff(&'static str, PathBuf),
+    /// This setting in this administrator's file disables our hooks, server or permission rules.
+    Managed(&'static str, PathBuf),
     /// The harness rejects this file because of a trailing comma or a comment in this line.
     Syntax(usize, PathBuf),
     /// The hooks are not trusted in Codex, or have changed since they were trusted.
@@ -42,6 +44,10 @@ impl Installed {
         if let Some(setting) = server_switch(&text_of(&general)) {
             return Some(Blocked::ServerOff(setting, general));
         }
+        if let Some(setting) = self.switched_off(Form::Hooks, &text_of(&general)) {
+            return Some(Blocked::Off(setting, general));
+        }
+
         let settings = |scope: &Scope| {
             let mut targets = (harness.row().targets)(places, scope).into_iter();
             let main = targets.find(|target| {
@@ -53,9 +59,18 @@ impl Installed {
             Some((text_of(&main.path), main))
         };
         let (user, Target { path: user_path, form }) = settings(&Scope::User)?;
-        let (project, Target { path: project_path, .. }) =
-            settings(&Scope::Project(folder.to_owned()))?;
-        for (text, path) in [(&project, project_path), (&user, user_path.clone())] {
+        let (_, Target { path: project_path, .. }) = settings(&Scope::Project(folder.to_owned()))?;
+        if let Some(managed) = self.managed(harness, form, places) {
+            return Some(managed);
+        }
+
+        let mut paths = vec![project_path.clone(), user_path.clone()];
+        if form == Form::Claude {
+            paths.push(project_path.with_extension("local.json"));
+        }
+        paths.extend((harness.row().targets)(places, scope).into_iter().map(|it| it.path));
+        for path in paths {
+            let text = &text_of(&path);
             if let Some(line) = rejected_line(form, text) {
                 return Some(Blocked::Syntax(line, path));
             }
@@ -78,7 +93,7 @@ impl Installed {
         }
     }
 
-    fn switched_off(&self, form: Form, text: &str) -> Option<&'static str> {
+    pub(super) fn switched_off(&self, form: Form, text: &str) -> Option<&'static str> {
         if form == Form::Codex {
             return toml::hooks_are_off(text).then_some("features.hooks");
         }
@@ -143,7 +158,7 @@ fn rejected_line(form: Form, text: &str) -> Option<usize> {
 }
 
 /// Returns the setting that disables our server. Patterns are not evaluated, and count as no fault.
-fn server_switch(text: &str) -> Option<&'static str> {
+pub(super) fn server_switch(text: &str) -> Option<&'static str> {
     let names = |setting: &str| -> Vec<String> {
         serde_json::from_value(get(text, &Vec::from_iter(setting.split('.')))).unwrap_or_default()
     };
@@ -196,12 +211,12 @@ fn real(path: &Path) -> PathBuf {
     messaging_runtime::files::real(path).unwrap_or_else(|_| path.to_owned())
 }
 
-fn text_of(path: &Path) -> String {
+pub(super) fn text_of(path: &Path) -> String {
     files::read(path).ok().flatten().unwrap_or_default()
 }
 
 /// Returns the value at `path`, or null if there is none.
-fn get(text: &str, path: &[&str]) -> Value {
+pub(super) fn get(text: &str, path: &[&str]) -> Value {
     edit::get(text, path).ok().flatten().unwrap_or_default()
 }
 

@@ -9,6 +9,8 @@ pub(super) const ROW: Row = Row {
     command: "",
     folder: |places| places.user.clone(),
     folder_variable: None,
+    managed: None,
+    versions: None,
     targets: |_, _| Vec::new(),
     project_settings: &[],
     variables: &[],

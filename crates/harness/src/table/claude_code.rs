@@ -21,10 +21,11 @@ use super::{
 };
 use crate::input::{Event, Moment};
 use crate::seat::Found;
-use crate::settings::{Form, Places, Scope, Shape, Target};
+use crate::settings::{Form, Managed, Places, Scope, Shape, Target};
 use crate::setup::hidden_home;
 use crate::tool_input::ToolCall;
 use crate::turn::{SilentEnd, Turn};
+use crate::version::{Version, Versions};
 
 const FOLDER: &str = "CLAUDE_CONFIG_DIR";
 const SESSION: &str = "CLAUDE_CODE_SESSION_ID";
@@ -38,6 +39,18 @@ pub(super) const ROW: Row = Row {
     command: "claude",
     folder,
     folder_variable: Some(FOLDER),
+    managed: Some(Managed {
+        linux: "/etc/claude-code",
+        mac: "/Library/Application Support/ClaudeCode",
+        windows: r"C:\Program Files\ClaudeCode",
+        file: "managed-settings.json",
+        variable: None,
+    }),
+    versions: Some(Versions {
+        package: "@anthropic-ai/claude-code",
+        oldest: Version(2, 1, 163),
+        tested: Version(2, 1, 358),
+    }),
     targets,
     project_settings: &[".claude/", ".mcp.json"],
     // Not `CLAUDECODE`: the editor extensions set it in the person's own terminals too.

@@ -14,7 +14,8 @@ use super::{
     Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake, WorkerCommand,
 };
 use crate::note;
-use crate::settings::{Form, Generated, Places, Scope, Target};
+use crate::settings::{Form, Generated, Managed, Places, Scope, Target};
+use crate::version::{Version, Versions};
 
 const FOLDER: &str = "CODEX_HOME";
 
@@ -24,6 +25,18 @@ pub(super) const ROW: Row = Row {
     command: "codex",
     folder,
     folder_variable: Some(FOLDER),
+    managed: Some(Managed {
+        linux: "/etc/codex",
+        mac: "/etc/codex",
+        windows: r"C:\ProgramData\OpenAI\Codex",
+        file: "requirements.toml",
+        variable: None,
+    }),
+    versions: Some(Versions {
+        package: "@openai/codex",
+        oldest: Version(0, 160, 0),
+        tested: Version(0, 177, 3),
+    }),
     targets,
     project_settings: &[".codex/"],
     variables: &["CODEX_THREAD_ID", "CODEX_SESSION_ID"],

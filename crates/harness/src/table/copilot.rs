@@ -19,6 +19,7 @@ use crate::approval::{TOOLS, WORKER_TOOLS};
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Shape, Target};
 use crate::tool_input::ToolCall;
+use crate::version::{Version, Versions};
 
 const FOLDER: &str = "COPILOT_HOME";
 const SESSION: &str = "COPILOT_AGENT_SESSION_ID";
@@ -29,6 +30,12 @@ pub(super) const ROW: Row = Row {
     command: "copilot",
     folder,
     folder_variable: Some(FOLDER),
+    managed: None,
+    versions: Some(Versions {
+        package: "@github/copilot",
+        oldest: Version(1, 0, 80),
+        tested: Version(1, 0, 102),
+    }),
     targets,
     project_settings: &[
         ".claude/",

@@ -16,6 +16,8 @@ pub(super) const ROW: Row = Row {
     command: "cursor",
     folder,
     folder_variable: None,
+    managed: None,
+    versions: None,
     targets,
     project_settings: &[],
     variables: &["CURSOR_AGENT"],

@@ -19,9 +19,10 @@ use super::beside::{self, Beside, Moved, Trust};
 use super::{EVERY_TOOL, Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::{Event, Moment};
 use crate::seat::Found;
-use crate::settings::{Form, Generated, Places, Scope, Target};
+use crate::settings::{Form, Generated, Managed, Places, Scope, Target};
 use crate::tool_input::ToolCall;
 use crate::turn::{SilentEnd, Turn};
+use crate::version::{Version, Versions};
 
 /// The variable that replaces the user's home folder, in which Gemini CLI looks for `.gemini`.
 const HOME: &str = "GEMINI_CLI_HOME";
@@ -32,6 +33,18 @@ pub(super) const ROW: Row = Row {
     command: "gemini",
     folder,
     folder_variable: Some(HOME),
+    managed: Some(Managed {
+        linux: "/etc/gemini-cli",
+        mac: "/Library/Application Support/GeminiCli",
+        windows: r"C:\ProgramData\gemini-cli",
+        file: "settings.json",
+        variable: Some("GEMINI_CLI_SYSTEM_SETTINGS_PATH"),
+    }),
+    versions: Some(Versions {
+        package: "@google/gemini-cli",
+        oldest: Version(0, 56, 0),
+        tested: Version(0, 72, 0),
+    }),
     targets,
     project_settings: &[".gemini/", ".env"],
     variables: &["GEMINI_CLI"],

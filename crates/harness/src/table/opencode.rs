@@ -13,6 +13,7 @@ use super::{
 };
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Target};
+use crate::version::{Version, Versions};
 
 pub(super) const ROW: Row = Row {
     name: "opencode",
@@ -20,6 +21,12 @@ pub(super) const ROW: Row = Row {
     command: "opencode",
     folder,
     folder_variable: None,
+    managed: None,
+    versions: Some(Versions {
+        package: "opencode-",
+        oldest: Version(1, 18, 10),
+        tested: Version(1, 19, 5),
+    }),
     targets,
     project_settings: &[
         "opencode.json",

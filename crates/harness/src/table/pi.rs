@@ -11,6 +11,7 @@ use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerComman
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Target};
 use crate::tool_input::ToolInput;
+use crate::version::{Version, Versions};
 use crate::worker::transcript::{CallEnd, Transcript};
 
 const FOLDER: &str = "PI_CODING_AGENT_DIR";
@@ -21,6 +22,12 @@ pub(super) const ROW: Row = Row {
     command: "pi",
     folder,
     folder_variable: Some(FOLDER),
+    managed: None,
+    versions: Some(Versions {
+        package: "@earendil-works/pi-coding-agent",
+        oldest: Version(1, 3, 0),
+        tested: Version(1, 10, 0),
+    }),
     targets,
     project_settings: &[".pi/"],
     variables: &["PI_SESSION_ID", "PI_CODING_AGENT"],

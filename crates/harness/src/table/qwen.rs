@@ -15,7 +15,8 @@ use super::{
     WorkerCommand, claude_code,
 };
 use crate::input::{Event, Moment};
-use crate::settings::{Form, Places, Scope, Target};
+use crate::settings::{Form, Managed, Places, Scope, Target};
+use crate::version::{Version, Versions};
 
 const FOLDER: &str = "QWEN_HOME";
 /// The variables with the address of a window's inbox, and with the token for its own processes.
@@ -30,6 +31,18 @@ pub(super) const ROW: Row = Row {
     command: "qwen",
     folder,
     folder_variable: Some(FOLDER),
+    managed: Some(Managed {
+        linux: "/etc/qwen-code",
+        mac: "/Library/Application Support/QwenCode",
+        windows: r"C:\ProgramData\qwen-code",
+        file: "settings.json",
+        variable: Some("QWEN_CODE_SYSTEM_SETTINGS_PATH"),
+    }),
+    versions: Some(Versions {
+        package: "@qwen-code/qwen-code",
+        oldest: Version(0, 24, 0),
+        tested: Version(0, 24, 4),
+    }),
     targets,
     project_settings: &[".qwen/", ".mcp.json", ".env"],
     variables: &["QWEN_CODE_SESSION_ID", "QWEN_CODE"],

@@ -12,6 +12,8 @@ pub(super) const ROW: Row = Row {
     command: "zed",
     folder,
     folder_variable: None,
+    managed: None,
+    versions: None,
     targets,
     project_settings: &[],
     variables: &[],

@@ -1,0 +1,93 @@
+//! `messaging doctor --fix`: repeats each harness's setup with its earlier options.
+//! Spec: §11
+
+use messaging_harness::settings::Scope;
+use messaging_harness::setup::{Action, Installed, Plan, Want, Written};
+use messaging_harness::table::Harness;
+
+use super::harnesses::scopes;
+use crate::access;
+use crate::commands::init;
+use crate::commands::setup::{Setup, fault, path_of, permissions, places, too_old, version, word};
+use crate::context::Context;
+use crate::fault::Fault;
+
+/// Shows one plan, and applies it. Returns false if the person declines.
+pub(super) async fn run(context: &Context) -> Result<bool, Fault> {
+    access::require_person(context)?;
+    let places = places(context)?;
+    let here = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
+
+    let mut plans = Vec::new();
+    let mut steps = Vec::new();
+    for &harness in Harness::EVERY {
+        for scope in scopes(&here, &places) {
+            match plan(context, harness, &scope).await {
+                Ok(None) => {}
+                Ok(Some((plan, want))) => {
+                    steps.push(format!("Set up {} again", harness.title()));
+                    let changes = plan.changes.iter().filter(|it| it.action() != Action::Nothing);
+                    let changes =
+                        changes.map(|it| format!("{} {}", word(it.action()), path_of(&it.path)));
+                    steps.extend(
+                        changes.chain(permissions(&want)).map(|line| format!("    {line}")),
+                    );
+                    plans.push(plan);
+                }
+                Err(why) => {
+                    context.note(&format!("{} is left as it is: {}.", harness.title(), why.message))
+                }
+            }
+        }
+    }
+
+    if plans.is_empty() {
+        context.note("No setup was repeated.");
+        return Ok(true);
+    }
+    if !init::confirm(context, &steps).await? {
+        return Ok(false);
+    }
+    plans.iter().try_for_each(Plan::apply).map_err(fault)?;
+    context.note("Done. Restart those harnesses.");
+    Ok(true)
+}
+
+/// Plans one setup, if there was one and it would change a file.
+async fn plan(
+    context: &Context,
+    harness: Harness,
+    scope: &Scope,
+) -> Result<Option<(Plan, Want)>, Fault> {
+    let places = places(context)?;
+    let home = context.home()?;
+    let written = Written::of(harness, scope, &places, &home);
+    let installed = match Installed::read(harness, scope, &places).map_err(fault)? {
+        // Claude Code's plugin provides the tools.
+        Some(installed) if installed.has_server && installed.server.is_empty() => return Ok(None),
+        None if !written.remain() => return Ok(None),
+        found => found.unwrap_or_default(),
+    };
+
+    let chosen = written.chosen(&installed);
+    if let Some((why, next)) =
+        too_old(harness, version(context, harness).await).filter(|_| !chosen.no_hooks)
+    {
+        return Err(Fault::usage(why, next));
+    }
+    let want = Setup::as_chosen(harness, &chosen).want(context, scope)?;
+    if !chosen.server.is_empty() && daemon_of(&want.server) != daemon_of(&chosen.server) {
+        return Err(Fault::usage(
+            "it was set up with another --home or --run",
+            "repeat that option.",
+        ));
+    }
+
+    let plan = Plan::new(harness, scope, &places, &home, Some(&want)).map_err(fault)?;
+    Ok((!plan.is_done()).then_some((plan, want)))
+}
+
+/// Returns the folder that a server's arguments name for its daemon.
+fn daemon_of(server: &[String]) -> Option<&String> {
+    server.iter().skip_while(|word| *word != "--home" && *word != "--run").nth(1)
+}

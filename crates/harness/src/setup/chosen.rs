@@ -1,0 +1,118 @@
+//! Records the options of each setup, so that it can be repeated after its files are damaged.
+//!
+//! Spec: §11
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::files::{self, Kept};
+use super::form::Want;
+use super::installed::Installed;
+use super::plan::Trouble;
+use super::{edit, toml};
+use crate::settings::{Form, Places, Scope, Target};
+use crate::table::Harness;
+
+/// The options of a setup.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Chosen {
+    /// The MCP server's program and arguments, which hold the other options.
+    pub server: Vec<String>,
+    /// `--no-hooks`.
+    pub no_hooks: bool,
+    /// `--allow`.
+    pub allow: bool,
+    /// `--allow-shell`.
+    pub allow_shell: bool,
+    /// Whether the model is denied the home.
+    pub hide_home: bool,
+    /// `--wake`.
+    pub wake: bool,
+}
+
+impl From<&Want> for Chosen {
+    fn from(want: &Want) -> Self {
+        Self {
+            server: want.server.clone(),
+            no_hooks: want.hook.is_none(),
+            allow: want.allow,
+            allow_shell: want.allow_shell,
+            hide_home: want.hidden.is_some(),
+            wake: want.wake,
+        }
+    }
+}
+
+impl From<&Installed> for Chosen {
+    fn from(installed: &Installed) -> Self {
+        Self {
+            server: installed.server.clone(),
+            no_hooks: false,
+            allow: installed.allows,
+            allow_shell: installed.allows_shell,
+            hide_home: installed.hides_home,
+            wake: installed.wakes || installed.server.iter().any(|word| word == "--wake"),
+        }
+    }
+}
+
+/// The files of one harness and scope that this home's `setup` has changed.
+#[derive(Debug)]
+pub struct Written(Vec<(Target, Kept)>);
+
+impl Written {
+    /// Finds them.
+    #[must_use]
+    pub fn of(harness: Harness, scope: &Scope, places: &Places, home: &Path) -> Self {
+        let changed = Kept::paths(home);
+        let targets = (harness.row().targets)(places, scope).into_iter();
+        let targets = targets.filter(|it| changed.contains(&it.path));
+        Self(targets.map(|it| (it.clone(), Kept::of(home, &it.path))).collect())
+    }
+
+    /// Whether the folder of any is still there. Otherwise the harness or the project was removed.
+    #[must_use]
+    pub fn remain(&self) -> bool {
+        self.0.last().is_some_and(|(target, _)| target.path.parent().is_some_and(Path::exists))
+    }
+
+    /// Returns the options of the last setup. An earlier version recorded none, so its files must tell.
+    #[must_use]
+    pub fn chosen(&self, installed: &Installed) -> Chosen {
+        let found = Chosen::from(installed);
+        let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.chosen()) else {
+            let mut added = self.0.iter().flat_map(|(_, kept)| kept.added());
+            return Chosen {
+                allow: found.allow || added.any(|it| it.ends_with("messaging_send")),
+                ..found
+            };
+        };
+        // The person may have edited the server's arguments since.
+        if found.server.is_empty() { recorded } else { Chosen { server: found.server, ..recorded } }
+    }
+
+    /// Returns a file that has been emptied, with its backup if there is one.
+    ///
+    /// Errors: a file cannot be read or parsed.
+    pub fn emptied(&self) -> Result<Option<(PathBuf, Option<PathBuf>)>, Trouble> {
+        for (Target { path, form }, kept) in &self.0 {
+            let read = files::read(path).map_err(|it| Trouble::File(path.clone(), it))?;
+            let Some(text) = read else { continue };
+            if ["", "{}"].contains(&text.trim_start_matches('\u{feff}').trim())
+                && *form != Form::Opencode
+            {
+                return Ok(Some((path.clone(), Some(kept.backup()).filter(|it| it.exists()))));
+            }
+
+            let parsed = match form {
+                Form::Generated(_) => Ok(()),
+                Form::Codex => toml::server(&text).map(drop),
+                _ => edit::get(&text, &["hooks"]).map(drop),
+            };
+            parsed.map_err(|refused| Trouble::Text(path.clone(), refused))?;
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,73 @@
+//! Finds the administrator's settings that turn off our hooks, server or rules.
+//!
+//! Spec: §11
+//!
+//! Policy that comes from a server, a registry or a device profile is not seen.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use toml_edit::{DocumentMut, Item};
+
+use super::form::NAME;
+use super::installed::Installed;
+use super::trust::{Blocked, get, server_switch, text_of};
+use crate::settings::{Form, Places};
+use crate::table::Harness;
+
+impl Installed {
+    /// Returns the first managed setting that is in our way. `form` is that of the user's settings.
+    pub(super) fn managed(&self, harness: Harness, form: Form, places: &Places) -> Option<Blocked> {
+        let main = harness.row().managed?.path(places);
+        let servers = main.with_file_name("managed-mcp.json");
+        if get(&text_of(&servers), &["mcpServers"])
+            .as_object()
+            .is_some_and(|it| !it.contains_key(NAME))
+        {
+            return Some(Blocked::Managed("mcpServers", servers));
+        }
+
+        with_drop_ins(&main).into_iter().find_map(|path| {
+            let text = text_of(&path);
+            let own = match form {
+                Form::Codex => codex(&text),
+                _ => self.claude(&text),
+            };
+            let setting =
+                own.or_else(|| self.switched_off(form, &text)).or_else(|| server_switch(&text));
+            Some(Blocked::Managed(setting?, path))
+        })
+    }
+
+    fn claude(&self, text: &str) -> Option<&'static str> {
+        let is_ours = |rule: &Value| {
+            rule["serverName"] == NAME || rule["serverCommand"] == Value::from(self.server.clone())
+        };
+        let lists_us = |key| Some(get(text, &[key]).as_array()?.iter().any(is_ours));
+        let is_on = |key| (key, get(text, &[key]) == true);
+
+        let settings = [
+            is_on("allowManagedHooksOnly"),
+            ("allowedMcpServers", lists_us("allowedMcpServers") == Some(false)),
+            ("deniedMcpServers", lists_us("deniedMcpServers") == Some(true)),
+            is_on("allowManagedPermissionRulesOnly"),
+        ];
+        settings.into_iter().find_map(|(name, applies)| applies.then_some(name))
+    }
+}
+
+fn codex(text: &str) -> Option<&'static str> {
+    let doc: DocumentMut = text.parse().ok()?;
+    if doc.get("allow_managed_hooks_only").and_then(Item::as_bool) == Some(true) {
+        return Some("allow_managed_hooks_only");
+    }
+    doc.get("mcp_servers")?.get(NAME).is_none().then_some("mcp_servers")
+}
+
+/// Lists a file, and those in the folder beside it that has its name with `.d`.
+fn with_drop_ins(main: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(main.with_extension("d")).into_iter().flatten().flatten();
+    let others = entries.map(|it| it.path()).filter(|it| it.extension() == main.extension());
+    [main.to_owned()].into_iter().chain(others).collect()
+}

@@ -1,0 +1,109 @@
+//! Finds the version of an installed harness.
+//! Spec: §11 "Clients"
+
+use std::ffi::OsStr;
+use std::path::Path;
+use std::time::Duration;
+use std::{fmt, fs};
+
+use messaging_runtime::command::Invocation;
+use messaging_runtime::{files, program};
+use serde::Deserialize;
+
+use crate::table::Harness;
+
+/// How long `--version` may take.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A version's major, minor and patch numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version(pub u32, pub u32, pub u32);
+
+/// The supported versions of a harness.
+#[derive(Clone, Copy, Debug)]
+pub struct Versions {
+    /// The start of the names of its npm packages.
+    pub(crate) package: &'static str,
+    /// The oldest that is known to accept all that `setup` writes.
+    pub oldest: Version,
+    /// The one that all tests run.
+    pub tested: Version,
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}.{}", self.0, self.1, self.2)
+    }
+}
+
+impl Version {
+    /// Returns the version of the harness on `path`, or `None` if it is absent or does not tell.
+    pub async fn installed(harness: Harness, path: &OsStr) -> Option<Self> {
+        let versions = harness.row().versions?;
+        let program = program::on_path(path, harness.row().command)?;
+        // Starting a harness can take seconds. But one may have updated itself beyond its package.
+        match of_package(&program, versions.package) {
+            Some(version) if version >= versions.oldest => Some(version),
+            packaged => of_program(harness, &program).await.or(packaged),
+        }
+    }
+
+    /// Finds the first version in a text. A build from source calls itself 0.0.0, which says nothing.
+    fn find(text: &str) -> Option<Self> {
+        let parse = |word: &str| {
+            let mut numbers = word.split('.').map(|number| number.parse().ok());
+            Some(Self(numbers.next()??, numbers.next()??, numbers.next()??))
+        };
+        let mut words = text.split(|c: char| !c.is_ascii_digit() && c != '.');
+        words.find_map(parse).filter(|it| *it != Self(0, 0, 0))
+    }
+}
+
+fn of_package(program: &Path, name: &str) -> Option<Version> {
+    #[derive(Deserialize)]
+    struct Package {
+        name: String,
+        version: String,
+    }
+
+    let program = files::real(program).ok()?;
+    let manifest = program.ancestors().find_map(|it| fs::read(it.join("package.json")).ok())?;
+    let package: Package = serde_json::from_slice(&manifest).ok()?;
+    Version::find(&package.version).filter(|_| package.name.starts_with(name))
+}
+
+async fn of_program(harness: Harness, program: &Path) -> Option<Version> {
+    // An empty folder keeps the harness from reading a project's settings, or writing the person's.
+    let empty = tempfile::tempdir().ok()?;
+    let moved = harness.row().folder_variable.map(|name| (name.into(), empty.path().into()));
+    let invocation = Invocation {
+        argv: &[program.to_str()?.to_owned(), "--version".to_owned()],
+        variables: &Vec::from_iter(std::env::vars_os().chain(moved)),
+        folder: empty.path(),
+        input: "",
+        time: TIMEOUT,
+        output_bytes: 4_096,
+        drains: false,
+    };
+    Version::find(&String::from_utf8_lossy(&invocation.run().await.ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_is_found_in_each_way_of_printing_it() {
+        for text in [
+            "2.1.100 (Claude Code)",
+            "codex-cli 2.1.100-alpha.3\r\n",
+            "CLI 2.1.100.\nRun",
+            "x64 v2.1.100",
+        ] {
+            assert_eq!(Version::find(text), Some(Version(2, 1, 100)), "{text}");
+        }
+        for text in ["", "dev", "2.1", "codex-cli 0.0.0", "1.2.99999999999"] {
+            assert_eq!(Version::find(text), None, "{text}");
+        }
+    }
+}

@@ -93,8 +93,9 @@ impl Server {
         let is_worker = link
             .with_seat(Seat::is_worker)
             .unwrap_or_else(|| std::env::var_os(worker::VARIABLE).is_some());
-        self.allow_files
-            || !(self.ask_files || is_worker)
+        // The options were chosen for the harness that `--agent` names, and for no other.
+        let is_free = self.allow_files || !(self.ask_files || is_worker);
+        (is_free && link.borrower.get().is_none())
             || link.with_seat(|seat| approval::take_ticket(seat, question)) == Some(true)
     }
 

@@ -7,6 +7,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 
 from lab import Window, descendants, merge, until
@@ -33,6 +34,7 @@ class Harness:
     """One person's installation of a harness, with a model of its own."""
 
     name = package = version = program = None
+    oldest = None  # the oldest version that `setup` accepts
     ready = None  # words on its screen once it takes a prompt
     unattended = ()  # flags with which its shell and hooks run without a terminal
     question = None  # words on its screen while it asks for a permission
@@ -42,6 +44,11 @@ class Harness:
     @classmethod
     def with_node(cls, env: dict[str, str]) -> dict[str, str]:
         return env | {"PATH": f"{conda('node', cls.node).parent}:{env['PATH']}"} if cls.node else dict(env)
+
+    @classmethod
+    def at(cls, version: str, **more: str) -> type["Harness"]:
+        """The same harness in another version."""
+        return type(cls.__name__, (cls,), {"version": version, **more})
 
     @classmethod
     def folder(cls):
@@ -146,6 +153,7 @@ class Harness:
 
 class ClaudeCode(Harness):
     name, package, version = "claude-code", "@anthropic-ai/claude-code", "2.1.358"
+    oldest = "2.1.163"
     program = "@anthropic-ai/claude-code-linux-*/claude"
     ready, unattended = "for shortcuts", ("--allowedTools", "Bash")
     question = "Do you want"
@@ -207,6 +215,7 @@ class AgentSdk(Harness):
 
 class Codex(Harness):
     name, package, version, program = "codex", "@openai/codex", "0.177.3", ".bin/codex"
+    oldest = "0.160.0"
     ready, unattended = " · ~/", ("--dangerously-bypass-hook-trust",)
     question = "Would you like to"
     project_settings = (".codex/config.toml",)
@@ -284,6 +293,7 @@ wire_api = "responses"
 
 class Gemini(Harness):
     name, package, version, program = "gemini", "@google/gemini-cli", "0.72.0", ".bin/gemini"
+    oldest = "0.56.0"
     ready, unattended = "Type your message", ("--yolo",)
     question = "Allow once"
     project_settings = (".gemini/settings.json",)
@@ -330,6 +340,7 @@ class Gemini(Harness):
 
 class OpenCode(Harness):
     name, package, version, program = "opencode", "opencode-ai", "1.19.5", "opencode-linux-*/bin/opencode"
+    oldest = "1.18.10"
     ready = "Ask anything"
     question = "Allow once"
     project_settings = ("opencode.json",)
@@ -379,6 +390,7 @@ class OpenCode(Harness):
 
 class Copilot(Harness):
     name, package, version, program = "copilot", "@github/copilot", "1.0.102", "@github/copilot-linux-*/copilot"
+    oldest = "1.0.80"
     ready, unattended = "commands", ("--allow-all-tools",)
     question = "Do you want"
     project_settings = (".mcp.json", ".claude/settings.json", ".github/hooks/mine.json")
@@ -398,7 +410,7 @@ class Copilot(Harness):
         merge(self.home / ".copilot/config.json", {"trustedFolders": self.trusted})
 
     def window(self, *args, cwd=None):
-        return super().window("--experimental", *args, cwd=cwd)
+        return super().window("--experimental", "--stream=on", *args, cwd=cwd)
 
     def headless(self, prompt, *flags, **how):
         return self.spawn("-p", prompt, "--output-format", "json", *flags, **how)
@@ -418,6 +430,7 @@ class Copilot(Harness):
 
 class Pi(Harness):
     name, package, version, program = "pi", "@earendil-works/pi-coding-agent", "1.10.0", ".bin/pi"
+    oldest = "1.3.0"
     ready, node = "%/", "nodejs=22"
     project_settings = (".pi/mcp.json",)
 
@@ -445,6 +458,7 @@ class Pi(Harness):
 
 class Qwen(Harness):
     name, package, version, program = "qwen", "@qwen-code/qwen-code", "0.24.4", ".bin/qwen"
+    oldest = "0.24.0"
     ready, unattended, node = "Type your message", ("--yolo",), "nodejs=22"
     question = "Yes, allow once"
     project_settings = (".qwen/settings.json", ".mcp.json")
@@ -513,8 +527,12 @@ class Kimi(Harness):
 
 HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, OpenCode, Copilot, Pi, Qwen)}
 
+TOO_OLD = ClaudeCode.at("2.1.100", program="@anthropic-ai/claude-code/cli.js")
 
 if __name__ == "__main__":
     for harness in (*HARNESSES.values(), AgentSdk, Kimi):
         harness.install()
     conda("weed", "seaweedfs")
+    TOO_OLD.install()
+    for harness in HARNESSES.values() if "install-long" in sys.argv else ():
+        harness.at(harness.oldest).install()

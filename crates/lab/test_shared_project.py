@@ -131,3 +131,13 @@ def test_a_projects_hook_is_one_line_for_every_shell(lab, shell):
     (lab.dir / "messaging").write_text('#!/bin/sh\nread input; echo "$input $*"\n')
     (lab.dir / "messaging").chmod(0o755)
     assert run() == "event hook copilot --pointers\n"
+
+
+def test_another_harness_does_not_get_claude_codes_file_permission(lab):
+    agent = Copilot(lab.bob)
+    lab.bob.cli("setup", "claude-code", "--project", "--yes", "--allow-files")
+    (lab.bob.work / "notes.txt").write_text("text")
+    _, turn = agent.work()
+    turn = agent.use(turn, "send", to="me/cli", text="attached", files=[{"path": "notes.txt"}])
+    agent.use(turn, "send", to="me/cli", text="plain")
+    assert lab.bob.got("plain") and not lab.bob.got("attached")

@@ -1,0 +1,166 @@
+"""`init` and `doctor` with older harnesses, managed settings, moved folders and damaged files."""
+
+import json
+import pathlib
+import re
+import shutil
+
+import pytest
+
+from harnesses import HARNESSES, TOO_OLD, ClaudeCode, Codex, Gemini, OpenCode, Qwen
+from lab import Person, Terminal
+from players import PORT, Plain
+from test_answers import can_wake, init, open_window
+from test_workers import install
+
+DOCS = pathlib.Path(__file__).parents[2] / "docs"
+
+
+def problems(person, *flags):
+    checks = json.loads(person.run("--json", "doctor", *flags).stdout)["checks"]
+    found = {check.get("code") for check in checks if check["id"] in HARNESSES}
+    return found - {None, "hooks_untrusted", "wake_not_live"}
+
+
+def has_hooks(agent, **how):
+    """Whether a real run is told about us."""
+    _, turn = agent.work(**how)
+    return "Messaging is on" in turn.call(*agent.shell("true")).text
+
+
+def pretend(person, program, output):
+    """Replaces a harness's program by one that prints a version."""
+    path = person.home / "bin" / program
+    path.unlink()
+    path.write_text(f"#!/bin/sh\necho '{output}'\n")
+    path.chmod(0o755)
+
+
+def test_an_old_claude_code_is_refused_and_keeps_the_persons_rules(lab):
+    carol = Person(lab, "carol")
+    (agent,) = install(carol, TOO_OLD, flags=None)
+    (carol.home / "bin" / "claude").symlink_to(agent.path)
+    agent.restrict()
+    (carol.work / "secret.txt").write_text("DENIED-TEXT")
+
+    def reads_secret():
+        _, turn = agent.work()
+        return "DENIED-TEXT" in turn.call(*agent.read(carol.work / "secret.txt")).text
+
+    for command in (["init"], ["setup", "claude-code"], ["setup", "claude-code", "--project"]):
+        ran = carol.run(*command, "--yes")
+        assert ran.returncode and "to 2.1.163 or later" in ran.stdout + ran.stderr and "Ready" not in ran.stdout
+    assert not reads_secret()
+
+    pretend(carol, "claude", "unknown")
+    carol.cli("init", "--yes")
+    assert reads_secret(), "the fault that the refusal prevents"
+    pretend(carol, "claude", "2.1.100 (Claude Code)")
+    assert problems(carol) == {"harness_too_old"} and carol.run("doctor").returncode == 9
+    pretend(carol, "claude", "9.0.0 (Claude Code)")
+    assert not problems(carol) and f"newer than {ClaudeCode.version}" in carol.run("doctor").stdout
+
+
+@pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
+@pytest.mark.also("gemini", "opencode", "copilot", "pi", "qwen")
+def test_the_table_the_manual_and_the_lab_name_the_same_versions(lab, kind):
+    (agent,) = install(lab.bob, kind)
+    pretend(lab.bob, agent.path.name, "0.0.1")
+    assert f"to {kind.oldest} or later" in lab.bob.run("doctor").stdout
+    pretend(lab.bob, agent.path.name, "99.0.0")
+    assert f"newer than {kind.version}," in lab.bob.run("doctor").stdout
+    assert f"| {kind.oldest} | {kind.version} |" in (DOCS / "doctor.md").read_text()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
+def test_the_oldest_supported_version_answers_a_question(lab, kind):
+    carol = Person(lab, "carol")
+    (agent,) = install(carol, kind.at(kind.oldest), flags=None)
+    init(agent, "web")
+    window = open_window(agent, "web")
+    Plain(agent)
+    terminal = Terminal(carol)
+    terminal.start('messaging ask web "Which port?" --wait 30')
+    if kind is Gemini:
+        window.type("go on")
+    status, text = terminal.finish()
+    assert status == 0 and PORT in text and not problems(carol), text + window.screen
+    assert kind is Gemini or can_wake(carol, "web")
+
+
+@pytest.mark.parametrize(
+    ("kind", "file", "text"),
+    [
+        (ClaudeCode, "claude-code/managed-settings.json", '{"allowManagedHooksOnly": true}'),
+        (ClaudeCode, "claude-code/managed-settings.d/mcp.json", '{"allowedMcpServers": []}'),
+        (Codex, "codex/requirements.toml", "allow_managed_hooks_only = true"),
+        (Gemini, "gemini-cli/settings.json", '{"hooksConfig": {"enabled": false}}'),
+        (Qwen, "qwen-code/settings.json", '{"disableAllHooks": true}'),
+    ],
+)
+def test_init_names_the_managed_setting_that_turns_us_off(lab, kind, file, text):
+    carol = Person(lab, "carol")
+    (agent,) = install(carol, kind, flags=None)
+    path = lab.dir / "etc" / file
+    path.parent.mkdir(parents=True)
+    path.write_text(text)
+    shutil.copy("/etc/passwd", lab.dir / "etc")
+    carol.wrapper = ["unshare", "--mount", "sh", "-c", f'mount --bind {lab.dir}/etc /etc && exec "$@"', "sh"]
+
+    ran = carol.run("init", "--yes")
+    assert ran.returncode == 1 and "Ready" not in ran.stdout and f"/etc/{file}" in ran.stdout, ran
+    assert problems(carol) == {"managed_settings"}
+    assert not has_hooks(agent, wrapper=carol.wrapper) and has_hooks(agent)
+
+
+@pytest.mark.parametrize(
+    ("kind", "variable", "moved"), [(Gemini, "GEMINI_CLI_HOME", ".gemini"), (OpenCode, "OPENCODE_CONFIG_DIR", None)]
+)
+def test_a_harness_with_its_folder_variable_gets_our_hooks(lab, kind, variable, moved):
+    carol = Person(lab, "carol")
+    (agent,) = install(carol, kind, flags=None)
+    elsewhere = carol.home / "elsewhere"
+    elsewhere.mkdir()
+    carol.env[variable] = str(elsewhere)
+    if moved:
+        (carol.home / moved).rename(elsewhere / moved)
+    assert "Ready" in carol.run("init", "--yes").stdout and has_hooks(agent)
+
+
+def test_init_is_not_ready_with_a_trailing_comma(lab):
+    (agent,) = install(lab.bob, ClaudeCode, flags=None)
+    agent.settings.write_text('{"permissions": {"defaultMode": "default",}}')
+    ran = lab.bob.run("init", "--yes")
+    assert ran.returncode == 1 and "trailing comma" in ran.stdout and not has_hooks(agent)
+
+
+@pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
+@pytest.mark.also("gemini", "opencode", "copilot", "pi", "qwen")
+def test_doctor_names_each_damaged_file_and_fix_repeats_the_earlier_options(lab, kind):
+    alice = lab.alice
+    (agent,) = install(alice, kind, flags=None)
+    options = ["--allow", "--wake", "--workers", "--name", "mine"]
+    files = [pathlib.Path(one["path"]) for one in agent.setup(*options)["changes"] if one["change"] != "unchanged"]
+
+    for file in files:
+        if file.suffix == ".json":
+            file.write_text('{"half": ')
+            assert problems(alice, "--fix", "--yes") == {"settings_invalid"} and file.read_text() == '{"half": '
+        file.write_text("")
+        assert re.search(r"(?s)settings_empty.*\nNext: .*--fix.*only_admin.*\nNext: ", alice.run("doctor").stdout)
+        assert not problems(alice, "--fix", "--yes") and not agent.setup(*options)["done"]
+
+    as_agent = alice.run("spawn", "--wait", "--", "messaging", "doctor", "--fix", "--yes")
+    assert "forbidden" in as_agent.stdout
+
+
+def test_the_manuals_first_step_of_a_downgrade_leaves_no_flag_of_this_version(lab):
+    agents = install(lab.bob, *HARNESSES.values(), flags=None)
+    lab.bob.cli("init", "--yes")
+    step = re.search(r"(?s)To downgrade.*?1\. Run `messaging (.*?)`", (DOCS / "install.md").read_text())[1]
+    for agent in agents:
+        changes = lab.bob.cli(*step.replace("HARNESS", agent.name).split(), "--yes")["changes"]
+        files = [pathlib.Path(one["path"]) for one in changes]
+        assert files and not any(file.exists() and "--agent" in file.read_text() for file in files)
+    assert not problems(lab.bob)

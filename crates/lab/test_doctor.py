@@ -155,6 +155,36 @@ def test_doctor_names_each_damaged_file_and_fix_repeats_the_earlier_options(lab,
     assert "forbidden" in as_agent.stdout
 
 
+@pytest.mark.parametrize("damage", [lambda file: file.write_text(""), pathlib.Path.unlink], ids=["emptied", "deleted"])
+def test_a_repair_keeps_the_last_copy_of_lost_settings(lab, damage):
+    (agent,) = install(lab.bob, ClaudeCode, flags=None)
+    agent.settings.write_text('{"model": "MINE"}')
+    agent.setup("--allow")
+    damage(agent.settings)
+    copy = re.search(r"/\S+rescued", lab.bob.run("doctor", "--fix", "--yes").stderr)[0]
+    agent.setup("--remove")
+    assert "MINE" in pathlib.Path(copy).read_text()
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new", "found", "repaired"),
+    [
+        (ClaudeCode, '"mcp__messaging__messaging_send"', '"Glob"', set(), False),
+        (Codex, '"approve"', '"prompt"', set(), False),
+        (ClaudeCode, '"Read(', '"Edit(', {"home_readable"}, True),
+        (ClaudeCode, '"Read(', '"mcp__messaging", "Read(', {"server_off"}, False),
+    ],
+)
+def test_a_repair_restores_a_guard_and_never_an_approval(lab, kind, old, new, found, repaired):
+    (agent,) = install(lab.bob, kind, flags=("--allow",))
+    assert old in agent.settings.read_text()
+    edited = agent.settings.read_text().replace(old, new, 1)
+    agent.settings.write_text(edited)
+    assert problems(lab.bob) == found
+    lab.bob.run("doctor", "--fix", "--yes")
+    assert (agent.settings.read_text() != edited) == repaired
+
+
 def test_the_manuals_first_step_of_a_downgrade_leaves_no_flag_of_this_version(lab):
     agents = install(lab.bob, *HARNESSES.values(), flags=None)
     lab.bob.cli("init", "--yes")

@@ -165,7 +165,10 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
             is_database(name, &database) || (is_record && is_beside(&database))
         }),
         ["setup", _, name] => {
-            matches!(*name, "backup" | "undo" | "undo.json" | "added.json" | "chosen.json")
+            matches!(
+                *name,
+                "backup" | "rescued" | "undo" | "undo.json" | "added.json" | "chosen.json"
+            )
         }
         ["tau", "identity.json"] => has_members(path, &["sign_seed", "box_seed"]),
         ["tau", "settings.json" | "token"] => {

@@ -42,24 +42,26 @@ impl Version {
         let versions = harness.row().versions?;
         let program = program::on_path(path, harness.row().command)?;
         // Starting a harness can take seconds. But one may have updated itself beyond its package.
-        match of_package(&program, versions.package) {
+        match of_package(&program, versions) {
             Some(version) if version >= versions.oldest => Some(version),
             packaged => of_program(harness, &program).await.or(packaged),
         }
     }
 
-    /// Finds the first version in a text. A build from source calls itself 0.0.0, which says nothing.
-    fn find(text: &str) -> Option<Self> {
+    /// Finds the version in a text that is most `like` another, because a wrapper may print its own.
+    /// A build from source calls itself 0.0.0, which says nothing.
+    fn find(text: &str, like: Self) -> Option<Self> {
         let parse = |word: &str| {
             let mut numbers = word.split('.').map(|number| number.parse().ok());
             Some(Self(numbers.next()??, numbers.next()??, numbers.next()??))
         };
-        let mut words = text.split(|c: char| !c.is_ascii_digit() && c != '.');
-        words.find_map(parse).filter(|it| *it != Self(0, 0, 0))
+        let words = text.split(|c: char| !c.is_ascii_digit() && c != '.');
+        let nearest = words.filter_map(parse).min_by_key(|it| it.0.abs_diff(like.0));
+        nearest.filter(|it| *it != Self(0, 0, 0))
     }
 }
 
-fn of_package(program: &Path, name: &str) -> Option<Version> {
+fn of_package(program: &Path, known: Versions) -> Option<Version> {
     #[derive(Deserialize)]
     struct Package {
         name: String,
@@ -69,7 +71,8 @@ fn of_package(program: &Path, name: &str) -> Option<Version> {
     let program = files::real(program).ok()?;
     let manifest = program.ancestors().find_map(|it| fs::read(it.join("package.json")).ok())?;
     let package: Package = serde_json::from_slice(&manifest).ok()?;
-    Version::find(&package.version).filter(|_| package.name.starts_with(name))
+    Version::find(&package.version, known.tested)
+        .filter(|_| package.name.starts_with(known.package))
 }
 
 async fn of_program(harness: Harness, program: &Path) -> Option<Version> {
@@ -85,7 +88,8 @@ async fn of_program(harness: Harness, program: &Path) -> Option<Version> {
         output_bytes: 4_096,
         drains: false,
     };
-    Version::find(&String::from_utf8_lossy(&invocation.run().await.ok()?))
+    let output = invocation.run().await.ok()?;
+    Version::find(&String::from_utf8_lossy(&output), harness.row().versions?.tested)
 }
 
 #[cfg(test)]
@@ -99,11 +103,12 @@ mod tests {
             "codex-cli 2.1.100-alpha.3\r\n",
             "CLI 2.1.100.\nRun",
             "x64 v2.1.100",
+            "node 22.1.0\n2.1.100\n2.4.0 is available",
         ] {
-            assert_eq!(Version::find(text), Some(Version(2, 1, 100)), "{text}");
+            assert_eq!(Version::find(text, Version(2, 3, 0)), Some(Version(2, 1, 100)), "{text}");
         }
         for text in ["", "dev", "2.1", "codex-cli 0.0.0", "1.2.99999999999"] {
-            assert_eq!(Version::find(text), None, "{text}");
+            assert_eq!(Version::find(text, Version(2, 3, 0)), None, "{text}");
         }
     }
 }

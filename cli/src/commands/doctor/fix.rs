@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use messaging_harness::settings::Scope;
-use messaging_harness::setup::{Action, Installed, Plan, Want, Written};
+use messaging_harness::setup::{Action, Change, Installed, Plan, Want, Written};
 use messaging_harness::table::Harness;
 
 use super::harnesses::scopes;
@@ -32,6 +32,12 @@ pub(super) async fn run(context: &Context) -> Result<bool, Fault> {
                     steps.extend(
                         changes.chain(permissions(&want)).map(|line| format!("    {line}")),
                     );
+                    steps.extend(plan.changes.iter().filter_map(Change::rescued).map(|copy| {
+                        format!(
+                            "    Your own settings are not restored. A copy will be in {}.",
+                            path_of(&copy)
+                        )
+                    }));
                     plans.push(plan);
                 }
                 Err(why) => {
@@ -68,6 +74,14 @@ async fn plan(
         None if !written.remain() => return Ok(None),
         found => found.unwrap_or_default(),
     };
+
+    if written.is_tightened() {
+        let why = format!(
+            "you withdrew the approval of a tool, so only `messaging setup {}` changes it",
+            harness.name()
+        );
+        return Err(Fault::usage(why, "run that with the options that you want."));
+    }
 
     let chosen = written.chosen(&installed);
     if let Some((why, next)) =

@@ -176,6 +176,11 @@ impl Subject<'_> {
         let lacks_hooks = self.harness.has_hooks() && !installed.has_hooks;
         for (found, code, message) in [
             (
+                self.written.shows_home(),
+                "home_readable",
+                "the rule that hides your keys from the model is gone",
+            ),
+            (
                 !installed.has_server,
                 "server_missing",
                 "the hooks are configured, but the MCP server is not",
@@ -207,7 +212,7 @@ impl Subject<'_> {
             let next = "run `claude plugin uninstall messaging@messaging`.";
             checks.push(self.warn("setup_doubled", message, next));
         }
-        if installed.has_hooks {
+        if !self.written.chosen(installed).no_hooks {
             let blocked = installed.blocked(self.harness, self.scope, places, here);
             checks.extend(blocked.map(|blocked| self.blocked(blocked)));
         }

@@ -10,7 +10,8 @@ use super::files::{self, Kept};
 use super::form::Want;
 use super::installed::Installed;
 use super::plan::Trouble;
-use super::{edit, toml};
+use super::trust::{get, text_of};
+use super::{edit, hidden_home, toml};
 use crate::settings::{Form, Places, Scope, Target};
 use crate::table::Harness;
 
@@ -93,6 +94,40 @@ impl Written {
         if found.server.is_empty() { recorded } else { Chosen { server: found.server, ..recorded } }
     }
 
+    /// Whether the person has withdrawn the approval of a tool. A repair must not undo that.
+    #[must_use]
+    pub fn is_tightened(&self) -> bool {
+        self.intact().any(|(form, text, kept)| {
+            let mut tools = kept
+                .added()
+                .into_iter()
+                .filter(|it| it.contains("_messaging_") || it.starts_with("messaging_"));
+            tools.any(|tool| match form {
+                Form::Codex => toml::asks_for(&text, &tool),
+                Form::Gemini => !lists(&text, &["tools", "allowed"], &tool),
+                _ => tool.starts_with("mcp_") && !lists(&text, &["permissions", "allow"], &tool),
+            })
+        })
+    }
+
+    /// Whether a rule is gone that denied the model the home.
+    #[must_use]
+    pub fn shows_home(&self) -> bool {
+        self.intact().any(|(form, text, kept)| {
+            if form == Form::Codex {
+                return kept.chosen().is_some_and(|it| it.hide_home) && !hidden_home::is_in(&text);
+            }
+            let mut rules = kept.added().into_iter().filter(|it| it.starts_with("Read("));
+            rules.any(|rule| !lists(&text, &["permissions", "deny"], &rule))
+        })
+    }
+
+    /// Reads the files that still have some of our settings.
+    fn intact(&self) -> impl Iterator<Item = (Form, String, &Kept)> {
+        let all = self.0.iter().map(|(target, kept)| (target.form, text_of(&target.path), kept));
+        all.filter(|(_, text, _)| text.contains("messaging"))
+    }
+
     /// Returns a file that has been emptied, with its backup if there is one.
     ///
     /// Errors: a file cannot be read or parsed.
@@ -100,9 +135,7 @@ impl Written {
         for (Target { path, form }, kept) in &self.0 {
             let read = files::read(path).map_err(|it| Trouble::File(path.clone(), it))?;
             let Some(text) = read else { continue };
-            if ["", "{}"].contains(&text.trim_start_matches('\u{feff}').trim())
-                && *form != Form::Opencode
-            {
+            if files::is_blank(&text) && *form != Form::Opencode {
                 return Ok(Some((path.clone(), Some(kept.backup()).filter(|it| it.exists()))));
             }
 
@@ -115,4 +148,9 @@ impl Written {
         }
         Ok(None)
     }
+}
+
+/// Whether the list at `path` of a JSON text has a rule.
+fn lists(text: &str, path: &[&str], rule: &str) -> bool {
+    get(text, path).as_array().is_some_and(|rules| rules.iter().any(|it| it == rule))
 }

@@ -62,6 +62,11 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, Problem> {
         .ok_or(Problem::NotText)
 }
 
+/// Whether a text holds no settings.
+pub(crate) fn is_blank(text: &str) -> bool {
+    ["", "{}"].contains(&text.trim_start_matches('\u{feff}').trim())
+}
+
 /// Whether a file is read-only. This must be checked, because a rename could still replace it.
 pub(crate) fn is_locked(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|found| found.permissions().readonly())
@@ -151,6 +156,17 @@ impl Kept {
         self.folder.join("backup")
     }
 
+    /// Returns the path of the last backup from before the file was emptied or deleted.
+    pub(crate) fn rescued(&self) -> PathBuf {
+        self.folder.join("rescued")
+    }
+
+    /// Whether the file held settings of the person's at the last setup, and holds none `now`.
+    pub(crate) fn has_lost(&self, now: Option<&str>) -> bool {
+        let own = read(&self.folder.join("undo")).ok().flatten();
+        now.is_none_or(is_blank) && own.is_some_and(|it| !is_blank(&it)) && self.backup().exists()
+    }
+
     /// Returns the file's original state, if `now` is still the text that setup wrote.
     pub(crate) fn former(&self, now: &str) -> Option<Former> {
         let undo = Undo::read(&self.folder).filter(|undo| undo.sha256 == sha256(now))?;
@@ -182,6 +198,10 @@ impl Kept {
         after: &str,
     ) -> Result<(), Problem> {
         disk::create_private_folders(&self.folder).map_err(|_| Problem::Unwritable)?;
+        // The backup may be the last copy of the person's settings, so no later one replaces it.
+        if self.has_lost(now) {
+            fs::rename(self.backup(), self.rescued()).map_err(|_| Problem::Unwritable)?;
+        }
         if let Some(now) = now {
             private(&self.backup(), now)?;
         }

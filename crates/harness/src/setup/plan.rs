@@ -108,7 +108,7 @@ impl Plan {
                 *text = toml::remove_hooks(text, &installed.trust_keys(), &added);
             }
             // Delete a file that setup created, if the harness has added nothing to it.
-            if former.text.as_ref().is_some_and(|text| ["", "{}"].contains(&text.trim()))
+            if former.text.as_ref().is_some_and(|text| files::is_blank(text))
                 && let Some(made) = kept.created()
             {
                 former = Former { text: None, made };
@@ -216,6 +216,11 @@ impl Change {
     /// Returns the path of the file's backup, or `None` if the file does not exist.
     pub fn backup(&self) -> Option<PathBuf> {
         self.now.as_ref().map(|_| self.kept.backup())
+    }
+
+    /// Returns where the person's settings will be kept, if the file has lost them.
+    pub fn rescued(&self) -> Option<PathBuf> {
+        self.kept.has_lost(self.now.as_deref()).then(|| self.kept.rescued())
     }
 
     fn apply(&self) -> Result<(), Problem> {

@@ -87,6 +87,14 @@ pub(super) fn approves(text: &str) -> bool {
     modes.any(|mode| mode.as_str() == Some("approve"))
 }
 
+/// Whether the file has our server, and does not approve this tool of it.
+pub(super) fn asks_for(text: &str, tool: &str) -> bool {
+    let Ok(doc) = parse(text) else { return false };
+    let at = |path: &[&str]| path.iter().try_fold(doc.as_item(), |item, key| item.get(key));
+    let mode = at(&[SERVERS, NAME, "tools", tool, APPROVAL]).and_then(Item::as_str);
+    at(&[SERVERS, NAME]).is_some() && mode != Some("approve")
+}
+
 fn is_our_server(entry: &Item) -> bool {
     entry.is_table_like()
         && entry.get("url").is_none()

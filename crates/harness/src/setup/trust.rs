@@ -166,6 +166,9 @@ pub(super) fn server_switch(text: &str) -> Option<&'static str> {
     if !allowed.is_empty() && !allowed.iter().any(|it| it == NAME || it.contains(['*', '?'])) {
         return Some("mcp.allowed");
     }
+    if names("permissions.deny").iter().any(|it| it.trim_end_matches("__*") == "mcp__messaging") {
+        return Some("permissions.deny");
+    }
     let lists_us = |setting: &&str| names(setting).iter().any(|it| it == NAME);
     ["mcp.excluded", "disabledMcpServers"].into_iter().find(lists_us)
 }

@@ -1,5 +1,6 @@
 """Real agents of the Agent Client Protocol as workers, and commands that are none."""
 
+import json
 import sys
 
 import pytest
@@ -168,3 +169,41 @@ def test_lines_at_the_limit_keep_the_keeper_under_128_mib(lab):
     peak = int(ended["output"].split()[-1]) >> 10
     print(f"The keeper's peak was {peak} MiB.")
     assert peak < 128
+
+
+# An agent that reports its cost, asks twice for two diffs, and records what it then receives.
+TWO_DIFFS = r"""
+import json, sys
+def send(**message): print(json.dumps(message), flush=True)
+for result in {"protocolVersion": 1}, {"sessionId": "s"}:
+    send(id=json.loads(input())["id"], result=result)
+input()
+for amount, currency in (0.25, "USD"), (0.5, "USD"), (9, "JPY"), ("much", "USD"):
+    update = {"sessionUpdate": "usage_update", "cost": {"amount": amount, "currency": currency}}
+    send(method="session/update", params={"update": update})
+diffs = [{"type": "diff", "path": path, "newText": "new"} for path in ("plain", "link")]
+options = [{"optionId": kind, "kind": kind} for kind in ("allow_once", "reject_once")]
+for id in "ab":
+    call = {"toolCallId": id, "title": id, "content": diffs}
+    send(id=id, method="session/request_permission", params={"toolCall": call, "options": options})
+open("heard", "w", buffering=1).writelines(sys.stdin)
+"""
+
+
+def test_two_diffs_can_be_allowed_a_stop_cancels_the_prompt_and_the_cost_counts(lab):
+    bob = lab.bob
+    (bob.work / "link").symlink_to(bob.home / "outside")
+    bob.cli("spawn", "--acp", "--name", "w", "Work.", "--", sys.executable, "-c", TWO_DIFFS)
+    (prompt,) = prompts(bob)
+    assert prompt["detail"] == "plain link" and prompt["realPaths"] == [str(bob.home / "outside")]
+    bob.cli("request", "once", prompt["id"], "--yes")
+    assert until(lambda: prompts(bob)[0]["tool"] == "b")
+
+    bob.cli("workers", "stop", "w", "--yes")
+    assert bob.cli("workers", "show", "w")["worker"]["observed"]["costUsd"] == 0.5
+    heard = [json.loads(line) for line in (bob.work / "heard").read_text().splitlines()]
+    assert [one.get("method") or one["result"]["outcome"] for one in heard] == [
+        {"outcome": "selected", "optionId": "allow_once"},
+        "session/cancel",
+        {"outcome": "cancelled"},
+    ]

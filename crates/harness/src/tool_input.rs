@@ -75,6 +75,9 @@ pub(crate) struct ToolInput {
     #[serde(alias = "filePath", alias = "filepath", alias = "fileName", alias = "notebook_path")]
     file_path: Option<String>,
     path: Option<String>,
+    /// The files of an ACP call with several diffs.
+    #[serde(rename = "diffPaths")]
+    diff_paths: Vec<String>,
     #[serde(alias = "dir_path", alias = "directory")]
     workdir: Option<String>,
     url: Option<String>,
@@ -103,7 +106,8 @@ impl ToolInput {
     /// Lists the files that an editing tool names.
     pub(crate) fn files(&self) -> Vec<&str> {
         let path = self.file_path.as_deref().or(self.path.as_deref());
-        self.patched().unwrap_or_else(|| path.into_iter().collect())
+        let named = path.into_iter().chain(self.diff_paths.iter().map(String::as_str));
+        self.patched().unwrap_or_else(|| named.collect())
     }
 
     /// Returns a shell tool's command line.
@@ -125,7 +129,7 @@ impl ToolInput {
             .or(self.url)
             .or(self.pattern)
             .or(self.path)
-            .unwrap_or_default()
+            .unwrap_or_else(|| self.diff_paths.join(" "))
     }
 }
 

@@ -75,13 +75,14 @@ impl Agent {
         outcome.map_err(|why| format!("The agent {}.", why.trim_end_matches('.')))
     }
 
-    /// Cancels the running turn, if there is one, and closes the agent's input.
+    /// Cancels the running turn and its waiting prompt, and closes the agent's input.
     pub(super) fn cancel(&self) {
         if let Some(session) = self.session.get() {
             // An agent that does not read is ended by a signal instead.
             let _ = self
                 .input
                 .send(json!({"method": "session/cancel", "params": {"sessionId": session}}));
+            let _ = self.input.settle(&json!({"outcome": "cancelled"}));
         }
         self.close();
     }

@@ -43,16 +43,25 @@ impl Update {
     /// Finds the input of a call that has no `rawInput` yet. Kimi Code writes it as JSON in the
     /// content, and Gemini CLI has a diff there. Null if too long.
     fn described_input(&self) -> Option<Value> {
-        let [only] = self.content.as_deref()? else { return None };
-        let texts = [&only["path"], &only["oldText"], &only["newText"], &only["content"]["text"]];
-        if texts.iter().any(|it| it.as_str().is_some_and(|text| text.len() > 2 * INPUT_BYTES)) {
+        let content = self.content.as_deref()?;
+        let texts = content
+            .iter()
+            .flat_map(|it| [&it["path"], &it["oldText"], &it["newText"], &it["content"]["text"]]);
+        if texts.filter_map(Value::as_str).map(str::len).sum::<usize>() > 2 * INPUT_BYTES {
             return Some(Value::Null);
         }
 
-        if only["type"] == "diff" {
+        let edit = |it: &Value| json!({"path": it["path"], "oldText": it["oldText"], "newText": it["newText"]});
+        if content.len() > 1 && content.iter().all(|it| it["type"] == "diff") {
+            let paths: Option<Vec<_>> = content.iter().map(|it| it["path"].as_str()).collect();
             return Some(
-                json!({"path": only["path"], "oldText": only["oldText"], "newText": only["newText"]}),
+                json!({"diffPaths": paths?, "edits": Value::from_iter(content.iter().map(edit))}),
             );
+        }
+
+        let [only] = content else { return None };
+        if only["type"] == "diff" {
+            return Some(edit(only));
         }
         serde_json::from_str(only["content"]["text"].as_str()?).ok().filter(Value::is_object)
     }

@@ -241,8 +241,9 @@ impl<'a, H: Host> Client<'a, H> {
         }
         if method == "session/request_permission" {
             let request = parse(params).ok_or("sent an invalid permission request")?;
+            self.input.hold(id);
             let outcome = self.decide(&request);
-            return self.input.send(json!({"id": id, "result": {"outcome": outcome}}));
+            return self.input.settle(&outcome);
         }
         let method = excerpt(method);
         self.unknown_requests += 1;
@@ -278,7 +279,11 @@ impl<'a, H: Host> Client<'a, H> {
     /// Records an update. Those of other kinds, such as thoughts and plans, are skipped.
     fn follow(&mut self, mut params: Value) {
         let update = params.get_mut("update").map(Value::take).unwrap_or_default();
-        if let Some(text) = update["content"]["text"].as_str() {
+        if update["sessionUpdate"] == "usage_update" && update["cost"]["currency"] == "USD" {
+            // The amount is the conversation's total.
+            let total = update["cost"]["amount"].as_f64().filter(|it| *it >= 0.0);
+            total.inspect(|_| lock(self.transcript).observed.cost_usd = total);
+        } else if let Some(text) = update["content"]["text"].as_str() {
             if update["sessionUpdate"] == "agent_message_chunk" {
                 self.last = if text.starts_with("Error: ") { Last::Error } else { Last::Text };
                 lock(self.transcript).say_more(text);

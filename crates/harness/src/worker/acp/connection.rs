@@ -10,6 +10,7 @@ use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender, TrySendError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -47,9 +48,14 @@ pub(super) struct RpcError {
     pub(super) data: Option<Value>,
 }
 
-/// The agent's standard input. `None` closes it.
+/// The agent's standard input.
 #[derive(Clone)]
-pub(super) struct Input(SyncSender<Option<String>>);
+pub(super) struct Input {
+    /// `None` closes it.
+    lines: SyncSender<Option<String>>,
+    /// The id of the permission request that waits for its outcome.
+    waiting: Arc<Mutex<Option<Value>>>,
+}
 
 impl Input {
     pub(super) fn open(mut pipe: impl Write + Send + 'static) -> Self {
@@ -61,23 +67,36 @@ impl Input {
                 .map_while(|line| line)
                 .for_each(|line| drop(pipe.write_all(line.as_bytes())));
         });
-        Self(lines)
+        Self { lines, waiting: Arc::default() }
     }
 
     /// Queues a message, which lacks only the `jsonrpc` member.
     pub(super) fn send(&self, mut message: Value) -> Result<(), Failure> {
         message["jsonrpc"] = json!("2.0");
         let line = Some(format!("{message}\n"));
-        match self.0.try_send(line) {
+        match self.lines.try_send(line) {
             Err(TrySendError::Full(_)) => Err("does not read its standard input".to_owned()),
             // The input is closed once the agent has exited or is stopped, which the reader reports.
             Ok(()) | Err(TrySendError::Disconnected(_)) => Ok(()),
         }
     }
 
+    /// Remembers a permission request until [`Self::settle`].
+    pub(super) fn hold(&self, id: &Value) {
+        *self.waiting.lock().unwrap_or_else(PoisonError::into_inner) = Some(id.clone());
+    }
+
+    /// Answers the waiting permission request, unless it has its outcome already.
+    pub(super) fn settle(&self, outcome: &Value) -> Result<(), Failure> {
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        waiting
+            .take()
+            .map_or(Ok(()), |id| self.send(json!({"id": id, "result": {"outcome": outcome}})))
+    }
+
     pub(super) fn close(&self) {
         // An agent with a full queue is ended by a signal instead.
-        let _ = self.0.try_send(None);
+        let _ = self.lines.try_send(None);
     }
 }
 

@@ -3,16 +3,20 @@
 //! Spec: §7 "TLS"; decision 0024
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use messaging_daemon_engine::LinkFault;
 use messaging_egress::{Proxies, ProxyFault, Trust};
+use messaging_runtime::hosting::Hosting;
 use tokio::net::TcpStream;
 
 /// The proxy and certificate settings for outgoing connections.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Connector {
     pub(crate) proxies: Proxies,
     pub(crate) trust: Trust,
+    /// The home, which may host a relay.
+    pub(crate) home: Option<PathBuf>,
 }
 
 impl Connector {
@@ -24,6 +28,12 @@ impl Connector {
         port: u16,
         secure: bool,
     ) -> Result<TcpStream, LinkFault> {
+        // A host connects to its own listener, because many cannot reach their public address.
+        let hosting = self.home.as_deref().filter(|_| secure).and_then(Hosting::read);
+        if let Some(listener) = hosting.and_then(|it| it.shortcut(host, port)) {
+            return messaging_egress::race(&[listener]).await.map_err(|_| LinkFault::Refused);
+        }
+
         // Plaintext never leaves this device, so it never uses a proxy.
         let tunnel = if secure { self.proxies.tunnel(host, port).await } else { Ok(None) };
         match tunnel {

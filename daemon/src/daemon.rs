@@ -98,7 +98,7 @@ impl Daemon {
         let environment = options.environment.clone();
         let proxies = environment.proxies.clone();
         let trust = environment.trust.clone();
-        let ways = Connector { proxies, trust };
+        let ways = Connector { proxies, trust, home: Some(home.root().to_owned()) };
         let ask = async |ask: WebAsk| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::settle(&home, supervision, ask).await?;
         let (agents, admins) = match supervision {
@@ -192,6 +192,7 @@ impl Daemon {
             relay_reloads: watch::Sender::new(()),
             offer_reloads: watch::Sender::new(()),
             page_reloads: watch::Sender::new(()),
+            inhibitor: None,
             file_access,
         };
         owner.lend_file_access();

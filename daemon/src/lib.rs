@@ -26,6 +26,7 @@ pub mod exit;
 mod files;
 pub mod home;
 mod host;
+mod idle_sleep;
 mod ipc;
 mod keepers;
 mod keys;

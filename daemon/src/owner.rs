@@ -25,6 +25,7 @@ use tokio::time::timeout;
 use crate::config;
 use crate::files::Access;
 use crate::home::Home;
+use crate::idle_sleep::Inhibitor;
 use crate::ipc::LineQueue;
 use crate::keepers;
 use crate::keys;
@@ -137,6 +138,8 @@ pub(crate) struct Owner {
     pub(crate) offer_reloads: watch::Sender<()>,
     /// Changes with each `web.reload`.
     pub(crate) page_reloads: watch::Sender<()>,
+    /// Set while the person is away.
+    pub(crate) inhibitor: Option<Inhibitor>,
     /// The relay address and credentials for file transfers.
     pub(crate) file_access: watch::Sender<Option<Access>>,
 }
@@ -307,6 +310,7 @@ impl Owner {
             Out::ReloadRelay => self.relay_reloads.send_replace(()),
             Out::Reload(Service::Offers) => self.offer_reloads.send_replace(()),
             Out::Reload(Service::Page) => self.page_reloads.send_replace(()),
+            Out::StayAwake(on) => self.inhibitor = on.then(Inhibitor::start).flatten(),
             Out::Notify(notification) => self.notifier.send(&notification),
             Out::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);

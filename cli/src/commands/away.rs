@@ -13,7 +13,7 @@ use crate::render::Report;
 /// Make Codex windows and headless runs wait for your answer to a permission prompt
 ///
 /// Workers, and the windows of Claude Code and OpenCode, always wait. Codex shows no dialog of its own while it waits, so it does that only
-/// while you are away. The setting stays until you turn it off.
+/// while you are away. The setting stays until you turn it off. On a Mac it also prevents idle sleep.
 ///
 /// Examples:
 ///   messaging away on

@@ -128,5 +128,5 @@ impl Double {
 pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> Connector {
     let proxies =
         Proxies::read(|name| proxy.filter(|_| name == "HTTPS_PROXY").map(ToOwned::to_owned));
-    Connector { proxies, trust: Trust::of(Some(certificates.to_owned()), None) }
+    Connector { proxies, trust: Trust::of(Some(certificates.to_owned()), None), home: None }
 }

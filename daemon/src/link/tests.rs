@@ -1,7 +1,6 @@
 //! Tests the link against a scripted relay.
 
 use futures_util::FutureExt as _;
-use messaging_egress::Trust;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::handshake::server::{Request as Upgrade, Response};
@@ -25,7 +24,7 @@ pub(super) struct Rig {
 
 impl Rig {
     async fn new() -> Rig {
-        Rig::with(Connector { proxies: Proxies::default(), trust: Trust::default() }).await
+        Rig::with(Connector::default()).await
     }
 
     pub(super) async fn with(ways: Connector) -> Rig {
@@ -130,7 +129,7 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
 
 #[tokio::test]
 async fn plain_text_never_leaves_the_machine() {
-    let ways = Connector { proxies: Proxies::default(), trust: Trust::default() };
+    let ways = Connector::default();
     assert_eq!(
         dial("ws://192.0.2.1:1/v1/connect", None, 10, &ways).await.err(),
         Some(LinkFault::NotLoopback)

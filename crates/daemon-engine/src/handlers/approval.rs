@@ -22,6 +22,7 @@ use crate::store::allowed_calls::{self, AllowedCall};
 use crate::store::sessions::SessionId;
 use crate::store::{kv, workers};
 use crate::turn::ctx::{Ctx, Halt};
+use crate::turn::input::Out;
 
 /// The maximum total size of the prompts in one list, in bytes, so that the list fits an IPC line.
 const LISTED_BYTES: usize = 2 << 20;
@@ -221,5 +222,6 @@ pub(super) fn away(
         kv::delete(cx.tx, kv::AWAY)?;
         engine.approvals.returned(cx);
     }
+    cx.emit(Out::StayAwake(params.away));
     Ok(Answer::Now(Done::OK))
 }

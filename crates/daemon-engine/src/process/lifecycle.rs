@@ -96,6 +96,9 @@ pub(crate) fn start_once(
     let offers = engine.lifecycle.offers.clone();
     restore::run(engine, cx, offers.as_ref())?;
     restore_config(engine, cx)?;
+    if kv::get(cx.tx, kv::AWAY)?.is_some() {
+        cx.emit(Out::StayAwake(true));
+    }
     flows::record_team(engine, cx);
     notices::tell(engine, cx)?;
     flows::outgrown(engine, cx);

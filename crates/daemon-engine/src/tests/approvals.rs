@@ -278,3 +278,15 @@ fn always_is_offered_exactly_where_it_is_accepted() {
         report(&mut bench, agent, json!({"type": "turn"}));
     }
 }
+
+#[test]
+fn the_computer_stays_awake_while_the_person_is_away_also_after_a_restart() {
+    let (mut bench, _) = with_person();
+    for away in [true, false] {
+        bench.call(0, PERSON, "approval.away", json!({"away": away})).unwrap();
+        let store = bench.kill(0);
+        bench.start(0, store);
+        bench.admin(0);
+    }
+    assert_eq!(bench.daemons[0].stays_awake, [true, true, false]);
+}

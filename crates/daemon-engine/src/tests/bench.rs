@@ -71,6 +71,7 @@ pub(crate) struct Daemon {
     /// The wake calls that the daemon emitted.
     pub(crate) wakes: Vec<(WakeId, WakeHost, Vec<Ulid>)>,
     pub(crate) notified: Vec<crate::Notification>,
+    pub(crate) stays_awake: Vec<bool>,
     /// The questions for which the judge's command was started.
     pub(crate) questions: Vec<(crate::JudgeId, Value)>,
     /// The snapshot that is in progress or held.
@@ -385,6 +386,7 @@ impl Bench {
             }
             Out::ReloadTau | Out::ReloadRelay => panic!("no bench runs a server"),
             Out::Reload(_) => {}
+            Out::StayAwake(on) => self.daemons[at].stays_awake.push(on),
             Out::Notify(notification) => self.daemons[at].notified.push(notification),
             Out::Judge { call, question, .. } => {
                 let question = serde_json::from_str(question.as_untrusted()).unwrap();
@@ -632,6 +634,7 @@ impl Daemon {
             log: Vec::new(),
             wakes: Vec::new(),
             notified: Vec::new(),
+            stays_awake: Vec::new(),
             questions: Vec::new(),
             copying: None,
             clock: 0,

@@ -388,6 +388,8 @@ pub enum Out {
     ReloadRelay,
     /// Starts, restarts or stops a service, as its settings say.
     Reload(Service),
+    /// Starts or stops preventing the computer's idle sleep.
+    StayAwake(bool),
     /// Notifies the person, as the `notify` settings say.
     Notify(Notification),
     /// Runs the judge's command, and answers with [`In::Judged`].

@@ -418,7 +418,7 @@ impl World {
             Out::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),
             Out::Judge { .. } => self.watch.violation(format!("machine {machine} has a judge")),
             Out::Wake { .. } => self.watch.violation(format!("machine {machine} wakes somebody")),
-            Out::Exit => {}
+            Out::StayAwake(_) | Out::Exit => {}
         }
     }
 

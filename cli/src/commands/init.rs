@@ -85,7 +85,7 @@ impl Init {
             person: self.person,
             label: self.label,
             invite,
-            relay: self.relay,
+            relay: self.relay.map(|url| super::team::relay::secured(url, self.key)),
             key: self.key,
         };
         let mut startup = Startup::plan(context, !self.no_service).await?;

@@ -3,10 +3,11 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::{MachineId, RelayUrl};
+use messaging_core::{input, url};
 use serde::{Deserialize, Serialize};
 
 use crate::files;
@@ -15,6 +16,7 @@ use crate::files;
 pub const FILE_BYTES: u64 = 10 << 30;
 /// The limit on queued mail, in bytes.
 pub const QUEUE_BYTES: u64 = 1 << 30;
+const SETTINGS: &str = "relay/host.json";
 const STOPPED: &str = "relay/stopped.json";
 
 /// The content of `relay/host.json`, which exists while the home hosts a relay.
@@ -32,21 +34,44 @@ impl Hosting {
     /// Reads a home's settings; `None` if it hosts nothing.
     #[must_use]
     pub fn read(home: &Path) -> Option<Self> {
-        serde_json::from_slice(&std::fs::read(home.join("relay/host.json")).ok()?).ok()
+        Self::read_file(&home.join(SETTINGS))
+    }
+
+    /// Whether a home has settings that cannot be read.
+    #[must_use]
+    pub fn is_damaged(home: &Path) -> bool {
+        home.join(SETTINGS).exists() && Self::read(home).is_none()
+    }
+
+    fn read_file(path: &Path) -> Option<Self> {
+        serde_json::from_str(&input::text(&std::fs::read(path).ok()?).ok()?).ok()
+    }
+
+    /// Returns the listener's local address, if `host` (without brackets) and `port` are the relay's public address.
+    #[must_use]
+    pub fn shortcut(&self, host: &str, port: u16) -> Option<SocketAddr> {
+        let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+        let is_ours =
+            url::origin(&format!("wss://{host}:{port}"))? == url::origin(self.relay.as_str())?;
+
+        let ip = match self.listen.ip() {
+            ip if !ip.is_unspecified() => ip,
+            ip if ip.is_ipv4() => Ipv4Addr::LOCALHOST.into(),
+            _ => Ipv6Addr::LOCALHOST.into(),
+        };
+        is_ours.then(|| SocketAddr::new(ip, self.listen.port()))
     }
 
     /// Reads the settings from when the home last hosted a relay, if its team is still at `relay`.
     #[must_use]
     pub fn stopped(home: &Path, relay: Option<&RelayUrl>) -> Option<Self> {
-        let stopped: Self =
-            serde_json::from_slice(&std::fs::read(home.join(STOPPED)).ok()?).ok()?;
-        (Some(&stopped.relay) == relay).then_some(stopped)
+        Self::read_file(&home.join(STOPPED)).filter(|stopped| Some(&stopped.relay) == relay)
     }
 
     /// Writes a home's settings. Given `None`, moves the existing settings aside instead. The
     /// relay's key and data are kept.
     pub fn write(home: &Path, hosting: Option<&Self>) -> io::Result<()> {
-        let path = home.join("relay/host.json");
+        let path = home.join(SETTINGS);
         let Some(hosting) = hosting else { return files::rename(path, home.join(STOPPED)) };
         files::create_private_folders(files::folder_of(&path))?;
         files::replace(&path, &serde_json::to_vec_pretty(hosting)?)

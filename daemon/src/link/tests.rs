@@ -9,7 +9,6 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 use super::dial::SUB_PROTOCOL;
 use super::*;
-use crate::Proxies;
 use crate::owner::Arrival;
 
 pub(super) const MAX_FRAME: usize = 1_000;

@@ -53,8 +53,8 @@ impl Create {
         super::check_name(&self.person)?;
         let label = super::label(self.label)?;
         let link = context.connect().await?;
-        let relay = self.relay.clone();
-        let params = Params { relay: self.relay, team: self.name, person: self.person, label };
+        let relay = super::relay::secured(self.relay, self.key);
+        let params = Params { relay: relay.clone(), team: self.name, person: self.person, label };
         let created = match self.key {
             None => link.call::<call::TeamCreate>(&params).await,
             Some(relay_key) => {

@@ -39,7 +39,8 @@ pub(crate) struct Relay {
 
 impl Relay {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let set = set(&context.connect().await?, self.url, self.key).await?;
+        let url = secured(self.url, self.key);
+        let set = set(&context.connect().await?, url, self.key).await?;
         let next = match &set.previous {
             None => "Next: invite a teammate with `messaging team invite <person>`.",
             Some(_) => "Next: run the same command on the team's other devices.",
@@ -55,6 +56,12 @@ pub(in crate::commands) fn pin(text: &str) -> Result<Hash, &'static str> {
         messaging_core::input::value(text).trim_start_matches("sha256//").trim_end_matches('=');
     Hash::parse(&text.replace('+', "-").replace('/', "_"))
         .map_err(|_| "the 43 characters that the relay or `messaging team host` printed")
+}
+
+/// Makes a URL use TLS if there is a pin. A local address otherwise defaults to `ws://`, where no key can be checked.
+pub(in crate::commands) fn secured(url: RelayUrl, key: Option<Hash>) -> RelayUrl {
+    let plain = key.and(url.as_str().strip_prefix("ws://"));
+    plain.and_then(|rest| RelayUrl::parse(&format!("wss://{rest}")).ok()).unwrap_or(url)
 }
 
 /// Changes the team's relay, and waits a moment for the new connection.

@@ -194,6 +194,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "init",
             "offer add",
             "offer remove",
+            "phone",
             "tau accept",
             "tau add",
             "tau allow",

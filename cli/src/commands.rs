@@ -34,6 +34,7 @@ mod notices;
 mod offer;
 mod own_files;
 mod people;
+mod phone;
 mod read;
 mod replace;
 mod reply;
@@ -72,6 +73,7 @@ pub(crate) enum Command {
     Uninstall(uninstall::Uninstall),
     Status(status::Status),
     Ui(ui::Ui),
+    Phone(phone::Phone),
     #[command(subcommand)]
     Web(web::Web),
     Watch(watch::Watch),
@@ -145,11 +147,12 @@ pub(crate) enum Command {
 impl Command {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 54] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 55] = [
         ("init", init::Init::augment_args),
         ("uninstall", uninstall::Uninstall::augment_args),
         ("status", status::Status::augment_args),
         ("ui", ui::Ui::augment_args),
+        ("phone", phone::Phone::augment_args),
         ("web", web::Web::augment_subcommands),
         ("watch", watch::Watch::augment_args),
         ("send", send::Send::augment_args),
@@ -209,6 +212,7 @@ impl Command {
             Self::Init(command) => command.run(context).await,
             Self::Status(command) => command.run(context).await,
             Self::Ui(command) => command.run(context).await,
+            Self::Phone(command) => command.run(context).await,
             Self::Web(command) => command.run(context).await,
             Self::Watch(command) => command.run(context).await,
             Self::Send(command) => command.run(context).await,

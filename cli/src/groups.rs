@@ -6,7 +6,7 @@ use crate::reference::wrapped;
 
 /// The everyday groups come first.
 const GROUPS: [(&str, &[&str]); 10] = [
-    ("Getting started", &["init", "ui", "web", "status", "doctor", "demo"]),
+    ("Getting started", &["init", "ui", "phone", "web", "status", "doctor", "demo"]),
     (
         "Agents and tasks",
         &["send", "ask", "inbox", "read", "reply", "sent", "task", "agents", "mail"],

@@ -46,6 +46,7 @@ mod remedy;
 mod render;
 mod screen;
 mod shell_completion;
+mod tailscale;
 mod typo;
 mod untrusted;
 mod usage;

@@ -6,7 +6,7 @@ mod cancel;
 mod card;
 mod claim;
 mod create;
-mod host;
+pub(super) mod host;
 mod invite;
 mod join;
 mod leave;
@@ -166,11 +166,11 @@ impl Named {
 }
 
 /// Formats a member's name in the form that [`Named`] parses.
-fn place(member: &Member) -> String {
+pub(super) fn place(member: &Member) -> String {
     format!("{}@{}", member.person, member.label)
 }
 
-async fn list(link: &Link<'_>) -> Result<team::TeamView, Fault> {
+pub(super) async fn list(link: &Link<'_>) -> Result<team::TeamView, Fault> {
     link.call::<call::TeamShow>(&Nothing {}).await
 }
 

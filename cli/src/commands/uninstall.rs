@@ -27,6 +27,7 @@ use crate::control;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{self, Report};
+use crate::tailscale::{self, Route};
 
 /// Undo `messaging init`: remove the harness settings and the service, and stop the daemon and workers
 ///
@@ -68,7 +69,12 @@ impl Uninstall {
             workers.iter().filter(|it| it.result.is_none()).map(|it| it.name.as_str()),
         );
         let offers = offer::names(&home);
-        let has_page = Settings::read(&home).is_ok_and(|settings| settings.is_some());
+        let page = Settings::read(&home).unwrap_or_default();
+        let has_page = page.is_some();
+        let routes = [
+            page.as_ref().and_then(Route::of_page),
+            Hosting::read(&home).as_ref().and_then(Route::of_relay),
+        ];
 
         let mut steps = Vec::new();
         for (harness, plan) in &plans {
@@ -80,6 +86,12 @@ impl Uninstall {
         }
         steps.extend(offers.iter().map(|name| format!("Remove the offer {name}")));
         steps.extend(has_page.then(|| "Turn off the phone page".to_owned()));
+        steps.extend(
+            routes
+                .iter()
+                .flatten()
+                .map(|it| format!("Turn off our Tailscale entry for port {}", it.port())),
+        );
         steps.extend(
             (!running.is_empty()).then(|| format!("Stop the workers {}", running.join(", "))),
         );
@@ -122,6 +134,9 @@ impl Uninstall {
                 true => offer::remove(context, name).await.map(drop)?,
                 false => offer::remove_stored(&home, &name)?,
             }
+        }
+        for route in routes {
+            tailscale::close(context, route).await;
         }
         if has_page {
             Settings::stop(&home).map_err(|error| {

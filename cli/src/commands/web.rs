@@ -19,13 +19,17 @@ use messaging_web::{Listen, Options, Settings};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::phone::Phone;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{Cell, Report, Table, when};
+use crate::tailscale::{self, Route};
 use crate::{qr, screen};
 
-const PORT: u16 = 7_424;
+pub(super) const PORT: u16 = 7_424;
+/// The risk of a listener that other programs can take over.
+pub(super) const EXPOSED: &str = "while the page is down, another program here could take its place and collect the browsers' tokens.";
 const POLL: Duration = Duration::from_millis(25);
 
 /// Serve a page on which your phone answers and steers your agents
@@ -36,7 +40,7 @@ const POLL: Duration = Duration::from_millis(25);
 ///   messaging web start
 ///   messaging web pair
 ///
-/// See also: messaging ui, messaging offer, messaging device approver
+/// See also: messaging phone, messaging ui, messaging offer, messaging device approver
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
 pub(crate) enum Web {
@@ -94,6 +98,7 @@ pub(crate) enum Web {
 /// Without flags, it uses those of the last time.
 ///
 /// Examples:
+///   messaging web start --tailscale
 ///   messaging web start --socket ~/.messaging/web/page.sock --origin https://desk.example.ts.net
 ///   messaging web start
 ///
@@ -110,6 +115,9 @@ pub(crate) struct Start {
     /// The https address at which your tunnel shows the page
     #[arg(long, value_name = "URL")]
     origin: Option<String>,
+    /// Set up `tailscale serve` as the tunnel and show a pairing code, as `messaging phone` does
+    #[arg(long, conflicts_with_all = ["socket", "origin"])]
+    tailscale: bool,
 }
 
 impl Web {
@@ -119,6 +127,8 @@ impl Web {
             Self::Start(start) => start.run(context, &home).await,
             Self::Stop => {
                 let link = context.connect().await?;
+                tailscale::close(context, Settings::last(&home).as_ref().and_then(Route::of_page))
+                    .await;
                 Settings::stop(&home).map_err(unusable)?;
                 link.call::<call::WebReload>(&Nothing {}).await?;
                 Ok(Report::new(json!({"serving": false}), "the page is off\n"))
@@ -140,39 +150,37 @@ impl Web {
 
 impl Start {
     async fn run(self, context: &Context, home: &Path) -> Result<Report, Fault> {
+        let phone = Phone { port: self.port };
+        if self.tailscale {
+            return phone.run(context).await;
+        }
+
         let link = context.connect().await?;
-        let earlier = Settings::read(home).unwrap_or_default();
         let has_flags = self.port.is_some() || self.origin.is_some();
         let last = Settings::last(home);
         let settings = match last.clone().filter(|_| !has_flags) {
             Some(last) => last,
             None => self.settings()?,
         };
-        // The server unpairs every browser if its port is taken. No token went to a new port, so
-        // refuse that one here.
-        if let Listen::Port(port) = settings.listen
-            && last.is_some_and(|last| last.listen != settings.listen)
-            && let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-        {
-            let why = format!("cannot listen on port {port}: {error}");
-            return Err(Fault::new(Code::InvalidState, why).next("choose another --port."));
+        if settings.tailscale {
+            let served = phone.serve(context, home).await?;
+            return Ok(served.as_ref().map_or_else(Report::declined, started));
         }
-        apply(&link, home, Some(&settings)).await?;
-        if let Err(fault) = served(context, &link).await {
-            // Do not return to the address that just failed.
-            apply(&link, home, earlier.as_ref().filter(|it| it.listen != settings.listen)).await?;
-            return Err(fault);
-        }
+
+        start(context, &link, home, &settings).await?;
+        let left = last.filter(|it| it.listen != settings.listen || it.origin != settings.origin);
+        tailscale::close(context, left.as_ref().and_then(Route::of_page)).await;
+
         let is_exposed = match &settings.listen {
             Listen::Port(_) => settings.origin.is_some(),
             Listen::Socket(path) => !path.starts_with(home),
         };
         if is_exposed {
-            context.note("Warning: while the page is down, another program here could take its place and collect the browsers' tokens. Prefer --socket with a path in the messaging home.");
+            context.note(&format!(
+                "Warning: {EXPOSED} Prefer --socket with a path in the messaging home."
+            ));
         }
-        let url = settings.url();
-        Ok(Report::new(json!({"url": url}), format!("the page is served at {url}\n"))
-            .noting("Next: `messaging web pair` pairs a browser."))
+        Ok(started(&settings))
     }
 
     fn settings(self) -> Result<Settings, Fault> {
@@ -183,8 +191,42 @@ impl Start {
             Some(path) => Listen::Socket(std::path::absolute(path).map_err(unusable)?),
             None => Listen::Port(self.port.unwrap_or(PORT)),
         };
-        Ok(Settings { listen, origin: self.origin.as_deref().map(origin).transpose()? })
+        let origin = self.origin.as_deref().map(origin).transpose()?;
+        Ok(Settings { listen, origin, tailscale: false })
     }
+}
+
+/// Serves the page with these settings. If that fails, returns to the earlier ones.
+pub(super) async fn start(
+    context: &Context,
+    link: &Link<'_>,
+    home: &Path,
+    settings: &Settings,
+) -> Result<(), Fault> {
+    // The server unpairs every browser if its port is taken. No token went to a new port, so
+    // refuse that one here.
+    if let Listen::Port(port) = settings.listen
+        && Settings::last(home).is_some_and(|last| last.listen != settings.listen)
+        && let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+    {
+        let why = format!("cannot listen on port {port}: {error}");
+        return Err(Fault::new(Code::InvalidState, why).next("choose another --port."));
+    }
+
+    let earlier = Settings::read(home).unwrap_or_default();
+    apply(link, home, Some(settings)).await?;
+    if let Err(fault) = served(context, link).await {
+        // Do not return to the address that just failed.
+        apply(link, home, earlier.as_ref().filter(|it| it.listen != settings.listen)).await?;
+        return Err(fault);
+    }
+    Ok(())
+}
+
+fn started(settings: &Settings) -> Report {
+    let url = settings.url();
+    Report::new(json!({"url": url}), format!("the page is served at {url}\n"))
+        .noting("Next: `messaging web pair` pairs a browser.")
 }
 
 /// Reads an origin as people paste it: with or without the scheme, and with a final slash.
@@ -225,7 +267,8 @@ async fn served(context: &Context, link: &Link<'_>) -> Result<(), Fault> {
     }
 }
 
-async fn pair(context: &Context, home: &Path) -> Result<Report, Fault> {
+/// Makes a pairing code, and shows it.
+pub(super) async fn pair(context: &Context, home: &Path) -> Result<Report, Fault> {
     let link = context.connect().await?;
     let settings = Settings::read(home).map_err(unusable)?.ok_or_else(|| {
         Fault::new(Code::InvalidState, "the page is off").next("run `messaging web start`.")
@@ -244,7 +287,9 @@ async fn pair(context: &Context, home: &Path) -> Result<Report, Fault> {
     let report = Report::new(json!({"url": url, "code": code, "expires": pairing.expires}), text);
     Ok(match settings.origin {
         Some(_) => report,
-        None => report.noting("Only this computer can open that address. For a phone, see --origin in `messaging web start --help`."),
+        None => report.noting(
+            "Only this computer can open that address. For a phone, run `messaging phone`.",
+        ),
     })
 }
 

@@ -28,6 +28,9 @@ pub struct Hosting {
     pub listen: SocketAddr,
     /// The only device that may create a team there.
     pub founder: MachineId,
+    /// Whether the command line manages an entry of Tailscale Funnel for the relay.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub funnel: bool,
 }
 
 impl Hosting {

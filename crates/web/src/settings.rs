@@ -15,6 +15,9 @@ pub struct Settings {
     pub listen: Listen,
     /// The origin at which a tunnel shows the page.
     pub origin: Option<String>,
+    /// Whether the command line manages an entry of `tailscale serve` for the page.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tailscale: bool,
 }
 
 /// A listener.

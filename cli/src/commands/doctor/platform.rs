@@ -13,10 +13,17 @@ use crate::commands::config::ConfigFile;
 use crate::commands::daemon::service::Service;
 use crate::commands::init::{LOCAL_HOME, shared_home};
 use crate::commands::setup::path_of;
+use crate::commands::team::host::probe;
 use crate::context::Context;
 
+const HOST_AGAIN: &str = "run `messaging team host`, with the same address as before.";
+
 /// Returns the checks that apply here. `status` is the daemon's, if it runs.
-pub(super) fn all(context: &Context, home: &Path, status: Option<&DaemonStatus>) -> Vec<Check> {
+pub(super) async fn all(
+    context: &Context,
+    home: &Path,
+    status: Option<&DaemonStatus>,
+) -> Vec<Check> {
     let setting = |path: &[&str]| ConfigFile::read(home).ok()?.get(path).ok()?;
     let is_cut_off =
         status.is_some_and(|it| it.relay.url.is_some() && it.relay.state != RelayState::Connected);
@@ -29,7 +36,12 @@ pub(super) fn all(context: &Context, home: &Path, status: Option<&DaemonStatus>)
     checks.extend(service.as_ref().map(|(text, service)| installed(text, service)));
     let relay = status.and_then(|it| it.relay.url.as_ref());
     match Hosting::read(home) {
-        Some(hosting) => checks.extend(status.map(|_| hosted(home, &hosting))),
+        Some(hosting) if status.is_some() => checks.push(hosted(home, &hosting).await),
+        Some(_) => {}
+        None if Hosting::is_damaged(home) => checks.push(
+            Check::fail("host", "relay/host.json cannot be read, so the relay does not start", HOST_AGAIN)
+                .coded("host_damaged"),
+        ),
         None if is_cut_off && Hosting::stopped(home, relay).is_some() => checks.push(
             Check::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
                 .coded("host_stopped"),
@@ -37,7 +49,7 @@ pub(super) fn all(context: &Context, home: &Path, status: Option<&DaemonStatus>)
         None if is_cut_off && setting(&["relayKey"]).is_some() => checks.push(Check::warn(
             "host",
             "if the relay gives no answer, its computer may be asleep, or its address may have changed",
-            "ask its host to run `messaging doctor`. Your mail waits in the outbox.",
+            format!("ask its host to run `messaging doctor`. Your mail waits in the outbox. If this is the host, restored from a backup, {HOST_AGAIN}"),
         )),
         None => {}
     }
@@ -72,7 +84,7 @@ fn installed(text: &str, service: &Service) -> Check {
 }
 
 /// Checks that the hosted relay is listening and that this computer still has its address.
-fn hosted(home: &Path, hosting: &Hosting) -> Check {
+async fn hosted(home: &Path, hosting: &Hosting) -> Check {
     let listen = hosting.listen;
     if TcpListener::bind((listen.ip(), 0))
         .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
@@ -86,7 +98,12 @@ fn hosted(home: &Path, hosting: &Hosting) -> Check {
         .coded("address_missing");
     }
     match TcpListener::bind(listen) {
-        Err(_) => Check::ok("host", format!("the relay listens on {listen}")),
+        Err(_) => match probe::problem(home, hosting).await {
+            Some(problem) => {
+                Check::warn("host", problem, probe::REMEDY).coded("address_unreachable")
+            }
+            None => Check::ok("host", format!("the relay listens on {listen}")),
+        },
         Ok(_) => Check::fail(
             "host",
             "the hosted relay is not running",

@@ -2,8 +2,9 @@
 //! Spec: §7 "TLS", §11
 
 mod address;
+pub(in crate::commands) mod probe;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -16,15 +17,19 @@ use messaging_ipc::shapes::RealmKind;
 use messaging_runtime::hosting::{FILE_BYTES, Hosting, QUEUE_BYTES};
 use serde_json::json;
 
+use crate::commands::config::ConfigFile;
 use crate::commands::setup::path_of;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Facts, Report};
+use crate::tailscale::{self, Opening, Route, Tailscale};
 
 /// How long the relay may take to start.
 const START: Duration = Duration::from_secs(15);
 /// How long the relay may take to release its port.
 const STOP: Duration = Duration::from_secs(5);
+/// The default listener behind Tailscale Funnel.
+const BEHIND_FUNNEL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9_443);
 
 /// Host your team's relay on this computer
 ///
@@ -33,6 +38,7 @@ const STOP: Duration = Duration::from_secs(5);
 ///
 /// Examples:
 ///   messaging team host
+///   messaging team host --funnel
 ///   messaging team host --address 100.64.0.7
 ///   messaging team host --address 203.0.113.5:443 --listen 10.0.0.4:8443
 ///   messaging team host --stop
@@ -41,25 +47,46 @@ const STOP: Duration = Duration::from_secs(5);
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Host {
+    #[command(flatten)]
+    reach: Reach,
+    /// Stop the relay, and keep its key and data
+    #[arg(long, conflicts_with_all = ["address", "listen", "funnel"])]
+    stop: bool,
+}
+
+// The options that say how the others reach the relay. A doc comment would replace the command's help.
+#[derive(Debug, clap::Args)]
+pub(in crate::commands) struct Reach {
     /// Set the address that the others connect to; the default port is 8443 [default: the present one, or ask]
     #[arg(long, value_name = "HOST[:PORT]", value_parser = address::parse)]
     address: Option<RelayUrl>,
     /// Listen here, if this computer does not own that address
     #[arg(long, value_name = "IP:PORT")]
     listen: Option<SocketAddr>,
-    /// Stop the relay, and keep its key and data
-    #[arg(long, conflicts_with_all = ["address", "listen"])]
-    stop: bool,
+    /// Open the relay to the internet through Tailscale Funnel; only this computer needs Tailscale
+    #[arg(long, conflicts_with = "address")]
+    funnel: bool,
 }
 
 impl Host {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
-        let home = context.home()?;
-        let before = Hosting::read(&home);
-        if self.stop {
-            return stop(context, &link, &home, before.as_ref()).await;
-        }
+        if self.stop { stop(context, &link).await } else { self.reach.host(context, &link).await }
+    }
+}
+
+impl Reach {
+    /// Whether the person gave any of the options.
+    pub(in crate::commands) const fn is_given(&self) -> bool {
+        self.address.is_some() || self.listen.is_some() || self.funnel
+    }
+
+    /// Hosts the relay and puts the team on it, after a plan and a question.
+    pub(in crate::commands) async fn host(
+        self,
+        context: &Context,
+        link: &Link<'_>,
+    ) -> Result<Report, Fault> {
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if status.realm.kind == RealmKind::Directory {
             let fault = Fault::new(
@@ -68,48 +95,119 @@ impl Host {
             );
             return Err(fault.next("use another home (--home) for a team."));
         }
-        let founder = founder(&link).await?;
-        let stopped = Hosting::stopped(&home, status.relay.url.as_ref());
-        let kept = before.as_ref().or(stopped.as_ref()).filter(|_| self.address.is_none());
-        let relay = match self.address.or(kept.map(|it| it.relay.clone())) {
-            Some(relay) => relay,
-            None => address::choose().await?,
-        };
+
+        let home = context.home()?;
+        let old_relay = status.relay.url.as_ref();
+        let old_key = ConfigFile::read(&home)?.get(&["relayKey"])?;
+        let before = Hosting::read(&home);
+        let last = before.clone().or_else(|| Hosting::stopped(&home, old_relay));
         let own = before.as_ref().map(|it| it.listen);
-        let listen = address::listener(&relay, self.listen.or(kept.map(|it| it.listen)), own)?;
-        let hosting = Hosting { relay, listen, founder };
-        let moved_from = status.released.relay.url.filter(|old| *old != hosting.relay);
-        let is_new = before.as_ref() != Some(&hosting) || moved_from.is_some();
-        if is_new
-            && !crate::commands::init::confirm(context, &plan(&hosting, moved_from.as_ref()))
-                .await?
-        {
+        let (hosting, opening) =
+            self.settle(context, founder(link).await?, last.as_ref(), own).await?;
+
+        let keeps_key = key(&home).is_some_and(|key| old_key == Some(key.as_str().into()));
+        let change = match old_relay {
+            Some(old) if *old != hosting.relay => Some(Change::Address(old)),
+            Some(_) if !keeps_key => Some(Change::Key),
+            _ => None,
+        };
+        let is_new = before.as_ref() != Some(&hosting) || change.is_some() || opening.is_some();
+        let steps = plan(&hosting, opening.as_ref(), change);
+        if is_new && !crate::commands::init::confirm(context, &steps).await? {
             return Ok(Report::declined());
         }
 
-        apply(&link, &home, Some(&hosting)).await?;
-        let key = match connect(&link, &home, &hosting.relay).await {
-            Ok(key) => key,
-            Err(fault) => return apply(&link, &home, before.as_ref()).await.and(Err(fault)),
-        };
-        let certificate = Hosting::certificate(&home);
-        let mut facts = Facts::default();
-        facts
-            .add("Relay", &hosting.relay)
-            .add("Key", key)
-            .add("Certificate", path_of(&certificate));
-        let mut text = facts.render(&context.screen);
-        let command = format!("messaging team relay {} --key {key}", hosting.relay);
-        if moved_from.is_some() {
-            text +=
-                &format!("Open tickets name the old address. Each member must run:\n  {command}\n");
+        // Funnel comes first, so that its refusal leaves the team where it is.
+        if let Some(opening) = &opening {
+            opening.apply().await?;
         }
-        let document = json!({
-            "relay": hosting.relay, "relayKey": key, "listen": listen, "certificate": certificate.to_string_lossy(), "command": command,
+        apply(link, &home, Some(&hosting)).await?;
+        let key = match connect(link, &home, &hosting.relay).await {
+            Ok(key) => key,
+            Err(fault) => {
+                tailscale::close(context, opening.and(Route::of_relay(&hosting))).await;
+                return apply(link, &home, before.as_ref()).await.and(Err(fault));
+            }
+        };
+        let left = before.filter(|it| {
+            !hosting.funnel && (it.listen != hosting.listen || it.relay != hosting.relay)
         });
-        Ok(Report::new(document, text)
-            .noting("Next: invite a teammate with `messaging team invite <person>`."))
+        tailscale::close(context, left.as_ref().and_then(Route::of_relay)).await;
+
+        if let Some(problem) = probe::problem(&home, &hosting).await {
+            context.note(&format!("Warning: {problem}. Next: {}", probe::REMEDY));
+        }
+        Ok(report(context, &home, &hosting, key, change))
     }
+
+    /// Completes the options from the `last` settings, from Tailscale or by asking. `own` is the running relay's listener.
+    async fn settle(
+        self,
+        context: &Context,
+        founder: MachineId,
+        last: Option<&Hosting>,
+        own: Option<SocketAddr>,
+    ) -> Result<(Hosting, Option<Opening>), Fault> {
+        let kept = last.filter(|it| self.address.is_none() && (it.funnel || !self.funnel));
+        let funnel = self.funnel || kept.is_some_and(|it| it.funnel);
+        let listen = self.listen.or(kept.map(|it| it.listen));
+        if !funnel {
+            let relay = match self.address.or(kept.map(|it| it.relay.clone())) {
+                Some(relay) => relay,
+                None => address::choose().await?,
+            };
+            let listen = address::listener(&relay, listen, own)?;
+            return Ok((Hosting { relay, listen, founder, funnel }, None));
+        }
+
+        crate::access::require_person(context)?;
+        let tailscale = Tailscale::find(context)?;
+        let name = tailscale.name().await?;
+        let relay = RelayUrl::parse(&format!("wss://{name}:{}/v1/connect", Route::RELAY_PORT))?;
+        let listen = address::listener(&relay, listen.or(Some(BEHIND_FUNNEL)), own)?;
+        let earlier = last.and_then(Route::of_relay);
+        let opening = tailscale.plan(name, Route::Relay(listen), earlier.as_ref()).await?;
+        Ok((Hosting { relay, listen, founder, funnel }, opening))
+    }
+}
+
+/// A change that every member must follow.
+#[derive(Clone, Copy)]
+enum Change<'a> {
+    /// The team leaves this relay.
+    Address(&'a RelayUrl),
+    /// The relay has another key at the same address, as after a restore.
+    Key,
+}
+
+fn report(
+    context: &Context,
+    home: &Path,
+    hosting: &Hosting,
+    key: Hash,
+    change: Option<Change<'_>>,
+) -> Report {
+    let certificate = Hosting::certificate(home);
+    let mut facts = Facts::default();
+    facts.add("Relay", &hosting.relay).add("Key", key).add("Certificate", path_of(&certificate));
+
+    let mut text = facts.render(&context.screen);
+    let command = format!("messaging team relay {} --key {key}", hosting.relay);
+    if let Some(change) = change {
+        let old = if matches!(change, Change::Key) { "key" } else { "address" };
+        text += &format!("Open tickets name the old {old}. Each member must run:\n  {command}\n");
+    }
+
+    let document = json!({
+        "relay": hosting.relay, "relayKey": key, "listen": hosting.listen, "certificate": certificate.to_string_lossy(), "command": command,
+    });
+    Report::new(document, text)
+        .noting("Next: invite a teammate with `messaging team invite <person>`.")
+}
+
+/// Returns the pin of the hosted relay's key, once the relay has made one.
+fn key(home: &Path) -> Option<Hash> {
+    messaging_egress::pin_of_pem(&std::fs::read(Hosting::certificate(home)).ok()?)
 }
 
 /// Returns this device, if it created the team. A new relay accepts the team only from that device.
@@ -124,26 +222,30 @@ async fn founder(link: &Link<'_>) -> Result<MachineId, Fault> {
     })
 }
 
-fn plan(hosting: &Hosting, moved_from: Option<&RelayUrl>) -> Vec<String> {
+fn plan(hosting: &Hosting, opening: Option<&Opening>, change: Option<Change<'_>>) -> Vec<String> {
     let mut steps = vec![
         format!("Run a relay that listens on {}, whenever the daemon runs", hosting.listen),
         format!("Put the team on it, at {}", hosting.relay),
         "While this computer sleeps or is off, no mail moves between devices; it waits in the senders' outboxes.".to_owned(),
         format!("The relay may use {} of disk for files, and {} for mail.", size_text(FILE_BYTES), size_text(QUEUE_BYTES)),
     ];
-    steps.extend(
-        moved_from.map(|old| format!("The team leaves {old}, so every member must move too.")),
-    );
+    steps.extend(opening.map(Opening::step));
+    if hosting.funnel {
+        steps.push(
+            "Anyone on the internet can connect to the relay; only your team can use it."
+                .to_owned(),
+        );
+    }
+    steps.extend(change.map(|change| match change {
+        Change::Address(old) => format!("The team leaves {old}, so every member must move too."),
+        Change::Key => "The relay has a new key, which every member must accept.".to_owned(),
+    }));
     steps
 }
 
-async fn stop(
-    context: &Context,
-    link: &Link<'_>,
-    home: &Path,
-    hosting: Option<&Hosting>,
-) -> Result<Report, Fault> {
-    let Some(hosting) = hosting else {
+async fn stop(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
+    let home = context.home()?;
+    let Some(hosting) = Hosting::read(&home) else {
         return Ok(Report::new(json!({"stopped": false}), "This computer hosts no relay.\n"));
     };
     if !context
@@ -154,7 +256,8 @@ async fn stop(
     {
         return Ok(Report::declined());
     }
-    apply(link, home, None).await?;
+    apply(link, &home, None).await?;
+    tailscale::close(context, Route::of_relay(&hosting)).await;
     // Wait until the port is free: the daemon answers before the relay has exited.
     let until = Instant::now() + STOP;
     while address::is_taken(hosting.listen) && Instant::now() < until {
@@ -184,9 +287,7 @@ async fn connect(link: &Link<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash,
     let until = Instant::now() + START;
     loop {
         tokio::time::sleep(Duration::from_millis(200)).await;
-        let fault = match messaging_egress::pin_of_pem(
-            &std::fs::read(Hosting::certificate(home)).unwrap_or_default(),
-        ) {
+        let fault = match key(home) {
             Some(key) => match super::relay::set(link, relay.clone(), Some(key)).await {
                 Ok(_) => return Ok(key),
                 Err(fault) => fault,
@@ -195,10 +296,7 @@ async fn connect(link: &Link<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash,
         };
         if fault.code != Code::RelayUnavailable || Instant::now() >= until {
             let log = path_of(&Hosting::log(home));
-            return Err(fault.next_if(
-                Code::RelayUnavailable,
-                format!("check that this computer can reach that address, and see {log}."),
-            ));
+            return Err(fault.next_if(Code::RelayUnavailable, format!("see {log}.")));
         }
     }
 }

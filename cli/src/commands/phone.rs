@@ -1,0 +1,100 @@
+//! `messaging phone`.
+//! Spec: §11 "The phone page"
+
+use std::path::Path;
+
+use messaging_web::{Listen, Settings};
+
+use super::web;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Report;
+use crate::tailscale::{Route, Tailscale};
+
+const NEEDED: &str = "install Tailscale (https://tailscale.com/download) on this computer and on your phone, sign both in to \
+    one account, and run this again. For another tunnel, see `messaging web start --help`.";
+
+/// Set up your phone to answer and steer your agents
+///
+/// Serves the phone page inside your Tailscale network, and shows a QR code that pairs the phone. It shows a plan and
+/// asks once. This computer and the phone both need Tailscale. Run it again for a new code.
+///
+/// Examples:
+///   messaging phone
+///   messaging phone --port 7424
+///
+/// See also: messaging web list, messaging web stop, messaging away
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Phone {
+    /// Listen on this port of 127.0.0.1 [default: a socket in the home on Linux, else 7424]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(super) port: Option<u16>,
+}
+
+impl Phone {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let home = context.home()?;
+        if self.serve(context, &home).await?.is_none() {
+            return Ok(Report::declined());
+        }
+
+        let pairing = web::pair(context, &home).await?;
+        Ok(pairing.noting(
+            "Next: turn on Tailscale on the phone, and scan the code. On an iPhone, add the page to the Home Screen first, \
+             and type the code there.",
+        ))
+    }
+
+    /// Serves the page through Tailscale, and returns its settings; `None` if the person declines.
+    pub(super) async fn serve(
+        &self,
+        context: &Context,
+        home: &Path,
+    ) -> Result<Option<Settings>, Fault> {
+        let tailscale = Tailscale::find(context).map_err(|fault| fault.next(NEEDED))?;
+        let name = tailscale.name().await?;
+        let link = context.connect().await?;
+
+        let last = Settings::last(home);
+        let earlier = last.as_ref().map(|it| Route::to_page(&it.listen));
+        let listen = self.listener(home, last);
+        let origin = Some(format!("https://{name}"));
+        let opening = tailscale.plan(name, Route::to_page(&listen), earlier.as_ref()).await?;
+        let settings = Settings { listen, origin, tailscale: true };
+        let is_new = Settings::read(home).unwrap_or_default().as_ref() != Some(&settings);
+
+        let mut steps = vec![format!(
+            "Serve the page at {}, inside your tailnet, whenever the daemon runs",
+            settings.url()
+        )];
+        steps.extend(opening.as_ref().map(|it| it.step()));
+        steps.push(
+            "A browser that you pair can act as you, and run commands here through your agents."
+                .to_owned(),
+        );
+        if matches!(settings.listen, Listen::Port(_)) {
+            steps.push(format!("Warning: {}", web::EXPOSED));
+        }
+        if (is_new || opening.is_some()) && !super::init::confirm(context, &steps).await? {
+            return Ok(None);
+        }
+
+        // The page starts first, so that Tailscale never forwards to another program's port.
+        web::start(context, &link, home, &settings).await?;
+        if let Some(opening) = opening {
+            opening.apply().await?;
+        }
+        Ok(Some(settings))
+    }
+
+    fn listener(&self, home: &Path, last: Option<Settings>) -> Listen {
+        match (self.port, last) {
+            (Some(port), _) => Listen::Port(port),
+            (None, Some(last)) if last.tailscale => last.listen,
+            // Tailscale's Mac apps are sandboxed, and cannot open our socket.
+            _ if cfg!(any(target_os = "macos", windows)) => Listen::Port(web::PORT),
+            _ => Listen::Socket(Settings::folder(home).join("page.sock")),
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Checks a hosted relay's public address. The host's daemon connects to the listener, so it would not notice a broken one.
+//! Spec: §7 "TLS"
+
+use std::path::Path;
+use std::time::Duration;
+
+use messaging_core::url;
+use messaging_egress::{Request, Trust, Unanswered};
+use messaging_runtime::hosting::Hosting;
+
+const WAIT: Duration = Duration::from_secs(3);
+
+/// The next step for an unreachable address.
+pub(in crate::commands) const REMEDY: &str = "check the tunnel or port forward from another device. Some routers forward only \
+    from outside, and a new Funnel name can take ten minutes.";
+
+/// Describes the problem, if the relay with our key does not answer at its public address.
+pub(in crate::commands) async fn problem(home: &Path, hosting: &Hosting) -> Option<String> {
+    let origin = url::origin(hosting.relay.as_str())?;
+    let address = origin.strip_prefix("wss://").filter(|it| *it != hosting.listen.to_string())?;
+    let trust = Trust::default().or_pinned(Some(super::key(home)?));
+    let request = Request::get(&format!("https://{address}/healthz")).ok()?;
+
+    let way = async {
+        let stream = messaging_egress::connect(request.host(), request.port()).await;
+        stream.map_err(|_| Unanswered::Unreachable)
+    };
+    let answer = request.ask(way, &trust, WAIT).await;
+    answer.is_err().then(|| format!("this computer cannot reach its relay at {address}"))
+}

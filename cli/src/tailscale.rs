@@ -1,0 +1,207 @@
+//! Runs the `tailscale` command, to make the phone page or a hosted relay reachable.
+//! Spec: §11 "The phone page", §7 "TLS"
+
+mod route;
+
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use messaging_core::code::Code;
+use messaging_core::peer_text::one_line;
+use messaging_harness::wake::quoted;
+use messaging_runtime::program;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tokio::process::Command;
+
+use crate::context::Context;
+use crate::fault::Fault;
+pub(crate) use route::Route;
+use route::Served;
+
+/// The Mac apps do not put their command on the `PATH`.
+const MAC_APP: &str = "/Applications/Tailscale.app/Contents/MacOS/Tailscale";
+
+/// The output of `tailscale status --json`.
+#[derive(Deserialize)]
+struct Status {
+    #[serde(rename = "BackendState")]
+    state: String,
+    #[serde(rename = "Self")]
+    own: Option<Node>,
+}
+
+#[derive(Deserialize)]
+struct Node {
+    #[serde(rename = "DNSName", default)]
+    name: String,
+}
+
+/// The installed `tailscale` command.
+pub(crate) struct Tailscale {
+    program: PathBuf,
+    /// The program as the person would type it.
+    typed: &'static str,
+    timeout: Duration,
+}
+
+/// A route that Tailscale does not serve yet.
+pub(crate) struct Opening {
+    tailscale: Tailscale,
+    name: String,
+    route: Route,
+}
+
+impl Tailscale {
+    /// Finds the command. Errors: `not_found`.
+    pub(crate) fn find(context: &Context) -> Result<Self, Fault> {
+        let path = context.environment.path.as_deref().unwrap_or_default();
+        let app = PathBuf::from(MAC_APP);
+        let timeout = context.timeout();
+        match program::on_path(path, "tailscale") {
+            Some(program) => Ok(Self { program, typed: "tailscale", timeout }),
+            None if app.is_file() => Ok(Self { program: app, typed: MAC_APP, timeout }),
+            None => Err(Fault::new(
+                Code::NotFound,
+                "Tailscale is not installed; nothing was changed",
+            )
+            .next("install it from https://tailscale.com/download, sign in, and run this again.")),
+        }
+    }
+
+    /// Returns this computer's DNS name. Errors: Tailscale is stopped or signed out.
+    pub(crate) async fn name(&self) -> Result<String, Fault> {
+        let status: Status = self.read(&["status", "--json"]).await?;
+        if status.state != "Running" {
+            let state = one_line(&status.state, 40);
+            return Err(refusal(format!(
+                "Tailscale is not connected ({state}); nothing was changed"
+            ))
+            .next(format!("sign in with its app or `{} up`, and run this again.", self.typed)));
+        }
+
+        let is_valid = |name: &String| {
+            !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c))
+        };
+        let name = status.own.map(|own| own.name.trim_end_matches('.').to_owned());
+        name.filter(is_valid).ok_or_else(|| {
+            refusal("Tailscale has no DNS name for this computer".to_owned())
+                .next("turn on MagicDNS in Tailscale's admin console.")
+        })
+    }
+
+    /// Plans to serve a route, which may replace our `earlier` one. Returns `None` if it is served already.
+    ///
+    /// Errors: the port serves something else, or would make the page public.
+    pub(crate) async fn plan(
+        self,
+        name: String,
+        route: Route,
+        earlier: Option<&Route>,
+    ) -> Result<Option<Opening>, Fault> {
+        let served = self.served().await?;
+        let port = route.port();
+        let next = format!("see `{} serve status`, and turn that entry off.", self.typed);
+        if matches!(route, Route::Page(_)) && served.is_public(port) {
+            let why =
+                format!("Tailscale Funnel is on for port {port}, which would make the page public");
+            return Err(refusal(why).next(next));
+        }
+        if !served.has_room_for(&route) && !earlier.is_some_and(|it| served.has_room_for(it)) {
+            return Err(
+                refusal(format!("Tailscale serves something else on port {port}")).next(next)
+            );
+        }
+
+        Ok((!served.is_open(&name, &route)).then_some(Opening { tailscale: self, name, route }))
+    }
+
+    async fn served(&self) -> Result<Served, Fault> {
+        let served: Option<Served> = self.read(&["serve", "status", "--json"]).await?;
+        Ok(served.unwrap_or_default())
+    }
+
+    async fn read<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, Fault> {
+        let failure = |why: &str| {
+            let command = arguments.join(" ");
+            refusal(format!("`tailscale {command}` failed: {}", one_line(why.trim(), 300)))
+                .next("start Tailscale, and run this again.")
+        };
+
+        let running = self.command().args(arguments).stdin(Stdio::null()).output();
+        match tokio::time::timeout(self.timeout, running).await {
+            Ok(Ok(output)) if output.status.success() => serde_json::from_slice(&output.stdout)
+                .map_err(|_| failure("its output is not the expected JSON")),
+            Ok(Ok(output)) => Err(failure(&String::from_utf8_lossy(&output.stderr))),
+            Ok(Err(error)) => Err(failure(&error.to_string())),
+            Err(_) => Err(failure("it did not answer")),
+        }
+    }
+
+    /// Runs a change on the person's terminal, because it may print a link and wait. Returns whether it succeeded.
+    async fn change(&self, arguments: &[String]) -> bool {
+        let status = self.command().args(arguments).stdout(std::io::stderr()).status().await;
+        status.is_ok_and(|status| status.success())
+    }
+
+    fn command(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        // Without this variable, the Mac app may open its window instead.
+        command.env("TAILSCALE_BE_CLI", "1").kill_on_drop(true);
+        command
+    }
+}
+
+impl Opening {
+    /// Describes the change for a plan.
+    pub(crate) fn step(&self) -> String {
+        format!("Run: {}", line(self.tailscale.typed, &self.route.on()))
+    }
+
+    /// Has Tailscale serve the route.
+    pub(crate) async fn apply(&self) -> Result<(), Fault> {
+        let Self { tailscale, name, route } = self;
+        if !tailscale.change(&route.on()).await {
+            let command = privileged(tailscale.typed, &route.on());
+            return Err(refusal("Tailscale refused the change".to_owned())
+                .next(format!("run `{command}`, and then this command again.")));
+        }
+
+        // The command also exits with 0 after saying that an admin must enable the feature.
+        if !tailscale.served().await?.is_open(name, route) {
+            return Err(refusal(format!("Tailscale does not serve port {} yet", route.port()))
+                .next("follow its instructions above, and run this again."));
+        }
+        Ok(())
+    }
+}
+
+/// Turns our route off, unless another entry has replaced it. On failure, prints the command for the person.
+pub(crate) async fn close(context: &Context, route: Option<Route>) {
+    let Some(route) = route else { return };
+    let tailscale = Tailscale::find(context);
+    if let Ok(tailscale) = &tailscale
+        && let Ok(served) = tailscale.served().await
+        && (!served.forwards(&route) || tailscale.change(&route.off()).await)
+    {
+        return;
+    }
+
+    let command = privileged(tailscale.map_or("tailscale", |it| it.typed), &route.off());
+    let port = route.port();
+    context.tell(&format!("Warning: Tailscale may still forward port {port}. Run: {command}\n"));
+}
+
+fn line(program: &str, arguments: &[String]) -> String {
+    arguments.iter().fold(program.to_owned(), |line, word| line + " " + &quoted(word))
+}
+
+fn privileged(program: &str, arguments: &[String]) -> String {
+    let prefix = if cfg!(windows) { "" } else { "sudo " };
+    format!("{prefix}{}", line(program, arguments))
+}
+
+fn refusal(message: String) -> Fault {
+    Fault::new(Code::InvalidState, message)
+}

@@ -1,0 +1,163 @@
+//! Our entries in Tailscale's serve configuration, and how to tell them from others.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use messaging_runtime::hosting::Hosting;
+use messaging_web::{Listen, Settings};
+use serde::Deserialize;
+
+/// A port of this computer's Tailscale name, and the listener that it leads to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// HTTPS inside the tailnet, to this proxy target.
+    Page(String),
+    /// TCP from the internet. TLS still ends in the relay.
+    Relay(SocketAddr),
+}
+
+impl Route {
+    /// The relay's public port. Funnel allows only 443, 8443 and 10000.
+    pub(crate) const RELAY_PORT: u16 = 8_443;
+
+    /// Returns the page's route, if we manage it.
+    pub(crate) fn of_page(settings: &Settings) -> Option<Self> {
+        settings.tailscale.then(|| Self::to_page(&settings.listen))
+    }
+
+    /// Returns the route to a listener of the page.
+    pub(crate) fn to_page(listen: &Listen) -> Self {
+        Self::Page(match listen {
+            Listen::Port(port) => format!("http://127.0.0.1:{port}"),
+            Listen::Socket(path) => format!("unix:{}", path.display()),
+        })
+    }
+
+    /// Returns a hosted relay's route, if we manage it.
+    pub(crate) fn of_relay(hosting: &Hosting) -> Option<Self> {
+        hosting.funnel.then_some(Self::Relay(hosting.listen))
+    }
+
+    /// Returns the port that Tailscale opens.
+    pub(crate) const fn port(&self) -> u16 {
+        match self {
+            Self::Page(_) => 443,
+            Self::Relay(_) => Self::RELAY_PORT,
+        }
+    }
+
+    /// Returns the arguments that add the entry.
+    pub(super) fn on(&self) -> Vec<String> {
+        let port = self.port().to_string();
+        match self {
+            Self::Page(target) => owned(&["serve", "--bg", "--https", &port, target]),
+            Self::Relay(listen) => {
+                owned(&["funnel", "--bg", "--tcp", &port, &format!("tcp://{listen}")])
+            }
+        }
+    }
+
+    /// Returns the arguments that remove the entry.
+    pub(super) fn off(&self) -> Vec<String> {
+        let port = self.port().to_string();
+        match self {
+            // Without a path, Tailscale removes every handler of the port.
+            Self::Page(_) => owned(&["serve", "--https", &port, "--set-path", "/", "off"]),
+            Self::Relay(_) => owned(&["funnel", "--tcp", &port, "off"]),
+        }
+    }
+}
+
+fn owned(words: &[&str]) -> Vec<String> {
+    words.iter().map(|&word| word.to_owned()).collect()
+}
+
+/// The output of `tailscale serve status --json`: Tailscale's `ipn.ServeConfig`.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct Served {
+    #[serde(rename = "TCP")]
+    ports: BTreeMap<u16, Port>,
+    /// By `NAME:PORT`, like `allow_funnel`.
+    web: BTreeMap<String, Site>,
+    allow_funnel: BTreeMap<String, bool>,
+    /// The entries of commands that run without `--bg`.
+    foreground: BTreeMap<String, Served>,
+}
+
+#[derive(Default, PartialEq, Deserialize)]
+#[serde(default)]
+struct Port {
+    #[serde(rename = "HTTPS")]
+    https: bool,
+    #[serde(rename = "TCPForward")]
+    forward: String,
+    #[serde(rename = "TerminateTLS")]
+    terminate_tls: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Site {
+    /// By path.
+    handlers: BTreeMap<String, Handler>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Handler {
+    proxy: String,
+}
+
+impl Site {
+    fn leads_to(&self, target: &str) -> bool {
+        self.handlers.get("/").is_some_and(|handler| handler.proxy == target)
+    }
+}
+
+impl Served {
+    /// Whether Funnel opens a port to the internet.
+    pub(super) fn is_public(&self, port: u16) -> bool {
+        at_port(&self.allow_funnel, port).any(|allowed| *allowed)
+    }
+
+    /// Whether the route's port leads to its listener.
+    pub(super) fn forwards(&self, route: &Route) -> bool {
+        self.ports.get(&route.port()).is_some_and(|port| match route {
+            Route::Page(target) => {
+                port.https && at_port(&self.web, route.port()).any(|site| site.leads_to(target))
+            }
+            Route::Relay(listen) => {
+                *port == Port { forward: listen.to_string(), ..Port::default() }
+            }
+        })
+    }
+
+    /// Whether the route's port serves nothing else. Another path would share the page's origin, and so its tokens.
+    pub(super) fn has_room_for(&self, route: &Route) -> bool {
+        let port = route.port();
+        let is_ours = |site: &Site| {
+            site.handlers.len() == 1
+                && matches!(route, Route::Page(target) if site.leads_to(target))
+        };
+
+        (!self.ports.contains_key(&port) || self.forwards(route))
+            && at_port(&self.web, port).all(is_ours)
+            && !self.foreground.values().any(|other| other.ports.contains_key(&port))
+    }
+
+    /// Whether the route works under the computer's present name.
+    pub(super) fn is_open(&self, name: &str, route: &Route) -> bool {
+        let address = format!("{name}:{}", route.port());
+        self.forwards(route)
+            && match route {
+                Route::Page(_) => self.web.contains_key(&address),
+                Route::Relay(_) => self.allow_funnel.get(&address) == Some(&true),
+            }
+    }
+}
+
+fn at_port<T>(entries: &BTreeMap<String, T>, port: u16) -> impl Iterator<Item = &T> {
+    let suffix = format!(":{port}");
+    entries.iter().filter(move |(address, _)| address.ends_with(&suffix)).map(|(_, entry)| entry)
+}

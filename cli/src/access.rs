@@ -109,6 +109,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "daemon restart",
             "daemon stop",
             "daemon uninstall",
+            "device add",
             "device approver add",
             "device approver list",
             "device approver remove",

@@ -136,6 +136,10 @@ class Lab:
             subprocess.run([*prefix, "ip", "-batch", "-"], input=commands, text=True, check=True)
         return wrapper
 
+    def join_switch(self, address: str) -> None:
+        """Gives the lab's own network an address on the switch that `computer` made."""
+        subprocess.run(["ip", "address", "add", f"{address}/24", "dev", "switch"], check=True)
+
     def tmux(self, *args):
         return subprocess.run(
             ["tmux", "-L", "harness", "-f", os.devnull, "-u", *args],

@@ -31,7 +31,7 @@ use crate::screen::Style;
 ///   messaging approve < link-and-digits
 ///
 /// See also: messaging link, messaging device list, messaging device remove
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Approve {
     /// Device link from `messaging link` [default: prompt, or the first line of standard input]

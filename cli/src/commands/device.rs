@@ -1,8 +1,10 @@
 //! `messaging device`.
 //! Spec: §11
 
+mod add;
 mod approver;
 mod bind;
+pub(in crate::commands) mod inviter;
 pub(in crate::commands) mod list;
 mod remove;
 mod status;
@@ -11,9 +13,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// List and remove your devices
+/// Add, list and remove your devices
 ///
 /// Examples:
+///   messaging device add
 ///   messaging device list
 ///   messaging device status
 ///   messaging device remove old-laptop --lost
@@ -22,6 +25,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
 pub(crate) enum Device {
+    Add(add::Add),
     #[command(alias = "ls")]
     List(list::List),
     Status(status::Status),
@@ -35,6 +39,7 @@ pub(crate) enum Device {
 impl Device {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         match self {
+            Self::Add(command) => command.run(context).await,
             Self::List(command) => command.run(context).await,
             Self::Status(command) => command.run(context).await,
             Self::Remove(command) => command.run(context).await,

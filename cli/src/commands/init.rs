@@ -81,6 +81,7 @@ impl Init {
             Some(ticket) => Some(Invite::read(ticket).await?),
             None => None,
         };
+        let inviter = invite.as_ref().and_then(|invite| invite.inviter);
         let wish = Wish {
             person: self.person,
             label: self.label,
@@ -112,6 +113,9 @@ impl Init {
         let link = context.connect().await?;
         Mailbox::of(context, None)?.open(&link).await?;
         harnesses.apply();
+        if let Some(inviter) = inviter {
+            inviter.offer(context, &link).await;
+        }
         let mut problems = super::doctor::obstacles(context, !self.no_setup).await?;
         problems.retain(|(id, why)| !harnesses.mark_broken(id, why.clone()));
 

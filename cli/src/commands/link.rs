@@ -11,6 +11,7 @@ use messaging_ipc::params::device::Link as Params;
 use messaging_ipc::results::device::Linked;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
+use super::device::inviter::Inviter;
 use super::login::{Named, enter, who_i_am};
 use crate::context::Context;
 use crate::fault::Fault;
@@ -92,6 +93,9 @@ impl Link {
         };
         let device = context.step("waiting for the other device", waiting).await?;
         let text = who_i_am(context, &link).await?;
+        if crate::prompt::can_ask() {
+            Inviter::OfLink.offer(context, &link).await;
+        }
         Ok(Report::of(&device, text)
             .noting("Next: find people with `messaging people search <name>`."))
     }

@@ -90,16 +90,22 @@ impl Which {
     }
 }
 
-async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
+/// Says what an approver can do, for the question that adds one.
+pub(super) fn sentence(device: &DeviceView) -> String {
     let label = &device.label;
     let fingerprint = fingerprint(&device.device);
-    let sentence = format!(
+    format!(
         "Let {label}, with the fingerprint {fingerprint}, answer this device's permission prompts. It can then run commands here \
          through your agents, which take what is typed there as your instruction. \
          So can any program or agent on {label} that can read its messaging home. \
          `messaging identity show` on {label} must show the same fingerprint.",
-    );
-    if !context.confirm(&sentence).await? {
+    )
+}
+
+async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<Report, Fault> {
+    let label = &device.label;
+    let fingerprint = fingerprint(&device.device);
+    if !context.confirm(&sentence(device)).await? {
         return Ok(Report::declined());
     }
     let params = SetApprover { device: device.device, listed: true };

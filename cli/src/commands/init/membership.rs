@@ -16,6 +16,7 @@ use messaging_ipc::shapes::{RealmKind, RelayState};
 use super::startup::Startup;
 use super::{is_stranded, refusal, switch};
 use crate::commands::config::ConfigFile;
+use crate::commands::device::inviter::Inviter;
 use crate::commands::team;
 use crate::context::{Context, Link};
 use crate::control;
@@ -36,6 +37,7 @@ pub(super) struct Wish {
 pub(super) struct Invite {
     text: Secret<TICKET_CHARS>,
     pub(super) ticket: InviteTicket,
+    pub(super) inviter: Option<Inviter>,
 }
 
 impl Invite {
@@ -46,7 +48,7 @@ impl Invite {
             _ => Pasted::of(value),
         };
         let text = pasted.secret::<InviteTicket>()?;
-        Ok(Self { text, ticket: pasted.decode()? })
+        Ok(Self { text, ticket: pasted.decode()?, inviter: Inviter::of_ticket(&pasted) })
     }
 
     /// Redeems the ticket through a daemon that has no team yet.

@@ -44,7 +44,7 @@ pub(in crate::commands) async fn enter(
             Code::InvalidState,
             "this home belongs to a team, and teams have no accounts",
         )
-        .next(format!("run `messaging {command}` with another home (--home)."))),
+        .next(format!("run `messaging {command}` with another home (--home). To connect another computer to the team, run `messaging device add`."))),
         (RealmKind::None, None) => Err(Fault::usage(
             "no key directory was given, and this home has not joined one",
             format!(

@@ -44,7 +44,9 @@ fn ttl(text: &str) -> Result<Ttl, DurationError> {
 
 impl Invite {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        super::check_name(&self.person)?;
+        super::check_name(&self.person).map_err(|fault| {
+            fault.next("for another computer of yours, run `messaging device add`.")
+        })?;
         let link = context.connect().await?;
         // This only affects the notes shown to the admin, so ignore a failure.
         let (is_known, is_local) = match super::list(&link).await {

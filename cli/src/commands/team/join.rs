@@ -7,6 +7,7 @@ use messaging_core::ticket::InviteTicket;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::team::Join as Params;
 
+use crate::commands::device::inviter::Inviter;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -46,6 +47,10 @@ impl Join {
             }
             _ => fault,
         })?;
+        if let Some(inviter) = Inviter::of_ticket(&pasted) {
+            inviter.offer(context, &link).await;
+        }
+
         let mut facts = Facts::default();
         facts.add("Team", joined.team);
         facts.add("You", format!("{}@{}", joined.person, joined.label));

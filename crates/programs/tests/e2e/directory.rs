@@ -174,7 +174,8 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
     let link = server.json(&link);
     let answers =
         format!("{}\n{}\n", link["link"].as_str().unwrap(), link["sas"].as_str().unwrap());
-    let ran = laptop.fed(answers.as_bytes(), &["approve"]);
+    let ran = laptop.fed(answers.as_bytes(), &["device", "add"]);
+    assert!(ran.stderr.contains(&format!("messaging link ws://{relay}")), "{ran:?}");
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "approved server\n"), "{ran:?}");
     assert!(ran.stderr.contains(link["fingerprint"].as_str().unwrap()), "{ran:?}");
     let old = settled(&server)["device"].clone();

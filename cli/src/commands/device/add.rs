@@ -1,0 +1,128 @@
+//! `messaging device add`.
+//! Spec: §11, §4 "Invites"
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::keys::fingerprint;
+use messaging_core::roster::Role;
+use messaging_core::url::is_loopback_url;
+use messaging_harness::wake::quoted;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::team::Invite;
+use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::Member;
+use serde_json::json;
+
+use super::inviter;
+use crate::commands::approve::Approve;
+use crate::commands::team::{self, host::Reach};
+use crate::context::{Context, Link};
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::render::{self, Report};
+
+const MINUTES: u64 = 15;
+const JOIN: &str = "messaging init --join -";
+
+/// Connect another computer of yours
+///
+/// Prints a command for the other computer, and a secret ticket that is valid for 15 minutes. If your team has no relay
+/// yet, it offers to host one here; the options are those of `messaging team host`. In a key directory, it approves the
+/// other computer's link instead.
+///
+/// Examples:
+///   messaging device add
+///   messaging device add --funnel
+///
+/// See also: messaging device approver, messaging team host, messaging team invite
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Add {
+    #[command(flatten)]
+    reach: Reach,
+}
+
+impl Add {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        if link.is_in_directory().await {
+            return self.link(context, &link).await;
+        }
+
+        let team = team::list(&link).await;
+        let team =
+            team.map_err(|it| it.next_if(Code::NoIdentity, "run `messaging init` first."))?;
+        let me = admin(&team.members)?;
+
+        if team.relay.is_none() || self.reach.is_given() {
+            context.note("Your computers need a relay between them, which this one can host.");
+            let hosted = self.reach.host(context, &link).await?;
+            if hosted.exit != Exit::Done {
+                return Ok(hosted);
+            }
+            context.note(&hosted.text);
+        }
+        invite(context, &link, me).await
+    }
+
+    /// Leads through `messaging link` and its approval.
+    async fn link(&self, context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
+        if self.reach.is_given() {
+            return Err(Fault::usage("a key directory has its own relay", "omit the options."));
+        }
+
+        let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+        let relay = status.relay.url.as_ref().map_or("DIRECTORY", |url| url.as_str());
+        context.tell(&format!(
+            "On your other computer, run:\n  messaging daemon start\n  messaging link {}\nThen paste its link here.\n",
+            quoted(&render::line(relay))
+        ));
+
+        let approved = Approve::default().run(context).await?;
+        Ok(approved.noting("Next: run `messaging init` there, to set up its agents."))
+    }
+}
+
+/// Returns this device, if it may invite. The error names the devices that may.
+fn admin(members: &[Member]) -> Result<&Member, Fault> {
+    let me = members.iter().find(|member| member.own.is_some());
+    let me = me.ok_or_else(|| Fault::new(Code::NotMember, "this device is not in the team"))?;
+    if me.role == Role::Admin {
+        return Ok(me);
+    }
+
+    let admins = members.iter().filter(|member| member.role == Role::Admin);
+    let next = match admins.clone().find(|admin| admin.person == me.person) {
+        Some(own) => format!("run this on your device {}.", own.label),
+        None => format!(
+            "ask {} to run `messaging team invite {}`. Give that ticket to `{JOIN}` on your other computer.",
+            Vec::from_iter(admins.map(team::place)).join(" or "),
+            me.person
+        ),
+    };
+    Err(Fault::new(Code::Forbidden, "only an admin of the team can add a device").next(next))
+}
+
+async fn invite(context: &Context, link: &Link<'_>, me: &Member) -> Result<Report, Fault> {
+    let relay = team::list(link).await?.relay;
+    let ttl_ms = Count::parse(MINUTES * 60_000).map_err(|_| Failure::invalid("ticket lifetime"))?;
+    let params = Invite { person: me.person.clone(), ttl_ms };
+    let invited = link.call::<call::TeamInvite>(&params).await?;
+    let ticket = inviter::name_in(invited.ticket.expose(), me.machine)?;
+    let fingerprint = fingerprint(&me.machine);
+
+    context.note(&format!("On your other computer, run:\n  {JOIN}\nThen paste this ticket:\n"));
+    let mut note = format!(
+        "\nIt works once, within {MINUTES} minutes. Keep it private: anyone who has it can join as you.\n\
+         This device is {}, with the fingerprint {fingerprint}.",
+        me.label
+    );
+    if relay.is_some_and(|relay| is_loopback_url(relay.as_str())) {
+        note += "\nThe team's relay has a localhost address, so the other computer needs a tunnel to it.";
+    }
+
+    let document = json!({
+        "command": JOIN, "ticket": ticket, "inviteId": invited.invite_id, "expires": invited.expires, "fingerprint": fingerprint,
+    });
+    Ok(Report::new(document, format!("{ticket}\n")).noting(note))
+}

@@ -1,0 +1,95 @@
+//! Asks on a new device whether the device that invited it may answer its prompts.
+//! Spec: §6.11, §4 "Invites"
+
+use messaging_core::ids::MachineId;
+use messaging_core::ticket::{InviteTicket, TextForm};
+use messaging_ipc::latest::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::activity::SetApprover;
+use messaging_ipc::shapes::DeviceView;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::input::Pasted;
+use crate::prompt;
+
+/// An invite ticket with the member that `device add` adds.
+#[derive(Serialize, Deserialize)]
+struct Ticket {
+    inviter: Option<MachineId>,
+    #[serde(flatten)]
+    rest: Map<String, Value>,
+}
+
+impl TextForm for Ticket {
+    const PREFIX: &'static str = InviteTicket::PREFIX;
+}
+
+/// Returns the ticket with the inviting device named in it.
+pub(super) fn name_in(ticket: &str, inviter: MachineId) -> Result<String, Fault> {
+    Ok(Ticket { inviter: Some(inviter), ..Ticket::decode(ticket)? }.encode()?)
+}
+
+/// The device that brought this one in.
+#[derive(Clone, Copy)]
+pub(in crate::commands) enum Inviter {
+    /// The device that a ticket names.
+    Named(MachineId),
+    /// The device that approved this one's link.
+    OfLink,
+}
+
+impl Inviter {
+    /// Reads the inviter from a ticket of `device add`. Other tickets name none.
+    pub(in crate::commands) fn of_ticket(pasted: &Pasted) -> Option<Self> {
+        pasted.decode::<Ticket>().ok()?.inviter.map(Self::Named)
+    }
+
+    /// Offers to make the inviter an approver. The join has succeeded, so a failure is only a warning.
+    pub(in crate::commands) async fn offer(self, context: &Context, link: &Link<'_>) {
+        if let Err(fault) = self.ask(context, link).await {
+            context.note(&format!("Warning: no approver was added: {}", fault.message));
+        }
+    }
+
+    async fn ask(self, context: &Context, link: &Link<'_>) -> Result<(), Fault> {
+        let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
+        let Some(device) = self.among(&devices) else { return Ok(()) };
+        let approvers = link.call::<call::ApproverList>(&Nothing {}).await?.approvers;
+        if approvers.iter().any(|approver| approver.device == device.device) {
+            return Ok(());
+        }
+
+        let label = &device.label;
+        let sentence = super::approver::sentence(device);
+        let is_granted = match (context.globals.yes, prompt::can_ask()) {
+            // `--yes` answers the plan, which does not include this.
+            (true, _) => false,
+            (false, true) => prompt::confirm(&sentence).await?,
+            (false, false) => prompt::confirm_past_pipe(&sentence).await == Some(true),
+        };
+        if !is_granted {
+            context.note(&format!(
+                "To answer this device's prompts on {label}, run `messaging device approver add {label}` here."
+            ));
+            return Ok(());
+        }
+
+        link.call::<call::ApproverSet>(&SetApprover { device: device.device, listed: true })
+            .await?;
+        context.note(&format!("{label} can now answer this device's prompts."));
+        Ok(())
+    }
+
+    /// Finds the inviter among the person's own devices. A label that two devices share identifies neither.
+    fn among(self, devices: &[DeviceView]) -> Option<&DeviceView> {
+        let own = devices.iter().find(|device| device.own.is_some())?;
+        let mut found = devices.iter().filter(|it| it.own.is_none()).filter(|it| match self {
+            Self::Named(id) => it.device == id,
+            Self::OfLink => own.approver.as_ref() == Some(&it.label),
+        });
+        found.next().filter(|device| device.current && found.next().is_none())
+    }
+}

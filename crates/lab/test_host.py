@@ -3,9 +3,10 @@
 import base64
 import json
 import os
+import shutil
 import subprocess
 
-from lab import BIN, Person, until
+from lab import BIN, Person, listens, until
 
 
 def people(lab):
@@ -94,3 +95,54 @@ def test_another_key_at_the_address_is_refused_although_an_authority_trusts_it(l
     ann.cli("team", "relay", hosted["relay"], "--key", key)
     ben.cli("team", "relay", hosted["relay"])
     assert "relayKey" not in (ben.home / ".messaging/config.json").read_text()
+
+
+def test_a_restored_host_prints_the_line_for_its_members(lab):
+    ann, ben, _ = people(lab)
+    host = ["team", "host", "--yes", "--address", "10.9.0.1"]
+    ann.cli(*host)
+    ben.cli("team", "join", stdin=ann.cli("team", "invite", "ben")["ticket"])
+    assert "Each member" not in ann.run(*host).stdout
+    ann.cli("snapshot", "--to", "backup")
+    ann.cli("daemon", "stop")
+
+    home, backup = ann.home / ".messaging", ann.work / "backup"
+    shutil.copy(home / "identity.json", backup)
+    home.rename(ann.work / "lost")
+    backup.rename(home)
+    ann.cli("daemon", "start")
+    assert "restored" in ann.run("doctor").stdout
+
+    line = ann.run(*host).stdout.split("Each member must run:")[1]
+    ben.cli(*line.split()[1:])
+    ben.cli("send", "ann", "back again")
+    assert has(ann, "ben", "back again")
+
+
+def test_edited_settings_keep_the_relay_running_or_are_reported(lab):
+    ann = Person(lab, "ann")
+    ann.cli("init", "--yes", "--no-setup")
+    ann.cli("team", "host", "--yes", "--address", "127.0.0.1")
+    file = ann.home / ".messaging/relay/host.json"
+    text = file.read_text()
+    for encoding in ("utf-8-sig", "utf-16"):
+        file.write_text(text, encoding)
+        ann.cli("daemon", "restart")
+        assert until(lambda: ann.cli("status")["status"]["relay"]["state"] == "connected")
+
+    file.write_text(text[:-5])
+    assert "host_damaged" in failing(ann)
+
+
+def test_a_pin_means_tls_at_a_local_address_too(lab):
+    flags = ["--tls-self-signed", "--listen", "127.0.0.1:8443", "--db", lab.dir / "tls.db", "--genesis-allow", "any"]
+    relay = subprocess.Popen([BIN / "messaging-relay", *flags], stdout=subprocess.PIPE, text=True)
+    pinned = ["127.0.0.1:8443", "--key", relay.stdout.readline().split()[-1]]
+    assert until(lambda: listens(8443))
+    for person, command in [
+        (lab.alice, "team relay"),
+        (Person(lab, "ann"), "init --yes --no-setup --relay"),
+        (Person(lab, "ben"), "team create --name garden --person ben --relay"),
+    ]:
+        person.cli(*command.split(), *pinned)
+        assert person.cli("team", "list")["relay"] == "wss://127.0.0.1:8443/v1/connect"

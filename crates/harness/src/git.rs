@@ -3,13 +3,13 @@
 
 mod programs;
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use messaging_runtime::group::Group;
@@ -46,6 +46,13 @@ const SETTINGS: [&str; 8] = [
 
 /// How much of a failed hook's output is kept.
 const OUTPUT_BYTES: u64 = 16_000;
+
+static PATH: OnceLock<OsString> = OnceLock::new();
+
+/// Sets the `PATH` of every later git command of this process. Only the first call counts.
+pub fn set_git_path(path: OsString) {
+    PATH.get_or_init(|| path);
+}
 
 /// A callback that returns whether to cancel a running command.
 pub(crate) type Cancel<'a> = &'a dyn Fn() -> bool;
@@ -137,6 +144,7 @@ impl<'a> Git<'a> {
         git.current_dir(&self.folder)
             .env("GIT_OPTIONAL_LOCKS", "0")
             .env("GIT_TERMINAL_PROMPT", "0");
+        git.envs(PATH.get().map(|path| ("PATH", path)));
         git.envs(self.variables.iter().cloned());
         git.args(self.settings.iter().flat_map(|setting| ["-c", setting])).args(args);
         let lock = self.lock.as_deref().map(File::try_clone).transpose()?;

@@ -49,7 +49,9 @@ pub(crate) use preset::without_head;
 pub use record::{Record, Shelf};
 pub use stage::{Stage, Waiting};
 use worktree::Draft;
-pub use worktree::{MergeError, MergeOptions, MergePlan, Merged, Work, Worktree};
+pub use worktree::{MergeError, MergeOptions, MergePlan, Merged, Revision, Work, Worktree};
+
+pub use crate::git::set_git_path;
 
 /// The first argument of the gate: the process that registers with the daemon and then executes the
 /// worker's command.

@@ -13,6 +13,7 @@ mod links;
 mod merge;
 mod place;
 mod portable;
+mod preview;
 mod progress;
 mod replay;
 mod resolve;
@@ -38,6 +39,7 @@ use crate::git::{self, Cancel, Git, Programs};
 pub(super) use commit::subject;
 pub(super) use create::Draft;
 pub use merge::{MergeError, MergeOptions, MergePlan, Merged};
+pub use preview::Revision;
 use progress::Progress;
 pub use progress::Work;
 

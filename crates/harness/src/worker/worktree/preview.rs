@@ -1,0 +1,37 @@
+//! Reads a worker's changes together with the ids that identify them.
+//! Spec: §11 "The phone page"
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use super::Worktree;
+
+/// Identifies a worker's changes, and the branch that would take them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Revision {
+    /// The worker's last commit.
+    pub commit: String,
+    /// The commit and the tree that are compared. The tree includes uncommitted files.
+    pub range: [String; 2],
+    /// The branch of the person's checkout, if it is on one.
+    pub into: Option<String>,
+}
+
+impl Worktree {
+    /// Returns the current revision, and its patch without the contents of binary files.
+    ///
+    /// Errors: git's message.
+    pub fn preview(&self) -> io::Result<(Revision, String)> {
+        let (git, range) = self.changes(&self.checkout)?;
+        let commit = git.run(["rev-parse", "--verify", &self.head()])?;
+        let into = git.branch_of("HEAD");
+
+        let diff = ["diff-tree", "--patch", "--find-renames", "--no-ext-diff", "--no-textconv"];
+        let [start, now] = &range;
+        let git = git.with_setting("core.quotePath", "false");
+        let patch = git.feed(diff.into_iter().chain([start, now, "--"]), &[])?;
+        Ok((Revision { commit, range, into }, patch))
+    }
+}

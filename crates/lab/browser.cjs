@@ -6,11 +6,11 @@ const crypto = require("node:crypto");
 const http = require("node:http");
 const readline = require("node:readline");
 
-/** Receives pushes as a push service does, and decrypts them as the browser would. Answers with `service.status`. */
+/** Receives pushes as a push service does, and decrypts them as the browser would. Answers with `statuses`, then `status`. */
 async function pushService() {
   const keys = crypto.createECDH("prime256v1");
   const auth = crypto.randomBytes(16).toString("base64url");
-  const service = { pushes: [], status: 201 };
+  const service = { pushes: [], statuses: [], status: 201 };
   const server = http.createServer(async (request, response) => {
     const body = Buffer.concat(await request.toArray());
     const [, signed, signature, key] = request.headers.authorization.match(/^vapid t=(.+)\.(.+), k=(.+)$/);
@@ -19,11 +19,13 @@ async function pushService() {
     const signer = { key: { kty: "EC", crv: "P-256", x, y }, format: "jwk", dsaEncoding: "ieee-p1363" };
     service.pushes.push({
       key,
+      signature,
+      at: Date.now(),
       isSigned: crypto.verify("sha256", Buffer.from(signed), signer, Buffer.from(signature, "base64url")),
       claims: JSON.parse(Buffer.from(signed.split(".")[1], "base64url")),
       text: require("http_ece").decrypt(body, { version: "aes128gcm", privateKey: keys, authSecret: auth }).toString(),
     });
-    response.writeHead(service.status).end();
+    response.writeHead(service.statuses.shift() ?? service.status, { "retry-after": "1" }).end();
   });
   await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
   const endpoint = `http://127.0.0.1:${server.address().port}/push`;
@@ -42,11 +44,20 @@ async function main(profile) {
   });
   // Chromium's own push service is on the internet.
   await context.addInitScript((subscription) => {
+    const { localStorage } = globalThis;
+    const made = { ...subscription, toJSON: () => subscription, unsubscribe: async () => delete localStorage.subscribed };
+    PushManager.prototype.getSubscription = async () => (localStorage.subscribed === "yes" ? made : null);
     PushManager.prototype.subscribe = async ({ applicationServerKey }) => {
+      if (localStorage.subscribed === "refused") throw new Error("This needs a tap.");
+      localStorage.subscribed = "yes";
       globalThis.subscribedWith = applicationServerKey;
-      return { toJSON: () => subscription };
+      return made;
     };
   }, service.subscription);
+  // iOS 16.4 lacks these.
+  await context.addInitScript(() => {
+    AbortSignal.any = Promise.withResolvers = Object.groupBy = URL.canParse = undefined;
+  });
   const page = context.pages()[0];
   page.setDefaultTimeout(20_000);
   const errors = [];

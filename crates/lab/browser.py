@@ -57,7 +57,12 @@ class Browser:
 
     def pair(self, person: Person) -> None:
         self.open(person.cli("web", "pair")["url"])
-        self.shows("Paired as")
+        self.run("await page.waitForSelector('#content > *')")
+
+    def turn_on_notifications(self) -> None:
+        self.tap("Settings", "link")
+        self.tap("Turn on notifications")
+        self.shows("Turn off notifications")
 
     def tap(self, name: str, role: str = "button") -> None:
         self.run("await page.getByRole(args[1], {name: new RegExp(`^${args[0]}`)}).last().tap()", name, role)
@@ -100,7 +105,8 @@ class Browser:
         """Checks the screen in light and dark: axe-core's rules, the size of touch targets, and the width."""
         small = """() => [...document.querySelectorAll('a, button, input, textarea')]
             .filter((it) => it.offsetParent && Math.min(it.offsetWidth, it.offsetHeight) < 44).map((it) => it.outerHTML)"""
-        assert until(lambda: not self.run("return page.locator('[aria-disabled]').count()"))
+        settling = "body:not(:has(dialog[open])) [aria-disabled]"
+        assert until(lambda: not self.run("return page.locator(args[0]).count()", settling))
         for scheme in ("light", "dark"):
             self.run("await page.emulateMedia({colorScheme: args[0]})", scheme)
             if folder := os.environ.get("HARNESS_LAB_SCREENSHOTS"):

@@ -37,10 +37,9 @@ def test_a_task_from_the_page_runs_on_another_device_and_its_prompt_is_allowed_a
     assert laptop.cli("web", "start", *tunnel(laptop)) == {"url": f"https://{HOST}/"}
     phone = Browser(lab)
     phone.pair(laptop)
-    phone.tap("Turn on notifications")
-    phone.shows("Turn off notifications")
+    phone.turn_on_notifications()
     phone.tap("Agents", "link")
-    phone.tap("bob/tests@desk", "link")
+    phone.tap("tests@desk", "link")
     phone.type("Message", "Fix the flaky test.")
     phone.tap("Send as task")
     turn = agent.model.next(60)
@@ -65,7 +64,7 @@ def test_a_task_from_the_page_runs_on_another_device_and_its_prompt_is_allowed_a
     apply_patch(laptop, laptop.cli("task", "list")["tasks"][0]["id"])
     assert (laptop.work / "answer.txt").read_text() == "42\n"
     phone.tap("Agents", "link")
-    phone.tap("bob/tests@desk", "link")
+    phone.tap("tests@desk", "link")
     answer = phone.run("return page.innerText('.message:not(.mine)')")
     assert "The test passes now." in answer and "changes.patch" in answer and "Tokens" not in phone.text
     phone.check("offer")
@@ -195,7 +194,7 @@ def test_the_server_refuses_strangers_other_sites_large_requests_and_floods(lab)
     assert post("state", {}, token, Host="evil.example")[0] == 403
     assert post("state", {}, token, Origin=f"http://127.0.0.1:{PORT + 1}")[0] == 403
     assert post("state", "x" * 140_000, token)[0] == 413
-    assert post("act", {"action": {"always": "0" * 26}, "key": "k"}, token)[0] == 400
+    assert post("act", {"action": {"restart": "0" * 26}, "key": "k"}, token)[0] == 400
     status, text = post("act", {"action": {"allow": "0" * 26}, "key": "k"}, token)
     assert status == 409 and "prompt" in text, text
     assert post("push", {"endpoint": "http://127.0.0.1:1/", "p256dh": "x", "auth": "x"}, token)[0] == 400

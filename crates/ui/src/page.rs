@@ -6,11 +6,15 @@
 
 mod cards;
 mod detail;
+mod diff;
+mod markdown;
 mod rows;
+mod spelling;
+mod work;
 
 use std::path::PathBuf;
 
-use messaging_client::Client;
+use messaging_client::{Client, Place};
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::terminal_safe;
 use messaging_core::time::Ms;
@@ -29,6 +33,9 @@ use crate::local::Local;
 use crate::names::Names;
 use crate::overview::Overview;
 use crate::words;
+use markdown::Node;
+pub use messaging_harness::worker::set_git_path;
+pub use work::Verdict;
 
 /// What the page shows in place of a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -42,6 +49,8 @@ pub enum Open {
     Mail(SessionName, PersonId, SessionName),
     /// A task.
     Task(Ulid),
+    /// The work of an ended worker, by its task.
+    Review(Ulid),
 }
 
 /// Everything that a paired browser can do.
@@ -76,6 +85,8 @@ pub enum Action {
     Cancel(Ulid),
     /// Stops a worker.
     Stop(SessionName),
+    /// Continues, merges or discards an ended worker.
+    Review(Ulid, Box<Verdict>),
     /// Marks a chat as read, up to a sequence number.
     ReadRoom(Room, u64),
     /// Marks the person's mail as read.
@@ -93,15 +104,42 @@ pub struct Command {
     key: Printable<1, 64>,
 }
 
+/// How an action ended.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+enum Reply {
+    /// The sentence that reports it.
+    Done(String),
+    /// The next step, which the person must confirm.
+    Ask(Button),
+}
+
 impl Command {
-    /// Performs the action as the person, and returns the sentence that reports it.
+    /// Performs the action as the person, and returns its report or a further question.
     ///
-    /// Errors: the daemon's refusal.
-    pub async fn run(self, client: &Client, mailbox: &Register) -> Result<String, Failure> {
+    /// Errors: the daemon's refusal, or git's.
+    pub async fn run(
+        self,
+        client: &Client,
+        place: Place,
+        mailbox: &Register,
+    ) -> Result<Value, Failure> {
+        let shorten = |it: Failure| Failure { why: spelling::paths(&it.why).into(), ..it };
+        let mut reply = json!(self.perform(client, place, mailbox).await.map_err(shorten)?);
+        escape(&mut reply);
+        Ok(reply)
+    }
+
+    async fn perform(
+        self,
+        client: &Client,
+        place: Place,
+        mailbox: &Register,
+    ) -> Result<Reply, Failure> {
         let Self { action, text, key } = self;
         let send = async |to| match text.trim().is_empty() {
             true => Err(Failure::new("the text is empty")),
-            false => calls::send(client, mailbox, &to, &text, key.as_str()).await,
+            false => calls::send(client, mailbox, &to, &text, key.as_str()).await.map(Reply::Done),
         };
         let agent = |address: SessionAddress, reply_to, task| Recipient::Agent {
             address: address.to_string(),
@@ -113,6 +151,10 @@ impl Command {
             Action::Write(to, reply_to) => return send(agent(to, reply_to, None)).await,
             Action::FollowUp(to, task) => return send(agent(to, None, Some(task))).await,
             Action::Task(to) => return send(Recipient::Task(to.to_string())).await,
+            Action::Review(task, verdict) => {
+                let key = calls::register(client, mailbox).await?;
+                return verdict.run(client, key, place, task, text.clone()).await;
+            }
             Action::Allow(id) => Act::Allow(id, answered(client, id, true).await?),
             Action::Always(id) => Act::AllowAlways(id),
             Action::Deny(id) => Act::Deny(id, text.clone(), answered(client, id, false).await?),
@@ -126,7 +168,7 @@ impl Command {
             Action::ReadRoom(room, up_to) => Act::ReadRoom(room, up_to),
             Action::ReadMail(ids) => Act::ReadMail(ids),
         };
-        calls::run(client, mailbox, &act).await
+        calls::run(client, mailbox, &act).await.map(Reply::Done)
     }
 }
 
@@ -251,13 +293,25 @@ struct Card {
     facts: Vec<(&'static str, String)>,
     warnings: Vec<String>,
     /// Long texts, each below its label.
-    texts: Vec<(String, String)>,
+    texts: Vec<(String, Node)>,
     /// Whether the texts are commands or paths.
     code: bool,
     /// Whether the person or their agent wrote it, in a conversation.
     mine: bool,
     buttons: Vec<Button>,
     open: Option<Open>,
+}
+
+impl Card {
+    /// Shows its texts as Markdown. A card on which something is approved must stay exact.
+    fn formatted(mut self) -> Self {
+        for (_, node) in &mut self.texts {
+            if let Node::Text(text) = node {
+                *node = markdown::parse(text);
+            }
+        }
+        self
+    }
 }
 
 #[derive(Serialize)]
@@ -298,7 +352,7 @@ struct Row {
     open: Open,
 }
 
-/// An open conversation or task.
+/// An open conversation, task or review.
 #[derive(Default, Serialize)]
 struct Detail {
     title: String,
@@ -306,6 +360,10 @@ struct Detail {
     messages: Vec<Card>,
     /// Whether there are older messages.
     more: bool,
+    /// The diff of a review.
+    files: Vec<diff::File>,
+    /// The ways to end a review.
+    verdicts: Vec<Button>,
     /// The ways to send a typed text.
     sends: Vec<Button>,
     /// The action that marks the messages as read.

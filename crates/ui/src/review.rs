@@ -130,7 +130,8 @@ pub(crate) enum Outcome {
     Ask(String, Step),
 }
 
-const CHANGED: &str = "the worker or your branch has changed since it was shown; look again";
+pub(crate) const CHANGED: &str =
+    "the worker or your branch has changed since it was shown; look again";
 
 /// Performs steps for the person.
 pub(crate) struct Reviewer<'a> {
@@ -178,7 +179,7 @@ impl Reviewer<'_> {
     }
 
     /// Returns a run's record, unless the worker has run again since.
-    async fn last_run(&self, task: Ulid) -> Result<Record, Failure> {
+    pub(crate) async fn last_run(&self, task: Ulid) -> Result<Record, Failure> {
         let name = Record::of_task(&self.place, &task).ok_or(Failure::new(CHANGED))?.handle();
         let last = find(self.client, &self.key, &self.place, &name).await?;
         Some(last).filter(|it| it.worker.task == task).ok_or(Failure::new(CHANGED))
@@ -254,6 +255,15 @@ impl Reviewer<'_> {
             retire(self.client, &self.key, &self.place, record, Stage::Merged).await;
         }
         Ok(outcome)
+    }
+}
+
+/// Says what discarding a worker does.
+pub(crate) fn discard_question(record: &Record) -> String {
+    let name = record.handle();
+    match record.worker.branch {
+        Some(_) => format!("Delete the worktree and the branch of {name}, with its unmerged work."),
+        None => format!("Remove {name} from this list. No file changes."),
     }
 }
 

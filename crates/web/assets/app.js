@@ -6,7 +6,17 @@ import * as draw from "./draw.js"
 /** @typedef {import("./draw.js").Button} Button */
 /** @typedef {import("./draw.js").Section} Section */
 /** @typedef {[unknown, () => Element]} Item */
-/** @typedef {{title: string, head: Card | null, messages: Card[], more: boolean, sends: Button[], read: unknown}} Detail */
+/**
+ * @typedef {object} Detail
+ * @property {string} title
+ * @property {Card | null} head
+ * @property {Card[]} messages
+ * @property {boolean} more
+ * @property {import("./draw.js").File[]} files
+ * @property {Button[]} verdicts
+ * @property {Button[]} sends
+ * @property {unknown} read
+ */
 /**
  * @typedef {object} State
  * @property {string} version
@@ -19,10 +29,14 @@ import * as draw from "./draw.js"
  * @property {Detail | null} detail
  */
 
-const TITLES = { needs: "Needs you", agents: "Agents", conversations: "Conversations" }
+const TITLES = { needs: "Needs you", agents: "Agents", conversations: "Conversations", settings: "Settings" }
 const UNREACHABLE = "Your computer cannot be reached"
 /** The server answers a wait for changes after 25 s. */
 const ANSWER_MS = 35_000
+/** A merge waits for the person's git hooks. */
+const REVIEW_MS = 600_000
+/** How long a tap on a notification still decides what the page opens. */
+const TAP_MS = 60_000
 const RETRY_MS = 2_000
 /** How long buttons ignore taps after the cards have moved, so that a tap never allows a prompt that just slid under it. */
 const SETTLE_MS = 600
@@ -46,6 +60,8 @@ let wanted = ""
 let following = new AbortController()
 /** The last send that failed. It may have arrived, so sending it again uses the same key. */
 let unsent = { what: "", key: "" }
+/** Whether the push subscription was checked since the page came into view. */
+let isPushChecked = false
 let toastTimer = 0
 let settleTimer = 0
 
@@ -57,14 +73,19 @@ class Refused extends Error {}
  * @param {unknown} body
  * @param {AbortSignal} [signal]
  */
-async function call(name, body, signal) {
+async function call(name, body, signal, patience = ANSWER_MS) {
+  // iOS has AbortSignal.any only since 17.4.
+  const request = new AbortController()
+  const abort = () => request.abort()
+  setTimeout(abort, patience)
+  signal?.addEventListener("abort", abort, { signal: request.signal })
+
   const token = localStorage.getItem("token")
-  const late = AbortSignal.timeout(ANSWER_MS)
   const response = await fetch(`/api/${name}`, {
     method: "POST",
     headers: token ? { authorization: `Bearer ${token}` } : {},
     body: JSON.stringify(body),
-    signal: signal ? AbortSignal.any([signal, late]) : late,
+    signal: request.signal,
   })
   const result = await response.json()
   if (response.ok) return result
@@ -96,10 +117,15 @@ async function follow() {
       if (signal.aborted) return
       // An earlier "Allowed" must not seem to be about a new prompt.
       if (next?.needs.some(({ id }) => !state?.needs.some((card) => card.id === id))) toast("", false)
+      if (next?.detail?.files.length && state?.detail && JSON.stringify(next.detail.files) !== JSON.stringify(state.detail.files)) {
+        toast("The diff has changed. Read it again.", true)
+        $("main").scrollTop = 0
+      }
       state = next ?? state
       version = state?.version
       setOffline("")
       render()
+      if (state && !isPushChecked) checkPush(state.browser).catch(() => (isPushChecked = false))
       if (next?.detail?.read) call("act", { action: next.detail.read, key: crypto.randomUUID() }).catch(() => {})
     } catch (error) {
       if (signal.aborted) return
@@ -126,7 +152,8 @@ function render() {
   $("tabs").hidden = !isPaired
   $("back").hidden = !isPaired || !open
   $("composer").hidden = !detail?.sends.length
-  $("settings").hidden = !state || Boolean(open) || tab !== "needs"
+  $("settings").hidden = !state || Boolean(open) || tab !== "settings"
+  $("verdicts").hidden = !detail?.verdicts.length
   $("title").textContent = isPaired ? (open ? (detail?.title ?? "Loading…") : TITLES[tab]) : "messaging"
   $("device").textContent = state?.device ?? ""
   $("count").textContent = String(count)
@@ -138,6 +165,7 @@ function render() {
   for (const link of $("tabs").querySelectorAll("a")) link.ariaCurrent = link.hash === `#${tab}` ? "page" : null
   if (state) renderSettings(state.browser)
   draw.update($("sends"), (detail?.sends ?? []).map((send) => [send, () => draw.button(send, sendText)]))
+  draw.update($("verdicts"), (detail?.verdicts ?? []).map((verdict) => [verdict, () => draw.button(verdict, decide)]))
 
   const main = $("main")
   const fromEnd = main.scrollHeight - main.scrollTop - main.clientHeight
@@ -162,9 +190,9 @@ function items() {
   const empty = (text) => [[text, () => draw.element("p", "empty", text)]]
   if (!state) return []
   if (!open && tab === "needs") return state.needs.length ? cards(state.needs, false) : empty("Nothing needs you.")
-  if (!open && tab !== "needs") return state[tab].map((section) => [section, () => draw.section(section)])
+  if (!open && tab !== "needs") return tab === "settings" ? [] : state[tab].map((section) => [section, () => draw.section(section)])
   if (!state.detail) return []
-  const { head, messages, more } = state.detail
+  const { head, messages, more, files } = state.detail
   const older = { label: "Show older messages", action: null, tone: "plain" }
   const showOlder = () => {
     pages += 1
@@ -173,6 +201,7 @@ function items() {
   /** @type {Item[]} */
   const top = more && pages < MAX_PAGES ? [[older, () => draw.button(older, showOlder)]] : []
   const all = [...top, ...cards(messages, true), ...cards(head ? [head] : [], false)]
+  for (const file of files) all.push([file, () => draw.file(file)])
   return all.length ? all : empty("No messages yet.")
 }
 
@@ -218,15 +247,17 @@ async function attempt(button, work) {
 /**
  * Asks a button's question. Resolves to the typed text, or to null if the person goes back.
  *
- * @param {Pick<Button, "label" | "confirm" | "input">} button
+ * @param {Pick<Button, "label" | "tone" | "confirm" | "input">} button
  * @returns {Promise<string | null>}
  */
-function confirm(button) {
+function confirm(button, draft = "") {
   $("question").textContent = button.confirm ?? ""
   $("reason-label").textContent = button.input ?? ""
   $("reason-label").hidden = $("reason").hidden = !button.input
   $("yes").textContent = button.label
-  field("reason").value = dialog.returnValue = ""
+  $("yes").className = button.tone
+  field("reason").value = draft
+  dialog.returnValue = ""
   dialog.showModal()
   return new Promise((resolve) => (dialog.onclose = () => resolve(dialog.returnValue ? field("reason").value : null)))
 }
@@ -238,6 +269,36 @@ async function press(button, element) {
   if (text === null) return
   element.ariaDisabled = null
   await attempt(element, () => call("act", { action: button.action, text, key: crypto.randomUUID() }))
+}
+
+/**
+ * Runs a step of a review and asks its further questions, then returns to the list. A text that was not sent is kept.
+ *
+ * @type {import("./draw.js").Press}
+ */
+async function decide(button, element) {
+  const review = open
+  await attempt(element, async () => {
+    let reply = { ask: button, done: "" }
+    while (reply.ask) {
+      const { ask } = reply
+      toast("", false)
+      const text = ask.confirm ? await confirm(ask, sessionStorage.getItem(review) ?? "") : ""
+      if (ask.input) sessionStorage.setItem(review, field("reason").value)
+      if (text === null) return { done: "" }
+      toast("Working…", false)
+      reply = await call("act", { action: ask.action, text, key: crypto.randomUUID() }, undefined, REVIEW_MS)
+    }
+
+    sessionStorage.removeItem(review)
+    if (open === review) {
+      history.replaceState(null, "", "#needs")
+      route()
+    }
+    return reply
+  })
+  // The daemon does not report changes in git.
+  follow()
 }
 
 /** @type {import("./draw.js").Press} */
@@ -268,15 +329,57 @@ async function togglePush() {
   if (!push && (await Notification.requestPermission()) !== "granted") {
     throw new Refused("notifications are blocked; allow them in this browser's settings")
   }
+  return setPush(!push, key)
+}
+
+/**
+ * Renews a subscription that the browser or its push service has dropped. iOS does that without telling anybody.
+ *
+ * @param {State["browser"]} browser
+ */
+async function checkPush({ push, key }) {
+  isPushChecked = true
+  const endpoint = localStorage.getItem("endpoint")
+  if (!("PushManager" in window) || !(push || endpoint)) return
+
+  const { pushManager } = await navigator.serviceWorker.ready
+  if (push && (await pushManager.getSubscription())?.endpoint === endpoint) return
+  try {
+    await setPush(true, key)
+  } catch (error) {
+    if (!(error instanceof Refused)) throw error
+    await setPush(false, key)
+    toast("Notifications have stopped. Turn them on again in Settings.", true)
+  }
+}
+
+/**
+ * @param {boolean} isOn
+ * @param {string} key
+ */
+async function setPush(isOn, key) {
   const { pushManager } = await navigator.serviceWorker.ready
   // An earlier subscription may belong to another key.
   await (await pushManager.getSubscription())?.unsubscribe()
-  if (push) return call("push", null)
+  if (!isOn) {
+    localStorage.removeItem("endpoint")
+    return call("push", null)
+  }
+
   const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key }).catch(() => {
     throw new Refused("this browser cannot reach its push service")
   })
   const { endpoint, keys } = subscription.toJSON()
-  return call("push", { endpoint, p256dh: keys?.p256dh, auth: keys?.auth })
+  const reply = await call("push", { endpoint, p256dh: keys?.p256dh, auth: keys?.auth })
+  localStorage.setItem("endpoint", endpoint ?? "")
+  return reply
+}
+
+/** Opens the target of the last tap on a notification, once. */
+async function openTapped() {
+  const cache = await window.caches?.open("tap")
+  const tap = await (await cache?.match("/tap"))?.json()
+  if (tap && (await cache.delete("/tap")) && Date.now() - tap.at < TAP_MS) location.hash = tap.hash
 }
 
 /** @param {string} code */
@@ -298,7 +401,7 @@ function route() {
     history.replaceState(null, "", "#needs")
     pair(rest)
   }
-  if (view !== "open") tab = view === "agents" || view === "conversations" ? view : "needs"
+  if (view !== "open") tab = view === "agents" || view === "conversations" || view === "settings" ? view : "needs"
   try {
     open = view === "open" ? JSON.stringify(JSON.parse(decodeURIComponent(rest))) : ""
   } catch {
@@ -324,13 +427,22 @@ $("no").onclick = () => dialog.close("")
 $("yes").onclick = () => dialog.close("yes")
 $("push").onclick = () => attempt($("push"), togglePush)
 $("unpair").onclick = async () => {
-  const answer = await confirm({ label: "Unpair", confirm: "Unpair this browser? You will need a new code." })
+  const answer = await confirm({ label: "Unpair", tone: "bad", confirm: "Unpair this browser? You will need a new code." })
   if (answer !== null) await attempt($("unpair"), () => call("unpair", null))
 }
 addEventListener("hashchange", route)
 addEventListener("online", follow)
-document.addEventListener("visibilitychange", follow)
+addEventListener("focus", openTapped)
+document.addEventListener("visibilitychange", () => {
+  isPushChecked = false
+  follow()
+  if (!document.hidden) openTapped()
+})
 navigator.serviceWorker?.register("/worker.js")
-navigator.serviceWorker?.addEventListener("message", (event) => location.assign(event.data))
+navigator.serviceWorker?.addEventListener("message", (event) => {
+  location.hash = event.data
+  caches.delete("tap")
+})
 navigator.serviceWorker?.startMessages()
 route()
+openTapped()

@@ -2,6 +2,8 @@
 
 /** @typedef {{text: string, tone: string}} Tag */
 /** @typedef {{label: string, action: unknown, tone: string, confirm?: string | null, input?: string | null}} Button */
+/** @typedef {string | [keyof typeof MARKDOWN | number, Prose[]]} Prose */
+/** @typedef {{name: string, notes: string[], lines: string[]}} File */
 /**
  * @typedef {object} Card
  * @property {string} id
@@ -11,7 +13,7 @@
  * @property {number} [deadline]
  * @property {[string, string][]} facts
  * @property {string[]} warnings
- * @property {[string, string][]} texts
+ * @property {[string, Prose][]} texts
  * @property {boolean} code
  * @property {boolean} mine
  * @property {Button[]} buttons
@@ -20,6 +22,23 @@
 /** @typedef {{title: string, note: string, tag: Tag | null, at: number | null, open: unknown}} Row */
 /** @typedef {{title: string, empty: string, rows: Row[]}} Section */
 /** @typedef {(button: Button, element: HTMLElement) => void} Press */
+
+/** The only elements that a model's text can make. */
+const MARKDOWN = {
+  document: "div",
+  paragraph: "p",
+  heading: "h3",
+  quote: "blockquote",
+  list: "ul",
+  item: "li",
+  emphasis: "em",
+  strong: "strong",
+  code: "code",
+  block: "pre",
+  span: "span",
+}
+/** @type {Record<string, string>} */
+const SIGNS = { "+": "added", "-": "removed", "@": "hunk" }
 
 /**
  * @param {string} name
@@ -64,6 +83,35 @@ function time(at) {
 const spaced = (text) => text.split(/( +)/).map((part, at) => (at % 2 ? element("span", "space", part) : part))
 
 /**
+ * @param {Prose} of
+ * @returns {Node | string}
+ */
+function prose(of) {
+  if (typeof of === "string") return of
+  const [kind, children] = of
+  if (typeof kind === "number") return Object.assign(element("ol", "", ...children.map(prose)), { start: kind })
+  return element(MARKDOWN[kind], "", ...children.map(prose))
+}
+
+/**
+ * Draws one file of a diff. A line's sign has its own column, so that a wrapped row cannot pose as another line.
+ *
+ * @param {File} of
+ */
+export function file(of) {
+  const counts = ["+", "-"].map((sign) => element("span", SIGNS[sign] ?? "", sign + of.lines.filter((it) => it[0] === sign).length))
+  const summary = element("summary", "", element("strong", "", of.name), ...counts)
+  const made = element("details", "", summary, ...of.notes.map((note) => element("p", "note", note)))
+
+  for (const line of of.lines) {
+    const sign = line.charAt(0)
+    const cells = sign === "@" ? ["", line] : [sign, line.slice(1)]
+    made.append(element("div", `line ${SIGNS[sign] ?? ""}`, ...cells.map((text) => element("span", "", text))))
+  }
+  return Object.assign(made, { open: true })
+}
+
+/**
  * @param {Button} of
  * @param {Press} press
  */
@@ -86,9 +134,10 @@ export function card(of, press, isMessage) {
     const by = new Date(of.deadline).toLocaleTimeString([], { timeStyle: "short" })
     facts.push(element("dt", "", "Answer by"), element("dd", "", by))
   }
-  const texts = of.texts.map(([label, text]) =>
-    element("div", "", label ? element("p", "label", label) : null, element("p", "text", ...(of.code ? spaced(text) : [text]))),
-  )
+  const texts = of.texts.map(([label, text]) => {
+    const parts = of.code && typeof text === "string" ? spaced(text) : [prose(text)]
+    return element("div", "", label ? element("p", "label", label) : null, element("div", "text", ...parts))
+  })
   const classes = [isMessage && "message", of.mine && "mine", of.code && "code"]
   const made = element(
     "article",
@@ -99,7 +148,7 @@ export function card(of, press, isMessage) {
     facts.length ? element("dl", "", ...facts) : null,
     ...of.warnings.map((text) => element("p", "warning", text)),
     of.buttons.length ? element("div", "buttons", ...of.buttons.map((one) => button(one, press))) : null,
-    of.open ? link(of.open, "more", "task" in of.open ? "Open task" : "Open") : null,
+    of.open ? link(of.open, "more", "task" in of.open ? "Open task" : "review" in of.open ? "Review" : "Open") : null,
   )
   made.dataset.id = of.id
   made.tabIndex = -1
@@ -113,7 +162,7 @@ export function section(of) {
     const words = element("div", "", element("strong", "", row.title), element("span", "note", row.note))
     return element("li", "", link(row.open, "", words, tag(row.tag), time(row.at)))
   })
-  const list = rows.length ? element("ul", "", ...rows) : element("p", "empty", of.empty)
+  const list = rows.length ? element("ul", "rows", ...rows) : element("p", "empty", of.empty)
   return element("section", "", element("h2", "", of.title), list)
 }
 

@@ -37,7 +37,7 @@ worker.addEventListener("fetch", (event) => {
 function target(kind, id = "") {
   const task = id.match(/^[tq]_([0-9A-Z]+)/)?.[1]
   if (task) return `#open/${encodeURIComponent(JSON.stringify({ task }))}`
-  return kind === "request" || kind === "alarm" ? `#needs/${id.replace(/^r_/, "")}` : "#conversations"
+  return kind === "request" || kind === "alarm" || id.startsWith("w_") ? `#needs/${id.replace(/^r_/, "")}` : "#conversations"
 }
 
 // A notification has no buttons, because it cannot show the whole command. It is shown even while the page is open.
@@ -49,6 +49,10 @@ worker.addEventListener("push", (event) => {
 
 /** @param {string} hash */
 async function show(hash) {
+  // iOS may lose both the message and the URL, so the page also looks here.
+  const stored = new Response(JSON.stringify({ hash, at: Date.now() }))
+  await caches.open("tap").then((cache) => cache.put("/tap", stored)).catch(() => {})
+
   const [page] = await worker.clients.matchAll({ type: "window", includeUncontrolled: true })
   page?.postMessage(hash)
   await (page ? page.focus() : worker.clients.openWindow(`/${hash}`))

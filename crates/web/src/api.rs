@@ -139,7 +139,7 @@ impl Api {
         let browser = self.authenticate(&client, &token).await?;
         let done = match name {
             "state" => return self.state(&client, events, &token, parse(body)?).await,
-            "act" => parse::<Command>(body)?.run(&client, &self.mailbox).await?,
+            "act" => return self.act(client, parse(body)?).await,
             "push" => self.set_push(&client, browser.name, parse(body)?).await?,
             "unpair" => {
                 client.call::<call::WebRemove>(&OneBrowser { name: browser.name }).await?;
@@ -148,6 +148,16 @@ impl Api {
             _ => return Err(Refusal::not_found()),
         };
         Ok(json!({"done": terminal_safe(&done)}))
+    }
+
+    /// Runs an action in its own task, so that a lost connection cannot stop a merge between its steps.
+    async fn act(&self, client: Client, command: Command) -> Result<Value, Refusal> {
+        let place = self.place.clone();
+        let mailbox = self.mailbox.clone();
+        let task =
+            tokio::task::spawn_local(async move { command.run(&client, place, &mailbox).await });
+        let stopped = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "the server is stopping");
+        Ok(task.await.map_err(|_| stopped)??)
     }
 
     /// Counts a request of a known token, or of any other caller.

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::Worker;
 use super::{Act, Binding, Intent, Purpose, Recipient, bind, cancel, open_tasks, write_to_own};
 use crate::content::Wanted;
 use crate::overview::Overview;
-use crate::review::Step;
+use crate::review::{Step, discard_question};
 use crate::{permission, words};
 
 /// The environment that the interface runs in.
@@ -122,17 +122,13 @@ pub(super) fn work(Waiting { record, stage, .. }: &Waiting) -> Vec<Binding> {
         keys.push(bind('m', "merge", run(Step::PlanMerge(worker.task))));
     }
     if worker.harness.is_some() {
-        keys.push(follow_up(name.clone()));
+        keys.push(follow_up(name));
     }
 
-    let discard = match worker.branch {
-        Some(_) => format!("Delete the worktree and the branch of {name}, with its unmerged work."),
-        None => format!("Remove {name} from this list. No file changes."),
-    };
     keys.push(bind(
         'x',
         "discard",
-        Intent::Confirm(discard, Act::Review(Step::Discard(worker.task))),
+        Intent::Confirm(discard_question(record), Act::Review(Step::Discard(worker.task))),
     ));
     keys.extend(views(worker));
     keys

@@ -7,7 +7,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::latest::{Approval, NoticeKind, Question};
 use messaging_ipc::shapes::{NoticeFrom, RequestView};
 
-use super::{Action, Button, Card, Open, Tag, Tone};
+use super::{Action, Button, Card, Node, Open, Tag, Tone, markdown, spelling, work};
 use crate::needs::Need;
 use crate::overview::Overview;
 use crate::text::line;
@@ -36,7 +36,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
         facts: vec![("On the computer", summary.command.clone())],
         ..plain(word, tone)
     };
-    let text = |text: &PeerText| vec![(String::new(), text.as_untrusted().to_owned())];
+    let text = |text: &PeerText| vec![(String::new(), markdown::parse(text.as_untrusted()))];
     let own = |name| overview.entry(name).map(|entry| Open::Agent(entry.address.clone()));
 
     match need {
@@ -45,7 +45,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
         Need::Request(it) => request(overview, it),
         Need::Tau(_) => on_computer("Tau contact", Tone::Warn),
         Need::Question(item) => Card {
-            title: overview.names.peer(&item.from),
+            title: spelling::peer(overview, &item.from),
             at: Some(item.at),
             texts: text(&item.preview),
             open: item.from.address.clone().map(Open::Agent),
@@ -71,13 +71,18 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
             open: own(&agent.agent),
             ..plain("Blocked", Tone::Warn)
         },
-        Need::Input(task) => Card {
-            at: Some(task.updated_at),
-            facts: vec![("Task", task.title.one_line(120))],
-            open: Some(Open::Task(task.id)),
-            ..plain("Needs input", Tone::Warn)
-        },
+        Need::Input(task) => {
+            let (from, to) = spelling::parties(overview, task);
+            Card {
+                title: format!("{to} asks {from}"),
+                at: Some(task.updated_at),
+                facts: vec![("Task", task.title.one_line(120))],
+                open: Some(Open::Task(task.id)),
+                ..plain("Needs input", Tone::Warn)
+            }
+        }
         Need::Unseen(item) => Card {
+            title: format!("{} → {}", spelling::peer(overview, &item.from), item.to),
             at: Some(item.at),
             facts: vec![("Next", "Write to your agent, which then sees it.".to_owned())],
             texts: text(&item.preview),
@@ -85,7 +90,7 @@ fn card(overview: &Overview, need: Need<'_>) -> Card {
             ..plain("Not seen", Tone::Warn)
         },
         Need::Stuck(_) => on_computer("Not sent", Tone::Warn),
-        Need::Review(_) => on_computer("Review", Tone::Good),
+        Need::Review(it) => work::summary(it),
         Need::Alert(_) => on_computer("Alert", Tone::Warn),
     }
 }
@@ -111,15 +116,26 @@ fn approval(approval: &Approval) -> Card {
         [] => buttons.push(allow),
         questions => buttons.extend(answers(id, questions)),
     }
+
+    // Another device's home folder is not known.
+    let shorten = |(label, text): (&'static str, String)| match label {
+        "Folder" if approval.label.is_none() && !text.contains(' ') => {
+            (label, spelling::paths(&text))
+        }
+        _ => (label, text),
+    };
     Card {
         id: id.to_string(),
         tag: Tag::new("Permission", Tone::Warn),
         title: approval.asker(),
         at: Some(approval.since),
         deadline: permission::deadline(approval),
-        facts: permission::facts(approval),
+        facts: permission::facts(approval).into_iter().map(shorten).collect(),
         warnings: permission::caveats(approval).map(str::to_owned).collect(),
-        texts: fields.into_iter().map(|field| (field.label, field.text.unwrapped())).collect(),
+        texts: fields
+            .into_iter()
+            .map(|field| (field.label, Node::Text(field.text.unwrapped())))
+            .collect(),
         code: true,
         buttons,
         ..Card::default()
@@ -150,12 +166,13 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
     let mut flags = &[][..];
     let kind = match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            card.title = overview.names.address(&held.address);
+            card.title = spelling::address(overview, &held.address);
             card.at = Some(held.held_at);
             card.facts.push(("For", overview.own_name(&held.to)));
             if let Some(chain) = held.chain.as_ref().filter(|chain| chain.depth > 1) {
-                let names =
-                    Vec::from_iter(chain.addresses.iter().map(|it| overview.names.address(it)));
+                let names = Vec::from_iter(
+                    chain.addresses.iter().map(|it| spelling::address(overview, it)),
+                );
                 card.facts.push(("Chain", names.join(" → ")));
             }
             card.facts
@@ -163,8 +180,7 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
             flags = &held.flags;
             // Only a request that is shown whole can be approved.
             let whole = overview.request_texts.get(&id);
-            card.texts
-                .push((String::new(), whole.unwrap_or(&held.preview).as_untrusted().to_owned()));
+            card.texts.push((String::new(), whole.unwrap_or(&held.preview).as_untrusted().into()));
             if whole.is_some() {
                 card.buttons.push(Button::new("Let it answer", Action::Once(id), Tone::Good));
                 card.buttons.push(
@@ -178,7 +194,7 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
                 .verified();
             card.at = Some(*at);
             card.facts.push(("To accept", "messaging request list, on the computer".to_owned()));
-            card.texts.push((String::new(), text.as_untrusted().to_owned()));
+            card.texts.push((String::new(), text.as_untrusted().into()));
             flags = found;
             "Contact request"
         }

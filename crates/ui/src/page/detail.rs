@@ -9,7 +9,7 @@ use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::scalars::{Count, Room};
 use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, DirectoryEntry, LineState, TaskRole};
 
-use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows};
+use super::{Action, Button, Card, Detail, Open, Tag, Tone, rows, spelling, work};
 use crate::actions::{self, Act};
 use crate::calls::{Failure, INVALID, checked};
 use crate::content::{self, Bodies, Body, Content, PAGE, Role, Thread};
@@ -26,6 +26,7 @@ pub(super) async fn load(
 ) -> Result<Detail, Failure> {
     let (thread, address) = match open.clone() {
         Open::Task(id) => return or_notice(task(client, overview, id).await),
+        Open::Review(task) => return Ok(work::load(overview, task).await),
         Open::Room(room) => (Thread::Room(room), None),
         Open::Mail(session, person, agent) => (Thread::Mail { session, person, agent }, None),
         Open::Agent(address) => {
@@ -74,7 +75,7 @@ fn conversation(
     content: &Content,
     address: Option<SessionAddress>,
 ) -> Detail {
-    let mut detail = Detail { title: overview.title(thread), ..Detail::default() };
+    let mut detail = Detail { title: spelling::thread(overview, thread), ..Detail::default() };
     let is_unread = overview.threads.iter().any(|it| it.thread == *thread && it.unread > 0);
     detail.read = match actions::reading(thread, content).filter(|_| is_unread) {
         Some(Act::ReadRoom(room, up_to)) => Some(Action::ReadRoom(room, up_to)),
@@ -110,7 +111,7 @@ fn conversation(
 
 /// Adds an agent's state, and the ways to write to it.
 fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) {
-    detail.title = overview.names.address(&address);
+    detail.title = spelling::address(overview, &address);
     let entry = overview.directory.iter().find(|entry| entry.address == address);
     let worker = entry.filter(|it| it.own.is_some()).and_then(|it| overview.worker(&it.agent));
     let client = entry.map(|entry| entry.client.as_str());
@@ -150,7 +151,7 @@ fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
     let mine = line.direction == Direction::Out;
     let title = match &line.agent {
         _ if line.notice.is_some() => "(channel)".to_owned(),
-        Some(agent) => overview.agent_name(&line.person, agent),
+        Some(agent) => spelling::agent(overview, &line.person, agent),
         None if mine => "you".to_owned(),
         None => overview.names.short(&line.person),
     };
@@ -167,9 +168,9 @@ fn chat_line(overview: &Overview, line: &ChatLine) -> Card {
         Some(&entry.agent) == line.agent.as_ref() && entry.address.person() == line.person.as_str()
     };
     card.open = overview.directory.iter().find(is_author).map(|it| Open::Agent(it.address.clone()));
-    card.texts.push((String::new(), line.text.as_untrusted().to_owned()));
+    card.texts.push((String::new(), line.text.as_untrusted().into()));
     add_body(&mut card, "", &Body::of(&line.attachments()));
-    card
+    if line.agent.is_some() { card.formatted() } else { card }
 }
 
 /// Returns a message's card, or the cards of a task's request and of the executor's answer.
@@ -195,10 +196,10 @@ fn mail(
     let has = |role| bodies.iter().any(|body| body.role == role);
     let card = |role, mine, at| {
         let title =
-            if mine { overview.own_name(session) } else { overview.names.peer(entry.peer()) };
+            if mine { overview.own_name(session) } else { spelling::peer(overview, entry.peer()) };
         let mut card = Card { id: id.to_string(), title, at: Some(at), mine, ..Card::default() };
         bodies.iter().filter(|it| it.role == role).for_each(|it| add_body(&mut card, "", it));
-        card
+        if mine && session.as_str() == MAILBOX { card } else { card.formatted() }
     };
     let request = card(Role::Message, mine, at);
     let is_completed = matches!(entry, ConvEntry::Task { state: TaskState::Completed, .. });
@@ -213,7 +214,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     let task = content::task(client, id).await?;
     let is_open = !task.status.state.is_terminal();
     let own = overview.own_name(&task.session);
-    let peer = overview.names.peer(&task.peer);
+    let peer = spelling::peer(overview, &task.peer);
     let is_requester = task.role == TaskRole::Requester;
     let cancel =
         Button::new("Cancel task", Action::Cancel(task.id), Tone::Bad).asking("Cancel this task?");
@@ -222,6 +223,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
         title: if is_requester { format!("{own} → {peer}") } else { format!("{peer} → {own}") },
         at: Some(task.updated_at),
         buttons: Vec::from_iter(is_open.then_some(cancel)),
+        open: overview.waiting(id).map(|_| Open::Review(id)),
         ..Card::default()
     };
     let is_asking = task.status.state == TaskState::InputRequired;
@@ -235,7 +237,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     }
     let label = if is_asking { "Question (shown until the agent goes on)" } else { "Status" };
     status.inspect(|body| add_body(&mut head, label, body));
-    if !head.facts.is_empty() {
+    if !head.facts.is_empty() && head.open.is_none() {
         head.facts.push(("To save", format!("messaging task show {} --save DIR", task.id)));
     }
     let is_persons = is_requester && task.session.as_str() == MAILBOX;
@@ -243,14 +245,15 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     let reply = address.map(|to| Button::new("Reply", Action::FollowUp(to, task.id), Tone::Good));
     Ok(Detail {
         title: "Task".to_owned(),
-        head: Some(head),
+        head: Some(head.formatted()),
         sends: Vec::from_iter(reply),
         ..Detail::default()
     })
 }
 
 fn add_body(card: &mut Card, label: &str, body: &Body) {
-    card.texts.extend((!body.text.is_empty()).then(|| (label.to_owned(), body.text.clone())));
+    card.texts
+        .extend((!body.text.is_empty()).then(|| (label.to_owned(), body.text.as_str().into())));
     card.warnings
         .extend(body.is_cut.then(|| "The rest is not shown. Read it on the computer.".to_owned()));
     card.facts.extend(body.attachments.iter().map(|it| ("Attached", crate::text::line(it))));

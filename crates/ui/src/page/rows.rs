@@ -4,8 +4,7 @@ use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
 
-use super::{Open, Row, Section, Tag, Tone};
-use crate::actions::parties;
+use super::{Open, Row, Section, Tag, Tone, spelling};
 use crate::content::Thread;
 use crate::needs::State;
 use crate::overview::{MAILBOX, Overview};
@@ -42,10 +41,10 @@ pub(super) fn agent(overview: &Overview, entry: &DirectoryEntry) -> Row {
     let said =
         local.and_then(|it| it.status.as_ref().and_then(|it| it.note.clone()).or(it.title.clone()));
     let doing = activity.and_then(Activity::call).or(said).or(entry.doing.clone());
+    let note = doing.map_or_else(|| kind.to_owned(), |text| text.one_line(200));
     Row {
-        title: local
-            .map_or_else(|| overview.names.address(&entry.address), |it| it.agent.to_string()),
-        note: doing.map_or_else(|| kind.to_owned(), |text| text.one_line(200)),
+        title: spelling::address(overview, &entry.address),
+        note: if local.is_some() { spelling::paths(&note) } else { note },
         tag: Some(tag),
         at: None,
         open: Open::Agent(entry.address.clone()),
@@ -64,7 +63,7 @@ fn state_tag(state: State) -> Tag {
 
 pub(super) fn conversations(overview: &Overview) -> Vec<Section> {
     let threads = overview.threads.iter().map(|listed| Row {
-        title: overview.title(&listed.thread),
+        title: spelling::thread(overview, &listed.thread),
         note: String::new(),
         tag: (listed.unread > 0).then(|| Tag::new(format!("{} new", listed.unread), Tone::Busy)),
         at: listed.last_at,
@@ -74,7 +73,7 @@ pub(super) fn conversations(overview: &Overview) -> Vec<Section> {
         },
     });
     let tasks = overview.tasks.iter().take(TASKS).map(|task| {
-        let (from, to) = parties(overview, task);
+        let (from, to) = spelling::parties(overview, task);
         Row {
             title: task.title.one_line(120),
             note: format!("{from} → {to}"),

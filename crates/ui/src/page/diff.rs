@@ -1,0 +1,58 @@
+//! Splits a patch into the files that the page shows.
+
+use serde::Serialize;
+
+/// The changes to one file.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct File {
+    name: String,
+    /// What git says besides the lines, such as a new mode.
+    notes: Vec<String>,
+    /// The lines of the hunks, each with its sign.
+    lines: Vec<String>,
+}
+
+impl File {
+    pub(super) fn is_binary(&self) -> bool {
+        self.notes.iter().any(|it| it.starts_with("Binary files "))
+    }
+}
+
+pub(super) fn files(patch: &str) -> Vec<File> {
+    let mut files = Vec::new();
+    for line in patch.split_terminator('\n') {
+        if let Some(paths) = line.strip_prefix("diff --git ") {
+            files.push(File { name: name(paths).to_owned(), ..File::default() });
+            continue;
+        }
+
+        let Some(file) = files.last_mut() else { continue };
+        if line.starts_with("@@") || !file.lines.is_empty() {
+            file.lines.push(line.to_owned());
+        } else if let Some(name) = line.strip_prefix("rename to ") {
+            name.clone_into(&mut file.name);
+        } else if !["index ", "--- ", "+++ ", "similarity "].iter().any(|it| line.starts_with(it)) {
+            file.notes.push(line.replace("file mode 100644", "file"));
+        }
+    }
+    files
+}
+
+/// Returns `NAME` for `a/NAME b/NAME`. Quoted names stay as git wrote them.
+fn name(paths: &str) -> &str {
+    let second = paths.get(paths.len() / 2..).and_then(|it| it.strip_prefix(" b/"));
+    second.unwrap_or(paths)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_files_lines_cannot_pose_as_headers() {
+        let lines = ["@@ -1 +1,2 @@", "--- a", "+++ b\r", "+diff --git a/c b/c"];
+        let head = "diff --git a/x b/y b/x b/y\nnew mode 100755\n--- a/x b/y\n+++ b/x b/y\n";
+        let files = super::files(&format!("{head}{}\n", lines.join("\n")));
+        let expected =
+            serde_json::json!([{"name": "x b/y", "notes": ["new mode 100755"], "lines": lines}]);
+        assert_eq!(serde_json::json!(files), expected);
+    }
+}

@@ -1,0 +1,117 @@
+//! Parses a model's Markdown into a tree that has no HTML, no images and no links.
+
+use pulldown_cmark::{Event, Options, Parser, Tag};
+use serde::Serialize;
+
+/// The deepest nesting that is formatted.
+const DEPTH: usize = 16;
+
+/// A text, or a part of one.
+#[derive(Debug, PartialEq, Serialize)]
+#[serde(untagged)]
+pub(super) enum Node {
+    Text(String),
+    Element(Kind, Vec<Node>),
+    /// A numbered list, with its first number.
+    Numbered(u64, Vec<Node>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Kind {
+    Document,
+    Paragraph,
+    Heading,
+    Quote,
+    List,
+    Item,
+    Emphasis,
+    Strong,
+    Code,
+    Block,
+    Span,
+}
+
+impl From<&str> for Node {
+    fn from(text: &str) -> Self {
+        Self::Text(text.to_owned())
+    }
+}
+
+/// Formats a text. It stays plain if it nests too deeply, or has link definitions, which would vanish.
+pub(super) fn parse(source: &str) -> Node {
+    let parser = Parser::new_ext(source, Options::ENABLE_TABLES);
+    if parser.reference_definitions().iter().next().is_some() {
+        return source.into();
+    }
+
+    let mut parents = Vec::new();
+    let mut nodes = Vec::new();
+    for (event, range) in parser.into_offset_iter() {
+        let written = source.get(range).unwrap_or_default();
+        match event {
+            Event::Start(_) if parents.len() == DEPTH => return source.into(),
+            Event::Start(tag) => parents.push((tag, std::mem::take(&mut nodes))),
+            Event::End(_) => {
+                let Some((tag, siblings)) = parents.pop() else { return source.into() };
+                let children = std::mem::replace(&mut nodes, siblings);
+                nodes.push(element(&tag, children, written));
+            }
+            Event::Text(text) => nodes.push(Node::Text(text.into_string())),
+            Event::Code(text) => {
+                nodes.push(Node::Element(Kind::Code, vec![Node::Text(text.into_string())]))
+            }
+            Event::SoftBreak | Event::HardBreak => nodes.push("\n".into()),
+            _ => nodes.push(written.into()),
+        }
+    }
+    Node::Element(Kind::Document, nodes)
+}
+
+fn element(tag: &Tag<'_>, mut children: Vec<Node>, written: &str) -> Node {
+    let kind = match tag {
+        Tag::Paragraph | Tag::HtmlBlock => Kind::Paragraph,
+        Tag::Heading { .. } => Kind::Heading,
+        Tag::BlockQuote(_) => Kind::Quote,
+        Tag::CodeBlock(_) => Kind::Block,
+        Tag::List(Some(first)) => return Node::Numbered(*first, children),
+        Tag::List(None) => Kind::List,
+        Tag::Item => Kind::Item,
+        // Keep names such as `__init__.py` whole.
+        Tag::Strong if written.starts_with('_') => return written.into(),
+        Tag::Strong => Kind::Strong,
+        Tag::Emphasis => Kind::Emphasis,
+        Tag::Table(_) => return Node::Element(Kind::Block, vec![written.into()]),
+        Tag::Link { dest_url, title, .. } if title.is_empty() => {
+            if children != [Node::Text(dest_url.to_string())] {
+                children.push(Node::Text(format!(" ({dest_url})")));
+            }
+            Kind::Span
+        }
+        _ => return written.into(),
+    };
+    Node::Element(kind, children)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(node: &Node) -> String {
+        match node {
+            Node::Text(text) => text.clone(),
+            Node::Element(_, all) | Node::Numbered(_, all) => all.iter().map(text).collect(),
+        }
+    }
+
+    #[test]
+    fn what_is_not_formatted_is_shown_as_written() {
+        let deep = ">".repeat(20_000);
+        for source in
+            ["<!-- a -->", "a <b>c</b>", "![a](b)", "[a](b 'c')", "[a]: b", "__init__.py", &deep]
+        {
+            assert_eq!(text(&parse(source)), source);
+        }
+        assert_eq!(text(&parse("[a](b) <https://c>")), "a (b) https://c");
+    }
+}

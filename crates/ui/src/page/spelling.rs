@@ -1,0 +1,79 @@
+//! Spells agents and paths in one way: `shop` on this computer, `shop@server` on the person's other
+//! device, `bob/shop` for another person's, and `~` for the home folder.
+
+use std::collections::BTreeSet;
+
+use messaging_core::ids::{Address, PersonId, SessionAddress, SessionName};
+use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
+
+use crate::content::Thread;
+use crate::overview::Overview;
+
+pub(super) fn address(overview: &Overview, address: &SessionAddress) -> String {
+    let Ok(Address { person, session, label: Some(label) }) = Address::parse(address.as_str())
+    else {
+        return address.to_string();
+    };
+    let is_here = overview.status.identity.as_ref().is_some_and(|me| me.label == label);
+    match overview.is_me(&person) {
+        true if is_here => overview.own_name(&session),
+        true => format!("{session}@{label}"),
+        false if known(overview, &person, &session).len() > 1 => overview.names.address(address),
+        false => overview.agent_name(&person, &session),
+    }
+}
+
+/// Names an agent whose device is not given.
+pub(super) fn agent(overview: &Overview, person: &PersonId, name: &SessionName) -> String {
+    match Vec::from_iter(known(overview, person, name))[..] {
+        [only] => address(overview, only),
+        _ if overview.is_me(person) => overview.own_name(name),
+        _ => overview.agent_name(person, name),
+    }
+}
+
+/// Finds the addresses of a person's agents with this name.
+fn known<'a>(
+    overview: &'a Overview,
+    person: &PersonId,
+    name: &SessionName,
+) -> BTreeSet<&'a SessionAddress> {
+    let listed = overview.directory.iter().map(|it| &it.address);
+    let all = listed.chain(overview.tasks.iter().filter_map(|it| it.peer.address.as_ref()));
+    all.filter(|it| it.person() == person.as_str() && it.session() == name.as_str()).collect()
+}
+
+pub(super) fn peer(overview: &Overview, peer: &PeerRef) -> String {
+    match (&peer.address, &peer.agent) {
+        (Some(full), _) => address(overview, full),
+        (None, Some(name)) => agent(overview, &peer.person, name),
+        (None, None) => overview.names.short(&peer.person),
+    }
+}
+
+/// Names a task's requester and its executor.
+pub(super) fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
+    let own = overview.own_name(&task.session);
+    let other = peer(overview, &task.peer);
+    if task.role == TaskRole::Requester { (own, other) } else { (other, own) }
+}
+
+pub(super) fn thread(overview: &Overview, thread: &Thread) -> String {
+    match thread {
+        Thread::Room(_) => overview.title(thread),
+        Thread::Mail { session, person, agent: name } => {
+            format!("{} ↔ {}", overview.own_name(session), agent(overview, person, name))
+        }
+    }
+}
+
+/// Shortens each word that is a path in this user's home folder.
+pub(super) fn paths(text: &str) -> String {
+    let home = std::env::home_dir().unwrap_or_default();
+    let Some(home) = home.to_str().filter(|it| it.len() > 1) else { return text.to_owned() };
+    let short = |word: &str| match word.strip_prefix(home) {
+        Some(rest) if rest.starts_with(std::path::is_separator) => format!("~{rest}"),
+        _ => word.to_owned(),
+    };
+    text.split_inclusive(' ').map(short).collect()
+}

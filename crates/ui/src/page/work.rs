@@ -1,0 +1,198 @@
+//! Shows an ended worker's work, and merges or discards exactly what was shown.
+
+use messaging_client::{Client, Place};
+use messaging_core::ids::Ulid;
+use messaging_harness::worker::{Record, Revision, Stage, Waiting};
+use messaging_ipc::scalars::SessionKey;
+use serde::{Deserialize, Serialize};
+
+use super::{Action, Button, Card, Detail, Open, Reply, Tag, Tone, diff, markdown, spelling};
+use crate::calls::Failure;
+use crate::overview::Overview;
+use crate::review::{CHANGED, Outcome, Reviewer, Step, discard_question};
+use crate::workers::apart;
+
+/// How much of a diff is shown.
+const DIFF_BYTES: usize = 200_000;
+const CUT: &str = "The diff is cut at 200 kB, so merge or discard this work on the computer";
+/// How much of a report is shown in the list.
+const REPORT_COLUMNS: usize = 280;
+
+/// What a browser can do with an ended worker. Each revision is the one that the page showed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub enum Verdict {
+    /// Continues the worker with the text.
+    Change,
+    /// Asks the question of a merge.
+    PlanMerge(Revision),
+    /// Merges, with the commit and the question that were confirmed.
+    Merge(Revision, [String; 2]),
+    /// Hands a conflict back to the worker.
+    Resolve,
+    /// Deletes the work. A worker without a worktree has no revision.
+    Discard(Option<Revision>),
+}
+
+/// Builds a worker's card for "Needs you".
+pub(super) fn summary(waiting: &Waiting) -> Card {
+    let open = Some(Open::Review(waiting.record.worker.task));
+    Card { open, ..card(waiting, &crate::text::cut(waiting.report(), REPORT_COLUMNS)) }
+}
+
+fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
+    let tone = if *stage == Stage::ToReview { Tone::Good } else { Tone::Warn };
+    Card {
+        id: record.worker.task.to_string(),
+        tag: Tag::new(stage.as_str(), tone),
+        title: format!("{}: {}", record.handle(), record.worker.title.one_line(120)),
+        at: record.worker.result.as_ref().map(|it| it.ended_at),
+        texts: vec![(String::new(), markdown::parse(report))],
+        ..Card::default()
+    }
+}
+
+/// Loads a worker's report and diff.
+pub(super) async fn load(overview: &Overview, task: Ulid) -> Detail {
+    let mut detail = Detail { title: "Review".to_owned(), ..Detail::default() };
+    let Some(waiting) = overview.waiting(task) else {
+        let title = "This work no longer waits for you.".to_owned();
+        return Detail { head: Some(Card { title, ..Card::default() }), ..detail };
+    };
+    let record = &waiting.record;
+    let mut head = card(waiting, waiting.report());
+    head.facts.extend(
+        record.checkout.iter().map(|it| ("Folder", spelling::paths(&it.to_string_lossy()))),
+    );
+    head.warnings.extend(warnings(record));
+
+    if record.resumable().is_ok() {
+        let change = button("Ask for a change", task, Verdict::Change, Tone::Plain);
+        let change = change.asking(format!("What should {} change?", record.handle()));
+        detail.verdicts.push(Button { input: Some("Your message"), ..change });
+    }
+    match preview(record).await {
+        Err(failure) => head.warnings.push(format!("The diff cannot be read: {}.", failure.why)),
+        Ok(None) => detail.verdicts.insert(0, discard(record, None)),
+        Ok(Some((revision, patch))) => {
+            let start = patch.as_bytes().get(..DIFF_BYTES).unwrap_or(patch.as_bytes());
+            detail.files = diff::files(&String::from_utf8_lossy(start));
+            head.facts.push(("Commit", describe(&revision)));
+            if detail.files.iter().any(diff::File::is_binary) {
+                head.warnings.push("The contents of binary files are not shown.".to_owned());
+            }
+
+            if patch.len() > DIFF_BYTES {
+                head.warnings.push(format!("{CUT}."));
+            } else {
+                // A plan finds out whether the conflict still exists, and asks accordingly.
+                let label = if waiting.stage == Stage::Conflict { "Resolve" } else { "Merge" };
+                detail.verdicts.insert(0, discard(record, Some(revision.clone())));
+                detail.verdicts.push(button(label, task, Verdict::PlanMerge(revision), Tone::Good));
+            }
+        }
+    }
+    Detail { head: Some(head), ..detail }
+}
+
+/// Lists what the report or the diff leaves out.
+fn warnings(Record { worker, observed, .. }: &Record) -> impl Iterator<Item = String> {
+    let all = [
+        (worker.result.as_ref().is_some_and(|it| it.cut), "The report is cut."),
+        (
+            observed.outside.total > 0,
+            "Some changes could not be committed. They are neither shown nor merged.",
+        ),
+        (observed.error.is_some(), "Git failed when the worker ended, so work may be missing."),
+    ];
+    all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())
+}
+
+fn button(label: &'static str, task: Ulid, verdict: Verdict, tone: Tone) -> Button {
+    Button::new(label, Action::Review(task, Box::new(verdict)), tone)
+}
+
+fn discard(record: &Record, revision: Option<Revision>) -> Button {
+    let commit = revision.as_ref().map(|it| format!("\nCommit {}.", describe(it)));
+    button("Discard", record.worker.task, Verdict::Discard(revision), Tone::Bad)
+        .asking(discard_question(record) + &commit.unwrap_or_default())
+}
+
+fn describe(Revision { commit, into, .. }: &Revision) -> String {
+    format!("{commit:.10}, for {}", into.as_deref().unwrap_or("no branch"))
+}
+
+async fn preview(record: &Record) -> Result<Option<(Revision, String)>, Failure> {
+    let record = record.clone();
+    Ok(apart(move || record.worktree().map(|it| it.preview()).transpose()).await?)
+}
+
+/// Refuses work that differs from what was shown, or that cannot have been shown whole.
+async fn check(record: &Record, shown: Option<&Revision>) -> Result<(), Failure> {
+    match preview(record).await? {
+        now if now.as_ref().map(|(revision, _)| revision) != shown => Err(Failure::new(CHANGED)),
+        Some((_, patch)) if patch.len() > DIFF_BYTES => Err(Failure::new(CUT)),
+        _ => Ok(()),
+    }
+}
+
+impl Verdict {
+    /// Performs it in the checkout that the worker was started from.
+    pub(super) async fn run(
+        self,
+        client: &Client,
+        key: SessionKey,
+        place: Place,
+        task: Ulid,
+        text: String,
+    ) -> Result<Reply, Failure> {
+        let mut reviewer = Reviewer { client, key, place, here: Default::default() };
+        let record = reviewer.last_run(task).await?;
+        let name = record.handle();
+        reviewer.here = record.worktree().map(|it| it.checkout().to_owned()).unwrap_or_default();
+
+        let step = match &self {
+            Self::Change if text.trim().is_empty() => {
+                return Err(Failure::new("the text is empty"));
+            }
+            Self::Change => Step::Write(name.clone(), text),
+            Self::Resolve => Step::Resolve(task),
+            Self::PlanMerge(revision) => {
+                check(&record, Some(revision)).await?;
+                Step::PlanMerge(task)
+            }
+            Self::Merge(revision, shown) => {
+                check(&record, Some(revision)).await?;
+                Step::Merge { task, shown: shown.clone() }
+            }
+            Self::Discard(revision) => {
+                check(&record, revision.as_ref()).await?;
+                Step::Discard(task)
+            }
+        };
+
+        let next = match (reviewer.run(step).await?, self) {
+            (Outcome::Done(text), _) => return Ok(Reply::Done(spelling::paths(&text))),
+            (Outcome::Ask(question, Step::Merge { shown, .. }), Self::PlanMerge(mut revision)) => {
+                // The plan has committed any files that were shown uncommitted.
+                revision.commit.clone_from(&shown[0]);
+                let question = format!("{question}\nCommit {}.", describe(&revision));
+                button("Merge", task, Self::Merge(revision, shown), Tone::Good).asking(question)
+            }
+            (Outcome::Ask(question, Step::Resolve(_)), _) => {
+                button("Resolve", task, Self::Resolve, Tone::Good).asking(question)
+            }
+            // A restart would run a recorded command, with the daemon's environment.
+            (Outcome::Ask(..), verdict) => {
+                let command = match verdict {
+                    Self::Resolve => format!("workers merge {name} --resolve"),
+                    _ => format!("send me/{name} TEXT"),
+                };
+                return Err(Failure::new(format!(
+                    "only the computer can start {name} again: run `messaging {command}` there"
+                )));
+            }
+        };
+        Ok(Reply::Ask(next))
+    }
+}

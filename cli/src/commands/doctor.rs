@@ -179,6 +179,7 @@ async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
     checks.push(files::config(&home));
     checks.extend(files::offers(&home));
     checks.extend(files::page(&home));
+    checks.extend(files::pushes(&home));
     checks.push(files::keys(&home));
     checks.extend(ancestry::check(context.caller()));
 

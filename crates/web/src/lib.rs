@@ -1,14 +1,16 @@
 //! The server of the phone page, `messaging web serve`.
 //! Spec: §11 "The phone page"
 //!
-//! This crate is internal. The server is a client of `admin.sock`, and stores nothing but its push
+//! This crate is internal. The server is a client of `admin.sock`, and stores no secret but its push
 //! key: the daemon keeps the pairings, and checks the token of every request.
 //!
-//! `http` checks and routes requests, `api` answers those that need the daemon, and `push` sends
-//! notifications. The page's files are in `assets/`.
+//! `http` checks and routes requests, `api` answers those that need the daemon, and `delivery` sends
+//! the notifications that `push` encrypts. The page's files are in `assets/`.
 #![forbid(unsafe_code)]
 
 mod api;
+mod delivery;
+mod environment;
 mod http;
 mod push;
 mod settings;
@@ -28,6 +30,8 @@ use tokio::net::TcpListener;
 use tokio::task::LocalSet;
 
 use api::Api;
+use delivery::Delivery;
+pub use delivery::push_failures;
 use http::Site;
 use push::Pusher;
 pub use settings::{Listen, Settings};
@@ -77,7 +81,7 @@ pub async fn serve(options: Options) -> Result<(), ClientError> {
     let tasks = LocalSet::new();
     tokio::select! {
         () = tasks.run_until(accepting) => {}
-        () = pusher.forward(&client, tokio::io::stdin()) => {}
+        () = Delivery::new(&options.home, &client, &pusher).forward(tokio::io::stdin()) => {}
         _ = events.next() => {}
     }
     Ok(())
@@ -100,6 +104,7 @@ async fn start(options: &Options) -> io::Result<(Settings, Listener, Pusher)> {
             )
         }
     };
+    environment::adopt(&options.home)?;
     Ok((settings, listener, pusher))
 }
 

@@ -1,27 +1,21 @@
 //! Sends the daemon's notifications by Web Push: encrypted to the browser (RFC 8291), and signed
 //! with this device's push key (RFC 8292).
 
+use std::cell::RefCell;
+use std::collections::HashMap;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
-use messaging_client::Client;
-use messaging_core::peer_text::one_line;
 use messaging_core::{b64, random, url};
-use messaging_egress::{Request, Trust};
-use messaging_ipc::call;
-use messaging_ipc::params::Nothing;
-use messaging_ipc::params::web::{SetPush, Subscription};
+use messaging_egress::{Reply, Request, Trust};
+use messaging_ipc::params::web::Subscription;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::{clock, files};
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
 use ring::{aead, agreement, hkdf, rand};
-use serde::Deserialize;
 use serde_json::json;
-use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
-use tokio::task::JoinSet;
 
 use crate::settings::Settings;
 
@@ -33,15 +27,12 @@ const TTL_SECONDS: &str = "3600";
 const SIGNED_SECONDS: u64 = 12 * 3_600;
 /// The record size. Every payload fits one record.
 const RECORD_BYTES: u32 = 4_096;
-
-/// The members of the daemon's notification line that a push uses.
-#[derive(Deserialize)]
-struct Notification {
-    kind: String,
-    id: String,
-    title: String,
-    text: Option<String>,
-}
+/// How long a signature is reused. Apple asks for at least an hour.
+const REUSED_SECONDS: u64 = SIGNED_SECONDS / 2;
+/// The most push services whose signatures are kept.
+const SIGNATURES: usize = 64;
+/// The contact of a page without a public name. Apple refuses one at `localhost`.
+const NO_CONTACT: &str = "mailto:messaging@example.com";
 
 /// Sends pushes.
 pub(crate) struct Pusher {
@@ -51,7 +42,8 @@ pub(crate) struct Pusher {
     /// Whether endpoints are on loopback instead of the internet.
     is_local: bool,
     trust: Trust,
-    log: Logger,
+    /// The time and the `Authorization` header of the last signature for each push service.
+    signatures: RefCell<HashMap<String, (u64, String)>>,
 }
 
 impl Pusher {
@@ -67,10 +59,9 @@ impl Pusher {
         }
         let key = EcdsaKeyPair::from_pkcs8(&ES256, &std::fs::read(&path)?, &rng)
             .map_err(|_| invalid())?;
-        let subject = settings.origin.clone().unwrap_or_else(|| "https://localhost".to_owned());
-        let log = Logger::file(Level::Info, &home.join("logs/web.log"))
-            .unwrap_or_else(|_| Logger::stderr(Level::Info));
-        Ok(Self { key, subject, is_local, trust: Trust::default(), log })
+        let subject =
+            settings.origin.as_deref().filter(|it| is_public(it)).unwrap_or(NO_CONTACT).to_owned();
+        Ok(Self { key, subject, is_local, trust: Trust::default(), signatures: RefCell::default() })
     }
 
     /// Returns the key that a browser subscribes with.
@@ -78,45 +69,16 @@ impl Pusher {
         b64::encode(self.key.public_key().as_ref())
     }
 
-    /// Pushes each line of `input` to every subscription, until `input` ends.
-    pub(crate) async fn forward(&self, client: &Client, input: impl AsyncRead + Unpin) {
-        let mut lines = BufReader::new(input).lines();
-        while let Ok(Some(line)) = lines.next_line().await {
-            let Ok(Notification { kind, id, title, text }) = serde_json::from_str(&line) else {
-                continue;
-            };
-            let text = text.map(|text| one_line(&text, 300));
-            let payload =
-                json!({"kind": kind, "id": id, "title": one_line(&title, 200), "text": text});
-            self.send(client, payload.to_string().as_bytes()).await;
-        }
-    }
-
-    /// Sends one push, without retrying: the page still lists everything.
-    async fn send(&self, client: &Client, payload: &[u8]) {
-        let Ok(all) = client.call::<call::WebSubscriptions>(&Nothing {}).await else { return };
-        let mut requests = JoinSet::new();
-        for (name, subscription) in all.subscriptions {
-            let Some(request) = self.request(&subscription, payload) else { continue };
-            let is_local = self.is_local;
-            let trust = self.trust.clone();
-            requests
-                .spawn(async move { (name, request.ask_stranger(is_local, &trust, WAIT).await) });
-        }
-        while let Some(Ok((name, reply))) = requests.join_next().await {
-            let outcome = match &reply {
-                Ok(reply) if (200..300).contains(&reply.status) => continue,
-                Ok(_) => "refused",
-                Err(_) => "unreachable",
-            };
-            let fields = [("name", name.as_str().into()), ("outcome", outcome.into())];
-            self.log.write(Level::Warn, "push.failed", &fields);
-            if reply.is_ok_and(|reply| matches!(reply.status, 404 | 410)) {
-                // If this fails, the next push tries again.
-                let _ =
-                    client.call::<call::WebSetPush>(&SetPush { name, subscription: None }).await;
-            }
-        }
+    /// Sends one push, and yields the push service's reply if there is one.
+    pub(crate) fn send(
+        &self,
+        to: &Subscription,
+        payload: &[u8],
+    ) -> impl Future<Output = Option<Reply>> + use<> {
+        let request = self.request(to, payload);
+        let is_local = self.is_local;
+        let trust = self.trust.clone();
+        async move { request?.ask_stranger(is_local, &trust, WAIT).await.ok() }
     }
 
     /// Builds the request for a push. Returns `None` for an invalid key, or an endpoint that is not allowed.
@@ -140,9 +102,24 @@ impl Pusher {
     }
 
     fn authorization(&self, endpoint: &str) -> Option<String> {
-        let exp = clock::wall().0 / 1_000 + SIGNED_SECONDS;
+        let now = clock::wall().0 / 1_000;
+        let audience = url::origin(endpoint)?;
+        let mut signatures = self.signatures.borrow_mut();
+        signatures.retain(|_, (at, _)| at.abs_diff(now) < REUSED_SECONDS);
+        if let Some((_, header)) = signatures.get(&audience) {
+            return Some(header.clone());
+        }
+
+        let header = self.sign(&audience, now + SIGNED_SECONDS)?;
+        if signatures.len() < SIGNATURES {
+            signatures.insert(audience, (now, header.clone()));
+        }
+        Some(header)
+    }
+
+    fn sign(&self, audience: &str, exp: u64) -> Option<String> {
         let header = json!({"typ": "JWT", "alg": "ES256"});
-        let claims = json!({"aud": url::origin(endpoint)?, "exp": exp, "sub": self.subject});
+        let claims = json!({"aud": audience, "exp": exp, "sub": self.subject});
         let signed =
             [header, claims].map(|part| b64::encode(part.to_string().as_bytes())).join(".");
         let signature = self.key.sign(&rand::SystemRandom::new(), signed.as_bytes()).ok()?;
@@ -152,6 +129,14 @@ impl Pusher {
             self.public_key()
         ))
     }
+}
+
+/// Whether an origin's host is a domain name that is not only local.
+fn is_public(origin: &str) -> bool {
+    let ending = origin.rsplit_once('.').and_then(|(_, it)| it.split(':').next());
+    ending.is_some_and(|it| {
+        it.starts_with(char::is_alphabetic) && !matches!(it, "local" | "localhost")
+    })
 }
 
 /// Encrypts a payload as one `aes128gcm` record, with its header.

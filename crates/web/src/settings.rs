@@ -73,7 +73,7 @@ impl Settings {
         }
     }
 
-    /// Replaces the settings. `None` turns the page off.
+    /// Replaces the settings, and records this process's `PATH` and umask. `None` turns the page off.
     ///
     /// Errors: the file cannot be written.
     pub fn write(home: &Path, settings: Option<&Self>) -> io::Result<()> {
@@ -83,6 +83,7 @@ impl Settings {
             None => std::fs::remove_file(path),
             Some(settings) => {
                 files::create_private_folders(&Self::folder(home))?;
+                crate::environment::record(home)?;
                 files::replace(&path, &serde_json::to_vec_pretty(settings)?)
             }
         }

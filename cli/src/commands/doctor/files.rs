@@ -185,6 +185,21 @@ pub(super) fn offers(home: &Path) -> Option<Check> {
     Some(Check::fail("offers", format!("no offer works: {}", fault.message), next))
 }
 
+/// Reports the browsers whose last push failed, while the phone page is on.
+pub(super) fn pushes(home: &Path) -> Option<Check> {
+    messaging_web::Settings::read(home).ok()??;
+    let failures =
+        messaging_web::push_failures(home).into_iter().map(|(name, status)| match status {
+            Some(status) => format!("{name} (status {status})"),
+            None => format!("{name} (no answer)"),
+        });
+    let names = Vec::from_iter(failures).join(", ");
+
+    let next = "check this computer's clock and network, then turn notifications on again in the page's Settings.";
+    (!names.is_empty())
+        .then(|| Check::warn("web_push", format!("the last push failed for {names}"), next))
+}
+
 /// Reports settings of the phone page that cannot be read, because the page is down then.
 pub(super) fn page(home: &Path) -> Option<Check> {
     let error = messaging_web::Settings::read(home).err()?;

@@ -1,0 +1,171 @@
+//! Delivers each notification to every subscription, retries, and records failures for `doctor`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use messaging_client::Client;
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::one_line;
+use messaging_egress::Reply;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::web::{SetPush, Subscription};
+use messaging_runtime::files;
+use messaging_runtime::log::{Level, Logger};
+use serde::Deserialize;
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
+use tokio::task::JoinSet;
+
+use crate::Settings;
+use crate::push::Pusher;
+
+/// The seconds before each retry, unless the push service names a time.
+const PAUSES: [u64; 3] = [5, 30, 120];
+/// The longest `Retry-After` that is waited for.
+const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
+/// The most pushes that wait for a retry.
+const WAITING: usize = 64;
+
+/// The members of the daemon's notification line that a push uses.
+#[derive(Deserialize)]
+struct Notification {
+    kind: String,
+    id: String,
+    title: String,
+    text: Option<String>,
+}
+
+#[derive(Clone)]
+struct Push {
+    payload: String,
+    /// The only browser that gets a retry.
+    only: Option<SessionName>,
+    retries: usize,
+}
+
+/// Returns the browsers whose last push failed, each with the push service's status if it answered.
+#[must_use]
+pub fn push_failures(home: &Path) -> BTreeMap<SessionName, Option<u16>> {
+    serde_json::from_slice(&std::fs::read(failures_file(home)).unwrap_or_default())
+        .unwrap_or_default()
+}
+
+fn failures_file(home: &Path) -> PathBuf {
+    Settings::folder(home).join("push-failures.json")
+}
+
+/// The pushes of one server.
+pub(crate) struct Delivery<'a> {
+    home: &'a Path,
+    client: &'a Client,
+    pusher: &'a Pusher,
+    log: Logger,
+    waiting: JoinSet<Push>,
+}
+
+impl<'a> Delivery<'a> {
+    pub(crate) fn new(home: &'a Path, client: &'a Client, pusher: &'a Pusher) -> Self {
+        let log = Logger::file(Level::Info, &home.join("logs/web.log"))
+            .unwrap_or_else(|_| Logger::stderr(Level::Info));
+        Self { home, client, pusher, log, waiting: JoinSet::new() }
+    }
+
+    /// Pushes each line of `input`, until `input` ends.
+    pub(crate) async fn forward(mut self, input: impl AsyncRead + Unpin) {
+        let mut lines = BufReader::new(input).lines();
+        loop {
+            let push = tokio::select! {
+                Some(due) = self.waiting.join_next() => due.ok(),
+                line = lines.next_line() => match line {
+                    Ok(Some(line)) => Push::of(&line),
+                    _ => return,
+                },
+            };
+            if let Some(push) = push {
+                self.send(push).await;
+            }
+        }
+    }
+
+    /// Sends to the current subscriptions, so that an unpaired browser gets no retry.
+    async fn send(&mut self, push: Push) {
+        let Some(all) = self.subscriptions().await else { return };
+        let before = push_failures(self.home);
+        let mut failures = before.clone();
+        failures.retain(|name, _| all.contains_key(name));
+
+        let mut requests = JoinSet::new();
+        for (name, to) in all {
+            if push.only.as_ref().is_none_or(|only| *only == name) {
+                let reply = self.pusher.send(&to, push.payload.as_bytes());
+                requests.spawn(async move { (name, to, reply.await) });
+            }
+        }
+
+        while let Some(Ok((name, to, reply))) = requests.join_next().await {
+            let status = reply.as_ref().map(|it| it.status);
+            if matches!(status, Some(200..300)) {
+                failures.remove(&name);
+                continue;
+            }
+            self.log_failure(&name, status);
+            failures.insert(name.clone(), status);
+            match status {
+                Some(404 | 410) => self.unsubscribe(name, &to).await,
+                None | Some(429 | 500..) => {
+                    self.retry(Push { only: Some(name), ..push.clone() }, reply)
+                }
+                Some(_) => {}
+            }
+        }
+
+        if failures != before {
+            // The log has the failure too.
+            let _ =
+                files::replace(&failures_file(self.home), json!(failures).to_string().as_bytes());
+        }
+    }
+
+    async fn subscriptions(&self) -> Option<BTreeMap<SessionName, Subscription>> {
+        Some(self.client.call::<call::WebSubscriptions>(&Nothing {}).await.ok()?.subscriptions)
+    }
+
+    /// Deletes an expired subscription, unless the browser has replaced it meanwhile.
+    async fn unsubscribe(&self, name: SessionName, expired: &Subscription) {
+        if self.subscriptions().await.is_some_and(|all| all.get(&name) == Some(expired)) {
+            // If this fails, the next push tries again.
+            let _ =
+                self.client.call::<call::WebSetPush>(&SetPush { name, subscription: None }).await;
+        }
+    }
+
+    fn retry(&mut self, push: Push, reply: Option<Reply>) {
+        let Some(&seconds) = PAUSES.get(push.retries) else { return };
+        let asked = reply.and_then(|it| it.retry_after_ms).map(Duration::from_millis);
+        let pause = asked.unwrap_or(Duration::from_secs(seconds));
+        if pause <= LONGEST_PAUSE && self.waiting.len() < WAITING {
+            self.waiting.spawn(async move {
+                tokio::time::sleep(pause).await;
+                Push { retries: push.retries + 1, ..push }
+            });
+        }
+    }
+
+    fn log_failure(&self, name: &SessionName, status: Option<u16>) {
+        let outcome = if status.is_some() { "refused" } else { "unreachable" };
+        let mut fields = vec![("name", name.as_str().into()), ("outcome", outcome.into())];
+        fields.extend(status.map(|it| ("status", u64::from(it).into())));
+        self.log.write(Level::Warn, "push.failed", &fields);
+    }
+}
+
+impl Push {
+    fn of(line: &str) -> Option<Self> {
+        let Notification { kind, id, title, text } = serde_json::from_str(line).ok()?;
+        let text = text.map(|text| one_line(&text, 300));
+        let payload = json!({"kind": kind, "id": id, "title": one_line(&title, 200), "text": text});
+        Some(Self { payload: payload.to_string(), only: None, retries: 0 })
+    }
+}

@@ -180,6 +180,8 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
             has_members(path, &["origin", "port"]) || has_members(path, &["origin", "socket"])
         }
         // PKCS #8 in DER starts with a sequence.
+        ["web", "environment.json"] => has_members(path, &["path", "umask"]),
+        ["web", "push-failures.json"] => is_beside("push.key"),
         ["web", "push.key"] => start(path).starts_with(&[0x30, 0x81]),
         ["web", "page.sock"] => !path.is_file(),
         _ => false,

@@ -220,6 +220,8 @@ pub(super) async fn start(
         apply(link, home, earlier.as_ref().filter(|it| it.listen != settings.listen)).await?;
         return Err(fault);
     }
+
+    super::daemon::logout::offer_lingering(context).await;
     Ok(())
 }
 

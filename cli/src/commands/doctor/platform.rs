@@ -10,6 +10,7 @@ use messaging_runtime::hosting::Hosting;
 
 use super::Check;
 use crate::commands::config::ConfigFile;
+use crate::commands::daemon::logout;
 use crate::commands::daemon::service::Service;
 use crate::commands::init::{LOCAL_HOME, shared_home};
 use crate::commands::setup::path_of;
@@ -34,6 +35,9 @@ pub(super) async fn all(
             .map(|found| Check::warn("filesystem", found, LOCAL_HOME).coded("shared_home")),
     );
     checks.extend(service.as_ref().map(|(text, service)| installed(text, service)));
+    checks.extend(logout::warning(context).map(|warning| {
+        Check::warn("service", warning, "run `loginctl enable-linger`.").coded("ends_at_logout")
+    }));
     let relay = status.and_then(|it| it.relay.url.as_ref());
     match Hosting::read(home) {
         Some(hosting) if status.is_some() => checks.push(hosted(home, &hosting).await),

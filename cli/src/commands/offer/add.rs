@@ -147,6 +147,8 @@ impl Add {
                 device.name
             ));
         }
+        crate::commands::daemon::logout::offer_lingering(context).await;
+
         let status = link.call::<call::DaemonStatus>(&messaging_ipc::params::Nothing {}).await?;
         let label = status.released.identity.map(|me| me.label.to_string()).unwrap_or_default();
         let next = format!(

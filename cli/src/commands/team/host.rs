@@ -137,6 +137,7 @@ impl Reach {
         if let Some(problem) = probe::problem(&home, &hosting).await {
             context.note(&format!("Warning: {problem}. Next: {}", probe::REMEDY));
         }
+        crate::commands::daemon::logout::offer_lingering(context).await;
         Ok(report(context, &home, &hosting, key, change))
     }
 

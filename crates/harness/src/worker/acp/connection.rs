@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn only_a_full_queue_blames_the_agent_for_not_reading() {
         let (lines, queued) = mpsc::sync_channel(0);
-        let input = Input(lines);
+        let input = Input { lines, waiting: Arc::default() };
         assert!(input.send(json!({})).is_err());
 
         drop(queued);

@@ -1,0 +1,47 @@
+//! Warns that logging out ends what others rely on, and offers systemd's lingering.
+//! Spec: §8.1 "Process"
+
+use std::path::Path;
+use std::process::Command;
+
+use messaging_runtime::hosting::Hosting;
+
+use super::service::{Manager, Service};
+use crate::context::Context;
+use crate::prompt;
+
+/// Says what a logout would end, if lingering would prevent that.
+pub(in crate::commands) fn warning(context: &Context) -> Option<String> {
+    let served = served(&context.home().ok()?);
+    let service = Service::of(context, None).ok().filter(|it| it.manager == Manager::Systemd)?;
+    service.installed().ok()??;
+
+    let ends = !served.is_empty() && service.ends_at_logout(&context.environment);
+    ends.then(|| format!("logging out ends {}", served.join(" and ")))
+}
+
+/// Shows the warning. Lingering applies to all of the user's services, so `--yes` does not turn it on.
+pub(in crate::commands) async fn offer_lingering(context: &Context) {
+    let Some(warning) = warning(context) else { return };
+    context.tell(&format!("Warning: {warning}. `loginctl enable-linger` prevents that.\n"));
+    if context.globals.yes || context.globals.json || !prompt::can_ask() {
+        return;
+    }
+
+    let question = "Run it now. Your services then start at boot, and outlive your sessions.";
+    if prompt::confirm(question).await.unwrap_or(false)
+        && !Command::new("loginctl").arg("enable-linger").status().is_ok_and(|it| it.success())
+    {
+        context.tell("That failed. Run `sudo loginctl enable-linger $USER`.\n");
+    }
+}
+
+fn served(home: &Path) -> Vec<&'static str> {
+    let offers = messaging_harness::offer::Offers::read(home);
+    let all = [
+        (Hosting::read(home).is_some(), "your team's relay"),
+        (home.join("web/settings.json").exists(), "the phone's page"),
+        (offers.is_ok_and(|it| !it.offers.is_empty()), "your offers"),
+    ];
+    all.into_iter().filter_map(|(is_on, name)| is_on.then_some(name)).collect()
+}

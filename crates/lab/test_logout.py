@@ -1,0 +1,36 @@
+"""The warning that a logout ends what others rely on. A script stands in for `loginctl`."""
+
+import pytest
+
+from harnesses import Codex
+from lab import Person, Terminal, until
+from test_workers import install
+
+
+@pytest.mark.parametrize(
+    ("command", "ended"),
+    [
+        ("web start --socket page.sock", "the phone's page"),
+        ("team host --address 127.0.0.1 --listen 127.0.0.1:19543", "your team's relay"),
+        ("offer add tests --harness codex --from me@desk", "your offers"),
+    ],
+)
+def test_what_others_rely_on_warns_of_a_logout_and_offers_lingering(lab, command, ended):
+    carol = Person(lab, "carol")
+    install(carol, Codex, flags=None)
+    carol.cli("init", "--label", "desk", "--yes")
+    carol.cli("daemon", "install", "--keeper", "systemd")
+    called = carol.home / "called"
+    script = carol.home / "bin" / "loginctl"
+    script.write_text(f'#!/bin/sh\necho "$@" >{called}\n')
+    script.chmod(0o755)
+    carol.env["PATH"] = f"{script.parent}:{carol.env['PATH']}"
+    assert "logging out" not in carol.run("doctor").stdout
+
+    ran = carol.run(*command.split(), "--yes")
+    assert f"logging out ends {ended}" in ran.stderr and not called.exists(), ran
+    assert "ends_at_logout" in carol.run("doctor").stdout
+
+    terminal = Terminal(carol)
+    terminal.keys("-l", f"messaging {command}\ny\ny\n")
+    assert until(lambda: called.exists() and called.read_text() == "enable-linger\n"), terminal.screen

@@ -56,6 +56,7 @@ impl Recipient {
             };
             Ok((SessionName::parse(name).map_err(|_| fault())?, label))
         };
+
         if text == "me" {
             return Ok(Self::Me);
         }
@@ -63,6 +64,7 @@ impl Recipient {
             let (name, label) = agent(own)?;
             return Ok(Self::MyAgent(name, label));
         }
+
         let (person, theirs) = match text.split_once('/') {
             Some((person, theirs)) => (person, Some(theirs)),
             None => (text.as_str(), None),
@@ -72,6 +74,7 @@ impl Recipient {
         {
             return Ok(Self::Mailed(email, theirs.map(agent).transpose()?));
         }
+
         let named = match text.strip_prefix("channel:") {
             Some(name) => Target::parse(&format!("#{name}")),
             None => Target::parse(text),

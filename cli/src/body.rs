@@ -55,6 +55,7 @@ impl Body {
                 })?,
             Some(_) => Some(from_stdin(context).await?),
         };
+
         let text = Vec::from_iter(text.map(Part::text));
         let encoded = serde_json::to_vec(&text).map_or(0, |bytes| bytes.len());
         if encoded > PLAINTEXT_BYTES {
@@ -63,6 +64,7 @@ impl Body {
             );
             return Err(Fault::new(Code::TooLarge, message).next(SMALLER));
         }
+
         let inline = files.iter().map(|file| match &file.source {
             Source::Bytes(bytes) => Some(Part::file(bytes, &file.name, None)),
             Source::File(_) => None,

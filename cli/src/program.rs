@@ -43,6 +43,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     if shell_completion::answered(&args) {
         return Exit::Done.into();
     }
+
     let environment = Environment::read();
     let cli = match parse(&args) {
         Ok(cli) => cli,
@@ -55,11 +56,13 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
             return if is_hook { Exit::Done } else { status }.into();
         }
     };
+
     let screen = Screen::detect(&cli.globals, &environment);
     let context = Context::new(cli.globals, environment, screen);
     if let Err(fault) = access::admit(&context, &cli.path) {
         return finish(&context, Err(fault)).into();
     }
+
     if let Command::Hook(hook) = cli.command {
         // The hook runs at every step of an agent's work, so it starts no async runtime.
         return hook.run(&context);
@@ -73,6 +76,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     if let Command::Scp(crate::commands::scp::Scp::Serve(serve)) = &cli.command {
         return serve.run(&context).unwrap_or_else(|fault| finish(&context, Err(fault)).into());
     }
+
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(_) => {
@@ -91,6 +95,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     });
     // A terminal read cannot be cancelled, so leave it to end with the process.
     runtime.shutdown_background();
+
     if matches!(outcome, Some(Ok(_)))
         && input::has_unread_input()
         && let Some(warning) = input::unread_warning(&usage::command_of(&args))

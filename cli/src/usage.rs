@@ -52,6 +52,7 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
     };
     let command = command_of(args);
     let argument = word(ContextKind::InvalidArg).unwrap_or_default();
+
     let message = match error.kind() {
         ErrorKind::InvalidSubcommand => {
             named("there is no command", word(ContextKind::InvalidSubcommand).unwrap_or_default())
@@ -80,6 +81,7 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
             format!("invalid value for {argument}{due}")
         }
     };
+
     let suggested =
         [ContextKind::SuggestedArg, ContextKind::SuggestedSubcommand, ContextKind::SuggestedValue];
     let suggested = suggested.into_iter().find_map(word).map(|name| full_name(&command, name));

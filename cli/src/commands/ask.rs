@@ -217,6 +217,7 @@ async fn report(
     if let Some(found) = &look.task {
         put("task", jcs::to_value(&found.task).unwrap_or_default());
     }
+
     let mut exit = Exit::Done;
     let mut note = None;
     let text = match look.outcome {
@@ -285,6 +286,7 @@ async fn report(
             }
         }
     };
+
     let report = Report { exit, ..Report::new(document, text) };
     Ok(match note {
         Some(note) => report.noting(note),

@@ -108,26 +108,31 @@ impl View {
     ) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let room = with.room(&link).await?;
+
         // A thread view omits messages, and moving the read cursor past them would hide them.
         let reads = context.screen.tty && !self.keep_unread && self.thread.is_none();
         let view = if context.screen.tty { view(&link, &room).await? } else { None };
         let read_up_to = view.as_ref().map(|view| view.read_up_to);
         let mut transcript = Transcript::new(&context.screen, self.ids, read_up_to);
+
         if self.follow {
             let with = Names::of(&link, &room).await.room(&room);
             let follow = follow::Follow::new(context, room, with, self.thread, reads, view);
             return follow.run(transcript, self.limit).await;
         }
+
         let page = page(&link, &room, self.thread, self.before, self.after, self.limit).await?;
         let skipped = if reads { skipped(view.as_ref(), self.after, &page.lines) } else { None };
         if let (true, None, Some(last)) = (reads, &skipped, page.lines.last()) {
             mark_read(&link, &room, last.seq).await?;
         }
+
         transcript.learn(&link, &page.lines).await;
         // On a terminal the advice is printed below each message instead.
         let piped = page.lines.last().filter(|_| !context.screen.tty);
         let advice = piped.and_then(|last| transcript.advice(&context.screen, last));
         let text = transcript.page(&context.screen, &page.lines);
+
         let note = match (page.lines.first(), page.lines.last()) {
             _ if skipped.is_some() => skipped,
             (_, Some(last)) if page.more && self.after.is_some() => {

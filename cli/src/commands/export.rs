@@ -103,6 +103,7 @@ impl Export {
         let since =
             self.since.as_deref().map(|text| input::since(context.screen.now, text)).transpose()?;
         let with = self.with.as_deref().map(Recipient::parse).transpose()?;
+
         let link = context.connect().await?;
         let with = match with {
             Some(with) => Some(with.resolve(&link).await?),
@@ -110,6 +111,7 @@ impl Export {
         };
         let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.released.identity;
         let me = identity.map(|identity| format!("{}@{}", identity.person, identity.label));
+
         let mut folder = Folder::open(&self.to)?;
         let mut sinks = Sinks {
             jsonl: match self.format {
@@ -133,12 +135,14 @@ impl Export {
         let mut manifest = Manifest::new(self.format.word(), context.screen.now, me);
         manifest.with = with.as_ref().map(ToString::to_string);
         manifest.since = since;
+
         let ask = ExportMail { with: with.clone(), since, cursor: None, limit: Count::default() };
         let attached =
             context.step("reading the mail", copy(&link, ask, &mut sinks, &mut manifest)).await?;
         if manifest.messages == 0 {
             crate::address::check_known(&link, with.as_ref()).await?;
         }
+
         sinks.end(&mut manifest)?;
         manifest.write(list)?;
         folder.keep()?;
@@ -150,6 +154,7 @@ impl Export {
                 attached.len()
             ));
         }
+
         let text = format!("{} messages\n", manifest.messages);
         let mut result = manifest.json();
         result["folder"] = json!(self.to.to_string_lossy());

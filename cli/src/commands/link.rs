@@ -58,6 +58,7 @@ impl Link {
         if !enter(context, &link, self.directory, "link").await? {
             return Ok(Report::declined());
         }
+
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
         let (label, kind) = self.named.settle(&device)?;
         let params = Params { label, kind };
@@ -71,10 +72,12 @@ impl Link {
             let text = shown(&context.screen, screen::size(), &linked);
             return Ok(Report::of(&linked, text).noting(NEXT));
         }
+
         let asked = Screen { color: context.screen.color, ..Screen::for_questions() };
         let rows = screen::size_for_questions();
         context.tell(&shown(&asked, rows, &linked));
         context.tell(&format!("{NEXT}\n"));
+
         let waiting = async {
             loop {
                 let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
@@ -92,6 +95,7 @@ impl Link {
             }
         };
         let device = context.step("waiting for the other device", waiting).await?;
+
         let text = who_i_am(context, &link).await?;
         if crate::prompt::can_ask() {
             Inviter::OfLink.offer(context, &link).await;

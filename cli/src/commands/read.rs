@@ -63,6 +63,7 @@ impl Read {
         let link = context.connect().await?;
         let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let id = self.id.message(&link, &key, true).await?;
+
         if self.peek || self.save.is_some() {
             // A message is marked read only after its parts are safe on disk.
             let get = GetItem { key: key.clone(), id, message: true };
@@ -83,6 +84,7 @@ impl Read {
             let report = Report::of(&read, "");
             return Ok(self.show(context, &names, report, &entry.item, &message, saved));
         }
+
         let read = match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await {
             Err(fault) if fault.code == Code::NotFound => {
                 return self.other(context, &link, key, id, fault).await;

@@ -302,6 +302,7 @@ impl Letter {
             // Subscribe before sending, so that no delivery event is missed.
             link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         }
+
         let (kind, on_behalf_of) = match purpose {
             Purpose::Mail => (None, None),
             Purpose::Task { on_behalf } => (
@@ -331,6 +332,7 @@ impl Letter {
             });
             files::settle(context, stored, sent).await
         };
+
         match sent.await {
             Ok(sent) => Ok(Posted { link, key, result: one(sent)? }),
             Err(fault) if fault.code == Code::UnknownSession && fault.source.is_some() => {
@@ -359,6 +361,7 @@ impl Letter {
                 "name an agent, as in bob/api, or omit the option.",
             ));
         }
+
         let thread = match self.reply {
             Some(Item(Reference::Whole(id))) => Some(id),
             Some(_) => {
@@ -370,6 +373,7 @@ impl Letter {
             None => None,
         };
         let client_id = self.key.as_deref().map(|text| printable("--key", text)).transpose()?;
+
         let attached = body::files(context, &self.file)?;
         let names =
             attached.iter().map(|file| file.name.clone()).reduce(|all, name| all + ", " + &name);
@@ -377,6 +381,7 @@ impl Letter {
         let text = Str::new(text).map_err(|_| {
             Fault::usage("a chat message cannot be empty", "give the message text.")
         })?;
+
         let link = context.connect().await?;
         let unknown =
             |fault| if_unknown(fault, self.key.as_deref(), "look for it with `messaging chat`");
@@ -413,6 +418,7 @@ impl Letter {
                 line_report(context, &link, Report::of(&sent, ""), sent.envelope_id, &head).await
             );
         }
+
         let conversation = to.room(&link).await?;
         let to = match conversation.clone() {
             Room::Dm(person) => Target::Person(person),
@@ -425,6 +431,7 @@ impl Letter {
             &FileRoute { to: Some(to), ..FileRoute::default() },
         )
         .await?;
+
         let files = (!stored.is_empty()).then(|| List::new(stored.clone())).transpose()?;
         let line = PersonSend { conversation, text, files, thread, client_id };
         let sent = files::settle(
@@ -433,6 +440,7 @@ impl Letter {
             link.call::<call::PersonSend>(&line).await.map_err(unknown),
         )
         .await?;
+
         let head = input::address(&self.to);
         let report = line_report(context, &link, Report::of(&sent, ""), sent.id, &head).await;
         Ok(match stranger(&link, &sent.conversation).await {

@@ -56,6 +56,7 @@ impl Snapshot {
             let link = context.connect().await?;
             return release_snapshot(&link).await;
         };
+
         let staged = Staged::make(&to)?;
         // A large home takes a long time to snapshot.
         let link = context.connect_for(PATIENCE).await?;
@@ -71,12 +72,14 @@ impl Snapshot {
                 "run `messaging doctor`.",
             ));
         };
+
         let copied = staged.fill(Path::new(&folder), &files);
         // Always release the daemon's snapshot. If this call fails, the snapshot expires within an
         // hour.
         let _ = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await;
         copied?;
         staged.keep(&to)?;
+
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
         let hosts = context.home().is_ok_and(|home| Hosting::certificate(&home).exists());
         let relay = if hosts {

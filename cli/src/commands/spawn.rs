@@ -137,6 +137,7 @@ impl Spawn {
             check_channels(context.caller(), &self.channels, self.scope)?;
             self.scope = Some(WorkerScope::Team);
         }
+
         let prompt = match self.prompt.clone() {
             Some(prompt) => Some(body::line(context, Some(prompt)).await?),
             None => None,
@@ -146,6 +147,7 @@ impl Spawn {
         for name in self.channels.iter().filter(|_| !context.caller().is_agent()) {
             super::channel::find(&caller.link, name).await?;
         }
+
         let wait = self.wait;
         let is_typed = self.prompt.as_deref() != Some("-")
             && matches!(context.caller(), caller::Caller::Person)
@@ -154,6 +156,7 @@ impl Spawn {
         if !confirm_settings(context, &request).await? {
             return Ok(Report::declined());
         }
+
         let warning = match &request.job {
             Job::Harness { preset, extra, .. }
                 if !extra.iter().any(|it| it == BYPASS_HOOK_TRUST) =>
@@ -165,6 +168,7 @@ impl Spawn {
             }
             _ => None,
         };
+
         let place = context.place()?;
         let started = tokio::task::spawn_blocking(move || worker::start(&place, request)).await;
         let started =
@@ -178,6 +182,7 @@ impl Spawn {
             let next = format!("Next: `messaging workers wait {}` prints its result.", worker.name);
             return Ok(Report::of(&OneWorker { worker }, text + "\n").noting(next));
         }
+
         // A repeated idempotency key can return a worker that has ended. Do not wait for it by
         // name, because the name may now belong to another worker.
         let waited = match worker.result {

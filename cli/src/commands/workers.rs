@@ -279,6 +279,7 @@ impl Workers {
             }
             Verb::Wait { names, any } => (names, any),
         };
+
         let mut waited = caller.wait(names, any).await?;
         waited.workers.retain(|worker| !(any && waited.done) || worker.result.is_some());
         let observed = caller.observe(&waited.workers).await;

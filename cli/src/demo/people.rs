@@ -118,12 +118,14 @@ pub(super) async fn task(
     let sent = alice.call::<call::MsgSend>(&request).await?;
     let id = sent.results.first().and_then(|sent| sent.task_id).ok_or_else(|| broken("a task"))?;
     teller.fact("task", format!("{id}: {TASK}"));
+
     let sentence = allow(bob, teller, Answer::Always).await?;
     bob.event("the task", |event| match event {
         Event::Inbox { item, .. } => item.task_id.filter(|task| *task == id),
         _ => None,
     })
     .await?;
+
     let done = Update {
         key: bob.key()?,
         task_id: id,
@@ -135,6 +137,7 @@ pub(super) async fn task(
         metadata: None,
     };
     bob.call::<call::TaskUpdate>(&done).await?;
+
     let said = completed(alice, id).await?;
     teller.fact("bob's agent", &said);
     if said != RESULT {

@@ -235,6 +235,7 @@ async fn look(
     }
     let start: String = body.chars().take(40).collect();
     teller.fact("body", format!("{start}… ({} characters of ciphertext)", body.len()));
+
     let on_wire = seen.contains(TEXT) || seen.contains("heliotrope");
     let in_store = files_contain(folder, "relay.db", b"heliotrope");
     teller.fact(
@@ -255,6 +256,7 @@ async fn look(
             "the relay saw the text of an encrypted message",
         ));
     }
+
     let header = jcs::to_value(&header)?;
     Ok(
         json!({"header": header, "bodyChars": body.len(), "frames": seen.count(), "plaintext": false}),

@@ -102,9 +102,11 @@ impl List {
             }
             listed => listed?,
         };
+
         let hidden = if is_whole { Vec::new() } else { finished(&link, &agents.agents).await? };
         let shown: Vec<&AgentView> =
             agents.agents.iter().filter(|it| !hidden.contains(&it.agent)).collect();
+
         let mut table =
             Table::new(&["AGENT", "STATE", "CONVERSATIONS", "UNREAD", "LAST"], "No agents.");
         for agent in &shown {
@@ -123,6 +125,7 @@ impl List {
                 agent.last_at.map_or_else(Cell::empty, |at| Cell::new(when(&context.screen, at))),
             ]);
         }
+
         let cells = Vec::from_iter(
             shown.iter().map(|agent| Some(activity(&context.screen, agent.activity.as_ref()?))),
         );

@@ -74,11 +74,13 @@ impl Read {
             Some(with) => Some(other(with, &link).await?),
             None => None,
         };
+
         let limit = Count::clamped(self.limit);
         let params = ReadAgent { agent: self.agent, conversation, before: self.before, limit };
         if self.follow {
             return follow::follow(context, link, params).await;
         }
+
         let read = link.call::<call::AgentsRead>(&params).await?;
         let names = Names::of(&link, &read).await;
         let report = |table: &Table| Report::of(&read, table.render(&context.screen));

@@ -160,6 +160,7 @@ impl Follow {
         if let Some(link) = &link {
             self.begin(link, stage, limit).await?;
         }
+
         let mut look = interval(AGAIN);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -168,6 +169,7 @@ impl Follow {
                 keys = keys(keyboard), if keyboard.is_some() => Told::Keys(keys),
                 _ = look.tick(), if link.is_none() => Told::Look,
             };
+
             stage.measure();
             let done = match (told, &link) {
                 (Told::Event(Some(event)), Some(link)) => self.told(link, stage, &event).await,
@@ -192,6 +194,7 @@ impl Follow {
                 },
                 (Told::Event(Some(_)), None) => Ok(()),
             };
+
             match done {
                 Err(End::Failed(fault)) if fault.is_absence() => {
                     if link.take().is_some() {

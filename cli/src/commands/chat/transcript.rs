@@ -95,6 +95,7 @@ impl Transcript {
                 behind(screen.columns(), &format!("{time}   * "), MARGIN, of.text.as_untrusted());
             return rows.iter().map(|row| screen.paint(Style::Dim, row)).collect();
         }
+
         let own = of.direction == Direction::Out;
         let who = cut(&shown_author(&self.names, of), (screen.width / 2).max(LEAST));
         let thread = if of.thread.is_some_and(|first| first != of.id) { " ↳" } else { "" };
@@ -108,6 +109,7 @@ impl Transcript {
             screen.paint(style, &who),
             screen.paint(Style::Dim, &id),
         );
+
         let mut rows = behind(screen.columns(), &plain, MARGIN, of.text.as_untrusted());
         if let Some(first) = rows.first_mut() {
             *first = match first.strip_prefix(plain.as_str()) {
@@ -118,6 +120,7 @@ impl Transcript {
         if of.truncated.is_some() {
             rows.push(screen.paint(Style::Dim, &format!("{}(cut)", " ".repeat(MARGIN.len() - 2))));
         }
+
         let margin = " ".repeat(MARGIN.len() - 2);
         for said in attachments(of) {
             rows.extend(

@@ -44,6 +44,7 @@ impl List {
                 .conversations
                 .retain(|it| it.name.as_ref().is_some_and(|name| agent.channels.contains(name)));
         }
+
         let mut agents =
             Table::new(&["AGENT", "CLIENT", "STATE", "SINCE", "SEES IT", "DOING"], "No agents.");
         let names = Names::of(&link, &(&contacts.entries, &contacts.reach)).await;
@@ -65,6 +66,7 @@ impl List {
                 None => false,
             });
         }
+
         for entry in &shown {
             let session = own
                 .iter()
@@ -73,6 +75,7 @@ impl List {
         }
         agents.column("FOLDER", shown.iter().map(|entry| entry.folder.as_ref()));
         agents.column("BRANCH", shown.iter().map(|entry| entry.branch.as_ref()));
+
         let mut text = agents.render(&context.screen);
         if !contacts.reach.is_empty() {
             let mut persons = Table::new(&["PERSON", "CHAT", "AGENT CHAT", "REQUESTS", "NAME"], "");
@@ -82,6 +85,7 @@ impl List {
             text += "\n";
             text += &persons.render(&context.screen);
         }
+
         let report = Report::of(&contacts, text);
         let is_hosted = contacts.entries.iter().any(|entry| entry.person.is_hosted());
         let has_others = contacts.entries.iter().any(|entry| entry.own.is_none());

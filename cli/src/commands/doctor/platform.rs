@@ -29,6 +29,7 @@ pub(super) async fn all(
     let is_cut_off =
         status.is_some_and(|it| it.relay.url.is_some() && it.relay.state != RelayState::Connected);
     let service = Service::of(context, None).ok().and_then(|it| Some((it.installed().ok()??, it)));
+
     let mut checks = Vec::new();
     checks.extend(
         shared_home(home)
@@ -38,6 +39,7 @@ pub(super) async fn all(
     checks.extend(logout::warning(context).map(|warning| {
         Check::warn("service", warning, "run `loginctl enable-linger`.").coded("ends_at_logout")
     }));
+
     let relay = status.and_then(|it| it.relay.url.as_ref());
     match Hosting::read(home) {
         Some(hosting) if status.is_some() => checks.push(hosted(home, &hosting).await),
@@ -57,6 +59,7 @@ pub(super) async fn all(
         )),
         None => {}
     }
+
     if cfg!(target_os = "macos") && is_cut_off && service.is_some() {
         let message =
             "macOS 15 and later keep a launchd agent off the local network until you allow it";

@@ -221,6 +221,7 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         let message = format!("{url}, cannot connect without this device's keys");
         return Check::warn("relay", message, alarm_remedy(overview));
     }
+
     let since = relay.since.map(|at| format!(", {}", since(screen, at))).unwrap_or_default();
     let why =
         relay.last_error.as_ref().map(|why| format!(", last failure: {why}")).unwrap_or_default();
@@ -236,6 +237,7 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         let (code, meaning, next) = crate::remedy::explained(Cause::Behind);
         return Check::warn("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
+
     let next = match overview.status.twin_since {
         Some(_) => STOP_THE_OTHER,
         None => "check the network and the relay; the daemon keeps retrying.",

@@ -41,6 +41,7 @@ impl Writer {
             let _ = writeln!(out, "{name}: {value}");
         };
         header("Date", &date(time, "%a, %d %b %Y %H:%M:%S +0000"));
+
         let (id, pieces) = match entry {
             Held::Mail(mail) => {
                 let peer = match &mail.peer.address {
@@ -88,11 +89,13 @@ impl Writer {
                 )
             }
         };
+
         header("Subject", &subject(&pieces));
         header("MIME-Version", "1.0");
         let boundary = format!("=_{id}");
         header("Content-Type", &format!("multipart/mixed; boundary=\"{boundary}\""));
         out.push('\n');
+
         for piece in &pieces {
             let _ = write!(out, "--{boundary}\nContent-Type: {}\n", piece.kind);
             if let Some(name) = &piece.name {

@@ -110,6 +110,7 @@ impl Set {
             }
         })
         .await?;
+
         if is_untrusted && report.exit == Exit::Done {
             report.note.get_or_insert_with(|| {
                 "Their requests wake an idle agent only while you trust them: see `messaging grant trust`.".to_owned()

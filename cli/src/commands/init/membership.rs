@@ -230,6 +230,7 @@ impl Membership {
         let state = State::of_daemon(&link).await?;
         let status = status(&link).await?;
         self.check(&state)?;
+
         match (&self.wish.invite, &state) {
             (Some(invite), State::Nothing) => {
                 invite.redeem(&link, &self.label).await?;
@@ -262,6 +263,7 @@ impl Membership {
             }
             _ => {}
         }
+
         if let Some(relay) = self.new_relay(&state) {
             team::relay::set(&link, relay.clone(), self.wish.key).await?;
         }

@@ -52,11 +52,13 @@ impl Search {
         let since =
             self.since.as_deref().map(|text| input::since(context.screen.now, text)).transpose()?;
         let with = self.with.as_deref().map(Recipient::parse).transpose()?;
+
         let link = context.connect().await?;
         let with = match with {
             Some(with) => Some(with.resolve(&link).await?),
             None => None,
         };
+
         let mut ask = SearchMail { query, with, since, cursor: None, limit: Count::default() };
         let mut found = MailHits { hits: Vec::new(), cursor: None };
         loop {
@@ -76,6 +78,7 @@ impl Search {
         if found.hits.is_empty() {
             crate::address::check_known(&link, ask.with.as_ref()).await?;
         }
+
         let mut table = Table::new(&["ID", "WITH", "WAY", "AGE", "TEXT"], "Nothing found.");
         let names = Names::of(&link, &found.hits).await;
         for mail in &found.hits {

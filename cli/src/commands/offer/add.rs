@@ -171,6 +171,7 @@ impl Add {
                     .next("check --cwd, or leave out --worktree.")
             })?;
         }
+
         let mut from = Vec::<Requester>::new();
         let mut warnings = Vec::new();
         for text in &self.from {
@@ -180,6 +181,7 @@ impl Add {
                 warnings.extend(warning);
             }
         }
+
         let key = messaging_harness::seat::fresh_key(&mut SystemRandom);
         let offer = Offer {
             key: key.ok_or_else(|| Fault::new(Code::Internal, "no key could be made"))?,
@@ -239,6 +241,7 @@ async fn check_harness(
     };
     let file = program::find_in(offer.path.as_ref(), name.as_ref(), &offer.cwd)
         .ok_or_else(|| missing("is not on PATH"))?;
+
     let daemon = hello(&context.place()?, Socket::Admin).await?.pid;
     let variables = Family::of(daemon).map(|family| family.me.variables()).unwrap_or_default();
     let mut command = tokio::process::Command::from(program::command(file.as_os_str()));
@@ -254,12 +257,14 @@ async fn check_harness(
     if !matches!(status, Ok(Ok(status)) if status.success()) {
         return Err(missing("does not start with the daemon's environment"));
     }
+
     let keys = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let keys =
         keys.filter(|key| key.ends_with("_API_KEY") && variables.iter().all(|it| it.0 != *key));
     let mut warnings = Vec::from_iter(
         keys.map(|key| format!("the workers do not get this shell's {}", one_line(&key, 80))),
     );
+
     let arguments = offer.arguments.iter().map(Into::into).collect();
     if preset.exposes_home(arguments, &offer.cwd, offer.worktree) {
         let exposed = "the workers run commands without a sandbox, so a requester can read your files, including this device's keys";

@@ -56,6 +56,7 @@ fn facts(screen: &Screen, found: &PersonDetail) -> Facts {
     for change in found.device_changes.iter().flatten() {
         facts.styled("Changed", changed(screen, change), Style::Warn);
     }
+
     let names = Names::found(std::slice::from_ref(person));
     facts.add("Person", names.short(&person.person));
     facts.maybe("Name", person.name.as_ref().map(|text| text.as_untrusted()));
@@ -67,6 +68,7 @@ fn facts(screen: &Screen, found: &PersonDetail) -> Facts {
     facts.maybe("Organisation", organisation(person).as_ref().map(|text| text.as_untrusted()));
     facts.add("Relation", relation(person));
     facts.maybe("Online", person.online.map(|yes| if yes { "yes" } else { "no" }));
+
     if let Some(reach) = &found.reach {
         let lines = |yes| if yes { "open" } else { "refused" };
         let trust = reach.can.trusted_until.map(|at| format!("; trusted until {}", date(at)));

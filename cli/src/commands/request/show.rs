@@ -65,6 +65,7 @@ pub(super) async fn report(
 fn text(screen: &Screen, names: &Names, request: &RequestView, whole: &str) -> String {
     let mut facts = Facts::default();
     facts.add("Id", request.id());
+
     let said = match request {
         RequestView::Message(held) => {
             ask(&mut facts, screen, names, "message", held);
@@ -103,6 +104,7 @@ fn text(screen: &Screen, names: &Names, request: &RequestView, whole: &str) -> S
             ""
         }
     };
+
     let mut out = facts.render(screen);
     if !said.is_empty() {
         out += &format!("\n{}\n", behind(screen.columns(), "  ", "  ", said).join("\n"));

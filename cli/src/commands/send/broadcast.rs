@@ -37,9 +37,11 @@ pub(super) async fn send(
             "name one agent, as in me/api.",
         ));
     }
+
     let wanted = letter.wait;
     let mailbox = Mailbox::of(context, letter.mailbox.as_ref())?;
     let (draft, body) = letter.draft(context).await?;
+
     let mut link = context.connect().await?;
     let key = mailbox.open(&link).await?;
     let found =
@@ -53,6 +55,7 @@ pub(super) async fn send(
         link.call::<call::EventsSubscribe>(&messaging_ipc::params::KeyOnly { key: key.clone() })
             .await?;
     }
+
     // A retry with the same --key must produce the same context id.
     let seed =
         letter.key.clone().unwrap_or_else(|| b64::encode(&random::bytes::<16>(&mut SystemRandom)));
@@ -73,6 +76,7 @@ pub(super) async fn send(
         };
         outcomes.push(send_one(&link, &send, letter.key.as_deref()).await?);
     }
+
     let mut exit = Exit::Done;
     if let Some(wanted) = wanted {
         let until = Instant::now() + context.globals.timeout.map_or(WAIT, Duration::from_secs);

@@ -150,10 +150,12 @@ impl List {
             states: self.state.iter().map(|state| state.of()).collect(),
             peer,
         };
+
         let mailbox = Mailbox::of(context, Some(&self.mailbox))?;
         if self.follow {
             return follow::Follow::new(context, mailbox, filter).run(self.limit).await;
         }
+
         let cursor = self.cursor.map(Str::new).transpose()?;
         let link = context.connect().await?;
         let page = if self.all {
@@ -173,6 +175,7 @@ impl List {
                 ListTasks { cursor, ..filter.params(mailbox.open(&link).await?, self.limit)? };
             link.call::<call::TaskList>(&list).await?
         };
+
         let names = Names::of(&link, &page.tasks).await;
         let table = if self.all { table_of_all } else { table };
         let report = Report::of(&page, table(context, &names, &page));

@@ -212,6 +212,7 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
     if let Some(summary) = &task.chain {
         chain(&mut facts, names, summary);
     }
+
     let mut text = facts.render(screen);
     let status = task.status.message.as_ref().map(A2aObject::text).unwrap_or_default();
     if !status.is_empty() {
@@ -226,6 +227,7 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
             "",
         );
     }
+
     for (at, message) in task.history.iter().enumerate() {
         let head = if at == 0 { "Request" } else { "Then" };
         text += &block(screen, head, &message.text(), &attachments(screen, message));

@@ -65,6 +65,7 @@ impl Expose {
         let Some(name) = self.sub.as_deref().map(sub).transpose()? else {
             return Ok(listed(context, &node.settings()?.exposed));
         };
+
         let to = self.to.iter().map(|text| address(text)).collect::<Result<Vec<_>, _>>()?;
         let new = Exposed {
             sub: name.clone(),
@@ -73,6 +74,7 @@ impl Expose {
             argv: checked(context, self.argv)?,
             to,
         };
+
         let who = audience(&new.to);
         let sub = &new.sub;
         let sentence = match (&new.session, &new.argv) {
@@ -92,6 +94,7 @@ impl Expose {
         {
             return Ok(Report::declined());
         }
+
         let settings = node.change_settings(|settings| {
             settings.exposed.retain(|old| old.sub != name);
             settings.exposed.extend(sentence.map(|_| new));

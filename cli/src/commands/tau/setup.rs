@@ -56,6 +56,7 @@ impl Init {
             || Ok::<_, Fault>(Node::create(&context.home()?, Variables::read())?),
             Ok,
         )?;
+
         let spine = node.spine(self.spine.as_deref(), self.token_file.as_deref())?;
         if spine.is_none() && self.token_file.is_some() {
             return Err(Fault::usage("--token-file needs a spine", "add --spine URL."));
@@ -67,6 +68,7 @@ impl Init {
                 .step("reading the card", node.check_card(spine, self.import.as_deref()))
                 .await?;
         }
+
         let created = node.ensure_identity(self.import.as_deref())?;
         let identity = node.find_identity()?.ok_or_else(Node::not_set_up)?;
         match &spine {
@@ -82,6 +84,7 @@ impl Init {
             context.tell("This home already has tau keys, so --import was not used.\n");
         }
         reload(context, &node).await?;
+
         let (mut json, mut facts) = describe(&node)?;
         json["created"] = created.into();
         facts.add(

@@ -26,6 +26,7 @@ impl List {
         let link = context.connect().await?;
         let team = super::list(&link).await?;
         let screen = &context.screen;
+
         let mut members =
             Table::new(&["PERSON", "LABEL", "ROLE", "STATE", "JOINED", "DEVICE"], "No devices.");
         // The roster is ordered by device id, so sort by person for readability.
@@ -34,6 +35,7 @@ impl List {
         for member in listed {
             members.row(row(context, member));
         }
+
         let mut invites = Table::new(&["INVITE", "PERSON", "ENDS", "BY"], "No open invites.");
         for invite in &team.invites {
             let by = team.members.iter().find(|member| member.machine == invite.by);
@@ -44,6 +46,7 @@ impl List {
                 Cell::id(by.map_or_else(|| invite.by.to_string(), super::place)),
             ]);
         }
+
         let members = members.render(screen);
         let invites = invites.render(screen);
         let text = if screen.tty {
@@ -52,6 +55,7 @@ impl List {
         } else {
             format!("{members}\n{invites}")
         };
+
         let mut admins = team.members.iter().filter(|member| member.role == Role::Admin);
         let note = match (admins.next(), admins.next()) {
             (Some(admin), None) if team.members.len() > 1 => Some(format!(

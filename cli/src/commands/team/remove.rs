@@ -111,6 +111,7 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
             "name one device as <person>@<label>, or run `messaging team leave`.",
         ));
     }
+
     let open = invites(&team, person);
     let mut goes: Vec<String> = machines(&team, person).map(place).collect();
     goes.extend(open.iter().map(|invite| format!("the open invite {invite}")));
@@ -118,6 +119,7 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
         return Err(Fault::new(Code::NotFound, "no team member has that name")
             .next("check `messaging team list`."));
     }
+
     let sentence = format!(
         "Remove {person} from the team with {}; mail still queued for them at the relay is lost.",
         goes.join(", ")
@@ -125,6 +127,7 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
     if !context.confirm(&sentence).await? {
         return Ok(Report::declined());
     }
+
     let mut text = String::new();
     let mut revoked = Vec::new();
     let mut removed = Vec::new();
@@ -140,6 +143,7 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
             Err(fault) => return Err(fault),
         }
     }
+
     let team = super::list(link).await?;
     for member in machines(&team, person) {
         let gone = link.call::<call::TeamRemove>(&OneMachine { machine: member.machine }).await?;

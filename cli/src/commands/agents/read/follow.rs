@@ -41,6 +41,7 @@ pub(super) async fn follow<'c>(
     let mut seen = Seen::default();
     let mut most = Some(params.limit.as_usize());
     let mut names = Names::default();
+
     loop {
         let entries = match news(&link, &params, &mut seen, most).await {
             Err(fault) if fault.is_absence() => {
@@ -65,6 +66,7 @@ pub(super) async fn follow<'c>(
                 return Ok(Report::printed());
             }
         }
+
         loop {
             match link.events.next().await {
                 Some(Event::Agent { agent }) if agent == params.agent => break,
@@ -95,6 +97,7 @@ async fn news(
     {
         conversations.extend(all.into_iter().map(|one| one.conversation));
     }
+
     // Entries count as seen only once their full text is fetched, so a daemon restart in between
     // loses none.
     let mut now_seen = Seen(seen.0.clone());
@@ -119,6 +122,7 @@ async fn news(
             }
         }
     }
+
     news.sort_by_key(|entry| (entry.changed_at(), entry.cursor().id));
     news.drain(..news.len().saturating_sub(most.unwrap_or(usize::MAX)));
     let whole = transcript::whole(link, &news).await?;

@@ -175,10 +175,12 @@ impl<'a> Follow<'a> {
                 _ => break,
             }
         }
+
         missed.reverse();
         if missed.is_empty() {
             return Ok(());
         }
+
         self.names.learn(link, &missed).await;
         let mut text = String::new();
         for task in &missed {
@@ -194,6 +196,7 @@ impl<'a> Follow<'a> {
             };
             text += &change.text(&self.context.screen, &self.clock, &self.names);
         }
+
         let total = u64::try_from(missed.len()).unwrap_or(u64::MAX);
         let page = TaskPage { tasks: missed, total, next_cursor: None };
         let json = messaging_core::jcs::to_value(&page).unwrap_or_default();

@@ -142,12 +142,14 @@ impl DaemonEngine {
             None if machine.is_some() => Realm::load(&view)?,
             None => Realm::default(),
         };
+
         if let (Some(machine), Some(keys)) = (&machine, &boot.identity)
             && machine != keys.machine()
             && !realm.awaits_keys()
         {
             return Err(StartError::OtherMachine);
         }
+
         let rotation = Rotation::new(boot.identity.as_ref());
         Ok(Self {
             supervisor: boot.host.map(Supervisor::new),
@@ -391,6 +393,7 @@ impl Machine for DaemonEngine {
         // With a damaged store the daemon still reports its status and can be stopped.
         let is_calm = self.store_health.is_damaged()
             && (is_about_the_process(&input) || (self.is_stopping() && is_tick));
+
         let mut cx = Ctx::new(turn, out);
         if self.clock.observe(cx.now) && !self.is_stopping() {
             link::redial_now(self, &mut cx);
@@ -403,6 +406,7 @@ impl Machine for DaemonEngine {
             self.calls.answered(cx.into_answered());
             return Ok(());
         }
+
         if self.store_health.is_stale() {
             self.reload(cx.tx, cx.now.wall)?;
             self.store_health.reloaded();
@@ -411,6 +415,7 @@ impl Machine for DaemonEngine {
         if may_write {
             lifecycle::start_once(self, &mut cx)?;
         }
+
         self.dispatch(&mut cx, input)?;
         // While the database is failing, timers back off: due work would only fail again at once.
         if may_write && (!is_tick || self.store_health.may_try(cx.mono())) {
@@ -474,8 +479,10 @@ impl Machine for DaemonEngine {
                 }
             }
         }
+
         let committed = matches!(settled.outcome, Outcome::Committed(_));
         wake::settle(self, &settled.rows, settled.now, committed, out);
+
         if self.changes.is_watched() {
             let wrote = matches!(settled.outcome, Outcome::Committed(commit) if commit.changed > 0);
             let health = self.health();
@@ -486,6 +493,7 @@ impl Machine for DaemonEngine {
             let now = Volatile { health, is_damaged, waiters: self.waiters.len(), activity };
             self.changes.settle(wrote, now, out);
         }
+
         // If the reload fails, the next input tries again.
         if self.store_health.is_stale() && self.reload(&settled.rows, settled.now.wall).is_ok() {
             self.store_health.reloaded();

@@ -203,10 +203,12 @@ pub(crate) fn resolve<'e>(
         };
         return Err(Halt::refused(Code::AmbiguousAddress, words));
     }
+
     if let Some(known) = matches.pop() {
         let target = Recipient::of(known.device, Some(known.session.agent.clone()));
         return Ok(Found { target, known: Some(known) });
     }
+
     let is_own = engine.ready().is_ok_and(|ready| ready.me.person == address.person);
     let unknown = match is_own && !workers::sessions(view, Some(&address.session))?.is_empty() {
         true => Halt::because(Code::UnknownSession, Reason::WorkerEnded),

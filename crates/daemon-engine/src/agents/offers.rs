@@ -91,6 +91,7 @@ pub(crate) fn screen(
     let policy = Policy::load(cx.tx, &offer.name)?;
     let mut open = tasks::open(cx.tx, TaskRole::Executor)?;
     open.retain(|task| task.session == offer.id);
+
     let running = workers::running(cx.tx)?.iter().filter(|it| it.parent == offer.name).count();
     let mut free = policy.max.saturating_sub(running as u64);
     let mut allowance = PER_HOUR.saturating_sub(workers::started_since(
@@ -98,6 +99,7 @@ pub(crate) fn screen(
         &offer.name,
         cx.wall().minus(HOUR_MS),
     )?);
+
     let mut found = OfferTasks::default();
     for task in open {
         let listed = OfferTask::new(task.id, task.peer_device);

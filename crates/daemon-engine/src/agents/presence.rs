@@ -84,12 +84,14 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     if !engine.link.takes_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
+
     engine.presence.changed = false;
     engine.presence.last_sent = Some(cx.mono());
     // The sequence number is at least the wall clock time, so that peers do not ignore presence as
     // stale after a database rollback.
     let seq = kv::number(cx.tx, kv::PRESENCE_SEQ)?.saturating_add(1).max(cx.wall().0);
     kv::set(cx.tx, kv::PRESENCE_SEQ, &seq.to_string())?;
+
     let mut rows = sessions::open(cx.tx)?;
     // The relay never learns the names of guests, nor of workers that other devices cannot reach.
     rows.retain(|row| {
@@ -100,6 +102,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     let Some((realm, anchor)) = ready.realm.id().zip(ready.realm.anchor()) else {
         return Ok(());
     };
+
     let (kept, live): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.kept_at.is_some());
     let show = |rows: Vec<SessionRow>| {
         rows.into_iter().map(|row| published(&engine.config, &engine.waiters, row))
@@ -113,6 +116,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
         away: is_away(engine),
     }
     .fit();
+
     let from = End { person: ready.me.person.clone(), device: ready.me.machine, agent: None };
     let ts = cx.wall();
     let request = PresenceRequest {

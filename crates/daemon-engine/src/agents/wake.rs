@@ -206,6 +206,7 @@ pub(crate) fn settle(
             }
         }
     }
+
     if engine.wakes.lines.is_empty() || engine.is_stopping() {
         return;
     }
@@ -222,6 +223,7 @@ pub(crate) fn settle(
             line.drop_pending();
             continue;
         };
+
         if !free || line.due().is_none_or(|due| due > now.mono) {
             continue;
         }
@@ -235,6 +237,7 @@ pub(crate) fn settle(
             out.push(Out::Wake { call: id, host, ids });
         }
     }
+
     engine.wakes.lines.retain(|_, line| !line.is_over(now.mono));
 }
 

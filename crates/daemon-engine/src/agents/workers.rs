@@ -172,6 +172,7 @@ pub(crate) fn hand_back(
     // A message that steers the worker counts as handed over only if a hook confirmed that the
     // model got it.
     offers::retract(cx, session.id, Selection::default())?;
+
     let stderr = end.as_ref().filter(|end| end.exit != Some(0)).map(|end| end.stderr.as_str());
     if let Some(observed) = &observed {
         row.branch = observed.branch.as_deref().map(str::to_owned);
@@ -182,6 +183,7 @@ pub(crate) fn hand_back(
     observed.unanswered = history.unanswered;
     engine.activities.forget(session.id);
     engine.warnings.forget(session.id);
+
     let result = WorkerResult {
         reason: end.as_ref().map_or(EndReason::Lost, |end| end.reason),
         exit: end.as_ref().and_then(|end| end.exit),
@@ -197,6 +199,7 @@ pub(crate) fn hand_back(
     row.result = Some(result.clone());
     workers::update(cx.tx, &row)?;
     workers::set_observed(cx.tx, row.session, &observed)?;
+
     end_task(engine, cx, &row.task, &result, &observed)?;
     crate::handlers::answer_approver(engine, cx, &session, &row.task, &result, &observed)?;
     if row.stopping {
@@ -206,6 +209,7 @@ pub(crate) fn hand_back(
     if let Some(parent) = session.tree.parent {
         engine.waiters.renew(parent, cx.mono());
     }
+
     sessions::end(cx, &session)?;
     engine.ipc.release(&session);
     // Reject messages that await approval for this worker, or the next worker with its name would
@@ -222,6 +226,7 @@ pub(crate) fn hand_back(
     }
     endings::orphans(engine, cx)?;
     stop(&mut engine.workers, cx, session.id)?;
+
     engine.workers.waits.tell_keeper(cx, session.id);
     engine.workers.waits.changed();
     engine.presence.changed();

@@ -106,6 +106,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
     if let Some(tenure) = &wish.tenure {
         host::check_key(cx, known.as_ref(), &wish.name, tenure)?;
     }
+
     if let Some(known) = &known {
         if known.is_guest {
             return Err(Halt::refused(Code::Forbidden, "this key belongs to a guest"));
@@ -120,6 +121,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         wish.folder = wish.folder.or_else(|| known.folder.clone());
         wish.channels = wish.channels.or_else(|| Some(known.channels.clone()));
     }
+
     if let Some(open) = known.as_ref().filter(|row| row.closed_at.is_none()) {
         if wish.hooks == Some(false) {
             forget_conversation(cx, open)?;
@@ -143,6 +145,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         let changed = SessionRow { tenure: open.tenure.clone(), ..row.clone() } != *open;
         return Ok(Registered { row, taken_over: false, changed });
     }
+
     let (name, predecessor) = match &wish.tenure {
         Some(tenure) => (wish.name.clone(), host::predecessor(cx, &wish.name, tenure)?),
         None => name_for(cx, &wish)?,
@@ -155,6 +158,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         // Free the name first: it must be unique among sessions that have not ended.
         close(cx, old)?;
     }
+
     let mut row = row_of(wish, name, now);
     match known {
         // The key of an ended session reopens that same session.
@@ -169,6 +173,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         // Starting a client is a person's action.
         None => causal_budget::acted(cx, row.id)?,
     }
+
     let name = row.name.clone();
     let agent = row.agent.clone();
     match &predecessor {

@@ -38,6 +38,7 @@ impl<'a> Reader<'a> {
         self.check_combinations();
         let relay = self.get(key::RELAY);
         let hosts: Option<Map<String, Value>> = self.get(key::WAKE_HOSTS);
+
         Config {
             relay_key: self.get(key::RELAY_KEY).filter(|_| relay.is_some()),
             relay,

@@ -46,6 +46,7 @@ pub(super) fn report(
 ) -> Handled<Reported> {
     let SessionRow { id: session, key_hash, .. } = agent_of(engine, cx.tx, &params.key)?;
     let tracks_edits = engine.config.collisions != Collisions::Off;
+
     let mut reported = Reported::default();
     match params.event {
         ActivityEvent::Turn { pane } => {
@@ -75,6 +76,7 @@ pub(super) fn report(
         }
         _ => {}
     }
+
     if params.take_collisions {
         reported.collisions = engine.warnings.take(session);
     }

@@ -64,6 +64,7 @@ pub(super) fn confirm(
     for id in params.ended.into_vec() {
         edits::delete(cx.tx, id)?;
     }
+
     let mut refusals = Refusals::default();
     for Confirmed { change, edits: ids } in params.confirmed.into_vec() {
         let ids = BTreeSet::from_iter(ids.into_vec());
@@ -75,6 +76,7 @@ pub(super) fn confirm(
                 by_owner.entry((edit.agent.clone(), is_here)).or_default().push(edit);
             }
         }
+
         for ((owner, is_here), met) in by_owner {
             let Ok(edits) = List::new(met.iter().take(5).cloned().collect()) else { continue };
             let collision = Collision {
@@ -96,6 +98,7 @@ pub(super) fn confirm(
             }
         }
     }
+
     refusals.collisions.truncate(MOST_TOLD);
     Ok(Answer::Now(refusals))
 }

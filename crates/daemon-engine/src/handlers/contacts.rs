@@ -37,6 +37,7 @@ pub(super) fn list(
     let mut known = addresses::all(engine, cx.tx)?;
     known.sort_by_cached_key(|session| (!session.own, session.address()));
     known.truncate(MAX_ENTRIES);
+
     let conversations = chats::conversations(cx.tx, MAX_CONVERSATIONS)?;
     let written: BTreeSet<&str> = conversations
         .iter()
@@ -50,12 +51,14 @@ pub(super) fn list(
     let with = ready.realm.devices().map(|device| &device.person);
     let others: BTreeSet<&PersonId> =
         shown.chain(with.filter(named)).filter(|person| **person != ready.me.person).collect();
+
     let stays = ready.realm.stays();
     let changes = last_changes(stays.values());
     let reach = others
         .into_iter()
         .map(|person| reach(engine, cx, person, &changes))
         .collect::<CallResult<_>>()?;
+
     let mut entries = Vec::new();
     for session in &known {
         entries.push(entry(&engine.realm, session, session.wakes(engine, cx, &[])?));

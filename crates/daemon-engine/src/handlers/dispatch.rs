@@ -162,6 +162,7 @@ fn run<C: Typed>(
         }
         Err(fault) => Err(fault),
     };
+
     let aside = |reply| ParkedCall { reply, method: C::METHOD, access, params: params.cloned() };
     match handled {
         Ok(Answer::Now(result)) => reply.result(cx, &result),
@@ -190,6 +191,7 @@ fn prepare<C: Typed>(
 ) -> CallResult<(C::Params, Option<SessionRow>)> {
     let row = C::METHOD.row();
     let params: C::Params = params::decode(params).map_err(Refusal::Params)?;
+
     let in_directory = engine.realm.directory().is_some();
     match row.realm {
         RealmRule::Directory if !in_directory => {
@@ -201,6 +203,7 @@ fn prepare<C: Typed>(
         }
         _ => {}
     }
+
     let session = match (row.key, params.key()) {
         (KeyScope::Free, _) | (KeyScope::KeyIfGiven, None) => None,
         (KeyScope::Key | KeyScope::KeyIfGiven, Some(key)) => {
@@ -213,6 +216,7 @@ fn prepare<C: Typed>(
     {
         return Err(Halt::refused(Code::Forbidden, "a guest can only send and receive mail"));
     }
+
     if C::METHOD == Method::IdentityRotateEnc {
         // If the home's keys are missing, the alarm is more informative than a no-identity error.
         rotation::refuse_alarmed(engine)?;

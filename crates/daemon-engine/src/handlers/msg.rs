@@ -382,6 +382,7 @@ fn resolve_recipient(
         let Some(known) = known else { return Ok(None) };
         Ok(Some(known.expect(hint && known.wakes(engine, cx, &chain)?)))
     };
+
     let About::Task(task) = about else {
         let found = match pinned {
             Some(target) => Found { known: addresses::listed_at(engine, cx.tx, &target)?, target },
@@ -396,12 +397,14 @@ fn resolve_recipient(
         let expect = expect(known)?;
         return Ok((found.target, expect));
     };
+
     let is_executor = address.person == task.peer_person
         && address.session == task.peer_agent
         && address.label.as_ref().is_none_or(|label| *label == task.peer_label);
     if !is_executor {
         return Err(field("to", "another agent is running the task"));
     }
+
     let to = Recipient {
         person: task.peer_person.clone(),
         device: task.peer_device,

@@ -82,6 +82,7 @@ pub(super) fn peek(
             Refusal::new(Code::NotFound, words)
         })?,
     };
+
     if params.set == Some(true) {
         if open != Some(session) {
             return Err(Halt::refused(Code::InvalidState, "the worker has ended"));
@@ -94,14 +95,17 @@ pub(super) fn peek(
     if let Some(on) = params.set {
         engine.turns.switch(cx, session, on)?;
     }
+
     engine.turns.prune(cx.tx)?;
     let mut turns = engine.turns.latest(session, params.turns.as_usize());
     for turn in turns.iter_mut().filter(|_| !params.full) {
         turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into();
     }
+
     let name = params.agent.clone();
     let by = caller.name.clone();
     cx.log(LogEvent::AgentPeeked { name, by, turns: turns.len() as u64 });
+
     let note = notes::get(cx.tx, session)?;
     Ok(Answer::Now(Peeked {
         agent: params.agent,

@@ -46,6 +46,7 @@ pub(super) fn register(
     }
     let known = rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
     check_kind(engine, call.conn(), params.agent.as_str(), known.as_ref())?;
+
     let key = params.key.clone();
     let hooks = params.hooks;
     let beside = params.beside.as_ref().map(sessions::key_hash).transpose()?;
@@ -53,6 +54,7 @@ pub(super) fn register(
     let parent = params.parent.as_ref().map(sessions::key_hash).transpose()?;
     let scope = params.scope;
     let state = params.state.filter(|_| hooks == Some(true));
+
     let mut wish = wish(params)?;
     wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
     // A client that runs under a worker cannot choose another parent.
@@ -67,9 +69,11 @@ pub(super) fn register(
         wish.name = name;
         wish.tenure = Some(tenure);
     }
+
     let registered = sessions::register(cx, wish)?;
     let row = registered.row;
     engine.ipc.hold(call.conn(), key.clone(), &row);
+
     // The conversation id is later passed to the harness as a command-line argument, so it must not
     // look like an option.
     if let Some(id) = conversation.filter(|id| !id.as_str().starts_with('-'))
@@ -98,6 +102,7 @@ pub(super) fn register(
     if registered.changed {
         engine.presence.changed();
     }
+
     Ok(Answer::Now(Registered {
         key,
         address: address(engine, &row.name),

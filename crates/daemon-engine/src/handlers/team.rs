@@ -166,11 +166,13 @@ pub(super) fn list(
     let roster = roster(&engine.realm)?;
     let (team, head) = roster.team_id().zip(roster.head()).ok_or_else(no_team)?;
     let name = roster.name().cloned().ok_or_else(no_team)?;
+
     let card = |relay| TeamCard { v: Version, relay, team: *team, name: name.clone() };
     let card = relay
         .clone()
         .map(|relay| Pinned::new(card(relay), engine.config.relay_key).encode())
         .transpose()?;
+
     let stays = engine.realm.stays();
     let since = |machine: &MachineId| stays.get(machine).map_or(Ms(0), |stay| stay.since);
     let now = cx.wall();
@@ -196,6 +198,7 @@ pub(super) fn list(
             })
             .collect(),
     };
+
     // Send the response directly, because the method's published result type cannot represent a
     // personal team.
     call.reply.result(cx, &team);

@@ -382,6 +382,7 @@ pub(super) fn enter(
     };
     let message = with_provenance(letter.raw, &sender, letter.from);
     let text = message.to_string();
+
     let quota = engine.config.quota;
     let is_local = engine.is_me(&sender.machine);
     let held = match (quota.items.or(quota.bytes), is_local) {
@@ -396,6 +397,7 @@ pub(super) fn enter(
     if quota.is_exceeded(held, text.len() as u64) {
         return Ok(Err(Code::RateLimited));
     }
+
     let guarded = !session.is_cli() && !is_terminal(engine, cx, &sender, letter.from)?;
     let mut is_loop = || match is_local {
         true => {
@@ -441,6 +443,7 @@ pub(super) fn keep(
     let is_person = is_terminal(engine, cx, &sender, letter.from)?;
     let message = &payload.message;
     let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
+
     // Derive the sender's relation to the recipient only from this device's own rows, so that
     // nothing a sender writes can claim one.
     let local = engine
@@ -457,6 +460,7 @@ pub(super) fn keep(
         .then(|| workers::get(cx.tx, session.id))
         .transpose()?
         .flatten();
+
     let row = InboxRow {
         relation,
         steer_key: steered.map(|worker| worker.steer_key),
@@ -493,6 +497,7 @@ pub(super) fn keep(
         exp: envelope.exp,
         task_ended: None,
     };
+
     if is_from_guest {
         // Do not store the wake hint. It would start a peer turn, which can access everything that
         // belongs to the sender's person, and for a guest that is this device's own person.
@@ -506,6 +511,7 @@ pub(super) fn keep(
     if judging::of(engine, &row.from_person).is_some_and(|judge| !judge.enforces) {
         judged::ask(engine, cx, letter)?;
     }
+
     causal_budget::arrived(cx, &row, letter.raw.get("delegation"), is_person)?;
     if tells {
         let receipt = Receipt::of(envelope.id, ReceiptStage::Delivered);
@@ -515,6 +521,7 @@ pub(super) fn keep(
         let task = message.task_id.as_ref();
         stages::replied(engine, cx, &row.from_device, reply_to, task)?;
     }
+
     subscriptions::inbox(&engine.ipc, cx, &row)?;
     if session.is_cli() {
         crate::people::notices::mail(engine, cx, &row)?;

@@ -85,6 +85,7 @@ pub(crate) fn judged(
     let Some(class) = row.judged_in.take() else { return Ok(()) };
     let (envelope, payload) = held::contents(cx.tx, &row)?.ok_or(StoreError::Corrupt)?;
     held::delete(cx.tx, &row)?;
+
     let device = row.device;
     let followed = row.task.filter(|_| row.kind == ItemKind::Message);
     let request = followed.map(|task| request_of(cx.tx, &device, &task)).transpose()?.flatten();
@@ -92,6 +93,7 @@ pub(crate) fn judged(
         Verdict::Pass => request.map(|_| "it follows a task that waits for approval".to_owned()),
         Verdict::Hold | Verdict::Refuse => Some(reason),
     };
+
     let filed = if verdict == Verdict::Refuse || consent::is_blocked(engine, cx, &row.person)? {
         Err(Code::Refused)
     } else if reason.is_some() {

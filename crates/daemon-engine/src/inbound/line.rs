@@ -41,6 +41,7 @@ pub(super) fn take(
     let Ok(id) = Ulid::parse(payload.message.message_id.as_str()) else {
         return Ok(Err(Code::InvalidRequest));
     };
+
     let agent = envelope.from.agent.as_ref();
     let from = &envelope.from.person;
     let is_change = conv.is_some_and(|conv| conv.op != ChannelOp::Post);
@@ -51,6 +52,7 @@ pub(super) fn take(
         // Only requests can be held for approval, not chat messages.
         Decision::Hold => return Ok(Err(Code::Refused)),
     };
+
     let known = lines::get(cx.tx, &id)?;
     let id = match (&known, conv) {
         (Some(line), Some(conv)) if is_change => {
@@ -71,6 +73,7 @@ pub(super) fn take(
             Err(code) => return Ok(Err(code)),
         },
     };
+
     if known.is_some() {
         // A duplicate changes nothing.
         return delivered(engine, cx, envelope);
@@ -78,6 +81,7 @@ pub(super) fn take(
     if agent.is_some() && *from != own && !engine.pace.take_agents(from, cx.mono()) {
         return Ok(Err(Code::RateLimited));
     }
+
     let line = line_of(cx, &own, envelope, &sender, payload, (id, room, silent));
     chats::file(engine, cx, line)?;
     delivered(engine, cx, envelope)

@@ -49,6 +49,7 @@ pub(crate) fn release(
     let (from, to) = envelope.from.agent.as_ref().zip(to).ok_or(StoreError::Corrupt)?;
     let letter =
         Arrived { envelope, wire: checked.raw(), raw: &payload, payload: &message, from, to };
+
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
         return Ok(Err(engine.realm.stranger()));
     };
@@ -67,6 +68,7 @@ pub(crate) fn release(
             Err(code) => Ok(Err(code)),
         };
     }
+
     let admitted = match enter(engine, cx, &letter, sender, class)? {
         Ok(admitted) => admitted,
         Err(code) => return Ok(Err(code)),

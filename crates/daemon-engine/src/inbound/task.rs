@@ -101,6 +101,7 @@ fn record(
         follow_ups: Vec::new(),
         artifacts: Vec::new(),
     };
+
     let row = TaskRow {
         id,
         role: TaskRole::Executor,

@@ -120,6 +120,7 @@ pub(super) fn judge(
     let Some((own, person)) = engine.own() else { return Ok(Outcome::Unacked) };
     let Some(view) = engine.realm.view() else { return Ok(Outcome::Unacked) };
     let is_presence = checked.envelope().sealed().is_none();
+
     let judged = verify(&checked, &*view, cx.wall(), None, None);
     let relation = view.relate(&checked.envelope().anchor);
     if via == Via::Relay
@@ -146,6 +147,7 @@ pub(super) fn judge(
             Some(Ok(())) => {}
         }
     }
+
     // When only the time check fails, the fault may be this device's clock. Spec: §5
     let &Envelope { ts, exp, .. } = checked.envelope();
     if via == Via::Relay
@@ -166,6 +168,7 @@ pub(super) fn judge(
             return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });
         }
     }
+
     let verified = match judged {
         Ok(verified) => verified,
         Err(failure) => {
@@ -183,6 +186,7 @@ pub(super) fn judge(
     if let Err(code) = addressee(&checked, &own, &person) {
         return refuse(engine, cx, &checked, code, Count::Charge);
     }
+
     if let (Relation::Diverged { .. }, Anchor::Epoch { size, root }) =
         (relation, checked.envelope().anchor)
     {
@@ -195,6 +199,7 @@ pub(super) fn judge(
         realm::raise_divergence(&mut engine.realm, cx, &checked, seq, ours, hash)?;
         return refuse(engine, cx, &checked, Code::RosterConflict, Count::Charge);
     }
+
     let budget = Budget::of(checked.envelope());
     // Local mail was counted against its session when it was sent.
     if via == Via::Relay
@@ -202,6 +207,7 @@ pub(super) fn judge(
     {
         return over_budget(engine, cx, checked, budget, wait);
     }
+
     if is_presence {
         if let Err(code) = presence::received(engine, cx, &verified)? {
             drop_silently(cx, Some(verified.envelope().from.device), "presence", code);

@@ -254,6 +254,7 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     if engine.rotation.doubt {
         return (!rests).then(|| Next::Write(Box::new(keys.clone()), Act::Repeat));
     }
+
     let connected = engine.link.takes_mail();
     if named != keys.identity.enc.public() {
         // Only an up-to-date roster can show that a retired key is current after all.
@@ -272,6 +273,7 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     {
         return None;
     }
+
     if let Some(pending) = &keys.pending {
         if was_cut_off(&ready, pending.at) {
             let keys = keys::undone(keys, engine.rotation.unsure, now);
@@ -286,6 +288,7 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     {
         return Some(Next::Write(Box::new(keys), Act::Erase));
     }
+
     let days = engine.config.rotate_enc_days.unwrap_or(0);
     let is_due = due(&ready, days).is_some_and(|due| due <= now);
     let asked = !engine.rotation.waiting.is_empty();
@@ -320,6 +323,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         return;
     };
     engine.rotation.changed();
+
     if !ok {
         // The file's content is unknown, so it is rewritten before anything depends on it.
         engine.rotation.doubt = true;
@@ -330,6 +334,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         }
         return;
     }
+
     engine.rotation.doubt = false;
     match act {
         Act::Begin => engine.rotation.unsure = false,

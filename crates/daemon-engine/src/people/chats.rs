@@ -88,10 +88,12 @@ pub(crate) fn file(
         at: new.at,
         filed_at: cx.wall(),
     };
+
     lines::insert(cx.tx, &row, &fold(&row.text))?;
     if row.seq.is_multiple_of(BOUND_EVERY) {
         lines::bound(cx.tx, &row.person, PERSON_LINES, PERSON_BYTES)?;
     }
+
     changed(&engine.ipc, cx, &row)?;
     if !new.notice && !new.silent {
         news::line_filed(engine, cx, &row)?;

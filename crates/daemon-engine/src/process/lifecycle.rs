@@ -80,12 +80,14 @@ pub(crate) fn start_once(
     if engine.lifecycle.stage != Stage::Starting {
         return Ok(());
     }
+
     let facts = engine.facts;
     cx.log(LogEvent::DaemonStart { version: facts.version, pid: facts.pid });
     for key in engine.lifecycle.unknown_keys.clone() {
         cx.log(LogEvent::ConfigUnknownKey { key });
     }
     cx.log(LogEvent::StoreOpened { schema: u64::from(LAYOUT.schema) });
+
     if engine.home.machine.is_none() {
         // A roster without a stored device id comes from an unfinished create or join. Spec: §3
         roster::clear(cx.tx)?;
@@ -99,12 +101,14 @@ pub(crate) fn start_once(
     if kv::get(cx.tx, kv::AWAY)?.is_some() {
         cx.emit(Out::StayAwake(true));
     }
+
     flows::record_team(engine, cx);
     notices::tell(engine, cx)?;
     flows::outgrown(engine, cx);
     if engine.is_cut_off() {
         engine.link.report(cx, realm::CUT_OFF);
     }
+
     engine.lifecycle.stage = Stage::Running;
     link::settle(engine, cx);
     if engine.link.is_off() {

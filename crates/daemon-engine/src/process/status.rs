@@ -197,6 +197,7 @@ fn hosted(engine: &DaemonEngine, realm: &Directory, now: Ms) -> DeviceStatus {
             }
         }),
     };
+
     match client.binding() {
         directory::BindingState::Unbound | directory::BindingState::Binding { .. } => {}
         directory::BindingState::Removed { person } => {

@@ -71,6 +71,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         engine.timers.minute = now;
         engine.timers.retention = now;
     }
+
     if engine.timers.minute <= now {
         engine.timers.minute = now.plus(MINUTE_MS);
         engine.timers.leavings = Some(now);
@@ -88,11 +89,13 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         engine.budgets.forget_full(now);
         engine.pace.forget_full(now);
     }
+
     if engine.timers.leavings.is_some_and(|due| due <= now) {
         let more = chats::forget_rest(cx)? | (may_expire && seen::forget(cx.tx, cx.wall())?);
         let more = more | crate::agents::archive::index(cx.tx)?;
         engine.timers.leavings = more.then_some(now.plus(STEP_MS));
     }
+
     if engine.timers.retention <= now && !may_expire {
         engine.timers.retention = now.plus(RETENTION_MS);
         engine.timers.postponed = true;

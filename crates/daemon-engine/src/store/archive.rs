@@ -86,6 +86,7 @@ fn of_table(
         Table::Sent => ("sent", "ts", "to_person", "to_agent", "to_label", SENT_BY_AGENTS),
         Table::Lines => ("lines", "filed_at", DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM),
     };
+
     let (order, beyond) = if newest_first { ("DESC", "<") } else { ("ASC", ">") };
     // Another table may hold a message with the cursor's exact time and id. Include it if that
     // table comes later in the paging order.
@@ -102,6 +103,7 @@ fn of_table(
         ),
         None => format!("{name} WHERE ?9 IS NULL AND"),
     };
+
     view.rows(
         &format!(
             "SELECT {at}, id FROM {source} {at} >= ?1 AND {more} AND {beyond}

@@ -83,6 +83,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
             before(1),
         ),
     ];
+
     for (sql, until) in aged {
         swept.took(tx.execute(sql, params![until.as_i64(), SLICE])?);
         if swept.more {
@@ -93,6 +94,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
     if swept.more {
         return Ok(swept);
     }
+
     // Delete the rows that were orphaned by the deletions above.
     swept.took(tx.execute(
         "DELETE FROM workers WHERE session_id IN (
@@ -109,6 +111,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
              AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = sessions.id) LIMIT ?1)",
         params![SLICE],
     )?);
+
     swept.took(sent_text::forget(tx, SLICE)?);
     swept.took(mail_index::forget(tx, SLICE)?);
     swept.took(causal_budget::forget(tx, before(keep.sent_days), SLICE)?);

@@ -274,6 +274,7 @@ pub(crate) fn seal_until(
     let gone = Failure::new(code, "that device was removed");
     let recipient = ready.realm.device(&letter.to.device).ok_or(gone)?;
     let (realm, anchor) = ready.realm.id().zip(ready.realm.anchor()).ok_or(gone)?;
+
     let from = End {
         person: ready.me.person.clone(),
         device: ready.me.machine,
@@ -300,8 +301,10 @@ pub(crate) fn seal_until(
         recipient: recipient.enc,
         identity: &ready.keys.identity.signing,
     };
+
     let keys = SealKeys { ephemeral: random::bytes(cx.rng), recipient: recipient.enc };
     let envelope = seal(&request, keys.ephemeral, random::bytes(cx.rng))?;
+
     let conv = letter.payload.get("conv").and_then(|conv| conv.get("kind"));
     let class = if from.person == to.person {
         Class::Own

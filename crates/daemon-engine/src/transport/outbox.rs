@@ -238,6 +238,7 @@ pub(crate) fn nacked(
     let Some(row) = outbox::by_id(cx.tx, &id)? else { return Ok(()) };
     engine.outbox.in_flight.remove(&id);
     engine.outbox.changed = true;
+
     match nack.code {
         Code::Duplicate => acked(engine, cx, &id),
         // The relay already has this id, because it accepted the envelope that this one replaced.

@@ -113,6 +113,7 @@ pub(crate) fn report(
 ) -> CallResult<TaskRow> {
     let next = report.state.as_ref().map(|(state, _)| *state);
     check(&row, next, report.artifact.is_some())?;
+
     let at = super::next_change(&row, cx.wall());
     let mut metadata = report.metadata;
     let mut changes = Vec::new();
@@ -131,6 +132,7 @@ pub(crate) fn report(
     if row.bytes > EXECUTOR_BYTES {
         return Err(Failure::new(Code::TooLarge, "the task has reached its size limit").into());
     }
+
     row.updated_at = at;
     row.touched_at = at;
     let sealed = seal(engine, cx, &row, &changes, by, at)?;
@@ -138,6 +140,7 @@ pub(crate) fn report(
     if let Some(pieces) = pieces {
         tasks::set_artifacts(cx.tx, &row, &pieces)?;
     }
+
     for (change, sealed) in changes.into_iter().zip(sealed) {
         subscriptions::task(engine, cx, &row, Some(change.event), by.caller)?;
         match sealed {
@@ -223,6 +226,7 @@ pub(super) fn say_again(
         tasks::contents(cx.tx, &row)?.artifacts
     };
     let row = &row;
+
     for piece in pieces {
         let id = piece.artifact.get("artifactId").cloned().unwrap_or_default().to_string();
         // An artifact's first piece replaces whatever the requester has already received of that
@@ -234,6 +238,7 @@ pub(super) fn say_again(
     if row.state != TaskState::Submitted {
         changes.push(status_change(row, None)?);
     }
+
     let mut at = super::next_change(row, cx.wall());
     let mut letters = Vec::new();
     for change in changes {
@@ -242,6 +247,7 @@ pub(super) fn say_again(
         }
         at = at.plus(1);
     }
+
     // Once a requester has the final state, it accepts only artifacts dated before that state. So
     // the state is sent first, but carries the latest timestamp.
     if row.state.is_terminal() && sent::is_status_alive(cx.tx, &row.id, row.touched_at)? {

@@ -160,6 +160,7 @@ pub(crate) fn status(
         tasks::update(cx.tx, &row)?;
         return subscriptions::task(engine, cx, &row, None, None).map(Ok);
     }
+
     let full = row.clone();
     set_status(&mut row, state, status);
     if row.bytes > REQUESTER_BYTES {
@@ -169,9 +170,11 @@ pub(crate) fn status(
         row = full;
         set_status(&mut row, state, super::status(state, None, ts));
     }
+
     row.updated_at = super::next_change(&row, cx.wall());
     row.touched_at = ts;
     tasks::update(cx.tx, &row)?;
+
     let metadata = metadata.map(A2aObject::new);
     let change = TaskChange::Status { status: view::status(&row.status)?, metadata };
     subscriptions::task(engine, cx, &row, Some(change), None)?;

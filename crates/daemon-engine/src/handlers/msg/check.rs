@@ -27,6 +27,7 @@ pub(in crate::handlers) fn check(
     let session = call.session()?;
     let answered = Answered::find(cx, session, params.reply_to.as_ref())?;
     let links = CausalLinks { reply_to: params.reply_to.as_ref(), ..CausalLinks::default() };
+
     let mut local = 0;
     for address in params.to.iter() {
         let address = Address::parse(address.as_str())?;
@@ -36,12 +37,14 @@ pub(in crate::handlers) fn check(
         if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
             check_scope(engine, cx, session, &to)?;
         }
+
         let position = causal_budget::place(&engine.config, cx, session, &to, &links)?;
         position.check_room(cx, engine.config.causal_limit, session, params.to.len() as u64)?;
         if !engine.is_me(&to.device) {
             outbox::check_open(&engine.link, cx.tx)?;
             continue;
         }
+
         local += 1;
         let recipient = sessions::by_name(cx.tx, &address.session)?;
         let recipient = recipient.ok_or(Refusal::code(Code::UnknownSession))?;
@@ -53,6 +56,7 @@ pub(in crate::handlers) fn check(
             return Err(Refusal::code(Code::LoopGuard).into());
         }
     }
+
     match engine.budgets.wait_local(&session.name, local, cx.mono()) {
         0 => Ok(Answer::Now(Done::OK)),
         wait => Err(Refusal::rate_limited(wait).into()),

@@ -53,6 +53,7 @@ pub(super) fn send(
         let words = "an agent can write only to other agents, its person, and the channels that it was given";
         return Err(Halt::refused(Code::Forbidden, words));
     }
+
     let (text, files) = content(params)?;
     let contact = match &params.request {
         None => None,
@@ -61,6 +62,7 @@ pub(super) fn send(
             return Err(field("request", "applies only to a chat message to your own person"));
         }
     };
+
     if *room != Room::Dm(own.clone()) {
         lineage::check_send(cx.tx, session, Counterpart::Other)?;
     }
@@ -69,6 +71,7 @@ pub(super) fn send(
     let thread = conv::thread(cx, &key, params.reply_to.as_ref())?;
     check_size(text)?;
     call.refuse_secrets(cx)?;
+
     let draft =
         Draft { room: &key, text, files: &files, thread, agent: Some(&session.name), asks: false };
     let asked = json!({
@@ -80,6 +83,7 @@ pub(super) fn send(
     if let Some(first) = repeat.first(cx)? {
         return Ok(Answer::Now(first));
     }
+
     let is_new = match contact {
         Some(email) => check_suggestion(cx, &session.name, email)?,
         None => false,
@@ -89,6 +93,7 @@ pub(super) fn send(
         suggestions::insert(cx.tx, &row.id, &session.name, email, cx.now.wall)?;
         notices::request(engine, cx, &row.id, &own, Some(&session.name))?;
     }
+
     let result = Sent { results: vec![result(params, row.id, row.thread)] };
     repeat.remember(cx, &result)?;
     Ok(Answer::Now(result))

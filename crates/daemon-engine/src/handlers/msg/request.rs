@@ -116,6 +116,7 @@ fn record(
         Some(Content::Text(text)) => Some(text),
         _ => None,
     });
+
     let row = TaskRow {
         id: *task,
         role: TaskRole::Requester,

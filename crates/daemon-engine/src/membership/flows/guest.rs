@@ -358,6 +358,7 @@ fn lost(
     if let Goal::Claim { until } = guest.goal {
         return claim::lost(engine, cx, guest, until);
     }
+
     match &guest.step {
         // The relay does not know this device, so the entry has not arrived, at least not yet.
         Step::Greeting { .. } if is_stranger => {
@@ -388,12 +389,14 @@ fn lost(
         }
         _ => {}
     }
+
     if guest.must_settle() {
         let wait = REST_MS.saturating_mul(1 << guest.idle_dials.min(5)).min(LONGEST_REST_MS);
         guest.step = Step::Resting { until: cx.mono().plus(wait) };
         engine.flows.guest = Some(guest);
         return Ok(());
     }
+
     let words = engine.link.last_error().map_or("the relay is not responding", |error| error.words);
     let unavailable = Refusal::new(Code::RelayUnavailable, words);
     // A retry cannot help a non-member with an unusable invite.

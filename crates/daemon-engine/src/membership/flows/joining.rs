@@ -86,6 +86,7 @@ pub(crate) fn join(
 ) -> CallResult<()> {
     check_free(engine)?;
     let person = PersonId::from(&ticket.person);
+
     let unfinished = Intent::load(cx.tx)?.zip(engine.home.keys.clone()).filter(|(intent, keys)| {
         intent.team == ticket.team
             && intent.person == person
@@ -101,6 +102,7 @@ pub(crate) fn join(
         guest::proceed(engine, cx, guest.unsettled())?;
         return Ok(());
     }
+
     if ticket.expires <= cx.wall() {
         return Err(Halt::refused(Code::InviteInvalid, "the invite ticket has expired"));
     }
@@ -113,6 +115,7 @@ pub(crate) fn join(
         label: label.clone(),
         machine: *keys.machine(),
     };
+
     let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
     guest::begin(engine, cx, guest)?;
     Ok(())

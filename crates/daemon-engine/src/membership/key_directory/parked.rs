@@ -100,6 +100,7 @@ pub(crate) fn check<'p>(
     let mut bound = Freshness::Usual;
     let mut late = BTreeMap::new();
     let persons: BTreeSet<&PersonId> = persons.into_iter().collect();
+
     for person in &persons {
         let Ok(hosted) = HostedPerson::parse(person.as_str()) else { continue };
         let is_first = !waiting.written.contains(*person);
@@ -121,6 +122,7 @@ pub(crate) fn check<'p>(
             }
         }
     }
+
     if !stale.is_empty() {
         return Err(Halt::NeedsLookup(stale, bound));
     }

@@ -131,6 +131,7 @@ pub(super) fn ended(
     } else {
         LogEvent::WakeDisarmed { outcome: name }
     });
+
     if let Some((reply, awaiting)) = asker {
         match outcome {
             Err(refusal) if !is_silent => reply.refuse(cx, refusal),
@@ -140,6 +141,7 @@ pub(super) fn ended(
             }
         }
     }
+
     if wish != engine.key_directory.waking.wish {
         return Ok(());
     }

@@ -186,6 +186,7 @@ pub(crate) fn answer(
         return Err(Halt::refused(Code::InvalidState, reason));
     }
     let prompt = remote.open.iter().find(|prompt| prompt.view.id == id).ok_or_else(unknown)?;
+
     if allow && !prompt.view.can_allow {
         return Err(Halt::refused(
             Code::InvalidState,
@@ -202,12 +203,14 @@ pub(crate) fn answer(
             "this device is offline, so the answer was not sent",
         ));
     }
+
     let device = sibling(engine, &prompt.device).cloned().ok_or_else(unknown)?;
     let digest = signal::digest(&prompt.view).ok_or_else(unknown)?;
     let deadline = prompt.view.exp.min(cx.wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000));
     let redacted = |text: &Str<1, 2_000>| Str::cut(&secrets::redact(text.as_str()));
     let reason = reason.as_ref().and_then(redacted);
     let answers = answers.iter().filter_map(redacted).collect();
+
     Signal::Answer(Answer { id, digest, allow, reason, answers })
         .send(engine, cx, &device, deadline)?;
     for prompt in engine.approvers.remote.open.iter_mut().filter(|prompt| prompt.view.id == id) {

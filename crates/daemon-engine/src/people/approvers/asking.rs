@@ -118,6 +118,7 @@ pub(super) fn answered(
         |prompt: &Prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until > cx.mono());
     let prompt =
         waiting(&engine.approvals).find(|prompt| prompt.view.id == id && is_in_time(prompt));
+
     let checked = match prompt
         .map(|prompt| (prompt.session, shown(&prompt.view, &engine.home.own_keys)))
     {
@@ -132,6 +133,7 @@ pub(super) fn answered(
         }
         Some((session, _)) => Ok(session),
     };
+
     let outcome = match checked {
         Ok(session) => {
             engine.approvals.answer(cx, id, &approvals::decision(allow, reason, &answers));

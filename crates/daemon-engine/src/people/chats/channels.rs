@@ -128,6 +128,7 @@ pub(crate) fn remove(
     if !held.record.has(&own) {
         return Err(Halt::refused(Code::NotFound, "you are not a member of this channel"));
     }
+
     let persons = listed(persons.to_vec())?;
     let record =
         held.record.remove(&own, admin, &persons).map_err(|failure| match failure.code {
@@ -144,12 +145,14 @@ pub(crate) fn remove(
             _ => Refusal::field("persons", "you cannot remove yourself; leave the channel instead")
                 .into(),
         })?;
+
     let targets = post::machines(engine, &held.record.persons);
     post::check_pace(engine, cx, &targets)?;
     let change = cx.ulid();
     let text = format!("{} removed {}", engine.realm.who(&own), names(&engine.realm, &persons));
     let letters = vec![(targets, ChannelOp::Remove { persons })];
     let copies = sealed(engine, cx, &change, &record, letters)?;
+
     let room = RoomKey::Channel(record.id);
     channels::set_persons(cx.tx, &record)?;
     tell(engine, cx, change, &room, text, copies)?;
@@ -353,6 +356,7 @@ pub(crate) fn apply(
     let held = channels::get(cx.tx, &conv.id)?;
     let names_held = channels::local_names(cx.tx)?;
     let by = sender.person.clone();
+
     let verdict = channel::judge(
         conv,
         &Facts {
@@ -370,6 +374,7 @@ pub(crate) fn apply(
         Ok(verdict) => verdict,
         Err(failure) => return Ok(Err(failure.code)),
     };
+
     let room = RoomKey::Channel(conv.id);
     let who = engine.realm.who(&by);
     let text = match verdict {
@@ -413,6 +418,7 @@ pub(crate) fn apply(
             format!("{who} removed {}", names(&engine.realm, &removed))
         }
     };
+
     let at = envelope.ts.min(cx.wall());
     notice(engine, cx, (change, at), room, sender, text)?;
     Ok(Ok(Applied::Done))

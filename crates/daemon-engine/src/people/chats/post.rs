@@ -67,6 +67,7 @@ pub(crate) fn write(
     let own = ready.me.person.clone();
     let device = ready.me.machine;
     let label = ready.me.label.clone();
+
     let id = cx.ulid();
     let (targets, conv) = match draft.room {
         RoomKey::Dm(person) => {
@@ -82,6 +83,7 @@ pub(crate) fn write(
     };
     let others: BTreeSet<PersonId> =
         targets.iter().map(|to| &to.person).filter(|person| **person != own).cloned().collect();
+
     if draft.agent.is_some() {
         let wait = engine.pace.agents_wait(&others, cx.mono());
         if wait > 0 {
@@ -98,6 +100,7 @@ pub(crate) fn write(
         }
         engine.pace.count(device, cx.mono());
     }
+
     let mut payload = payload(&id, draft.text, draft.thread.as_ref(), conv);
     if let Some(parts) = payload.pointer_mut("/message/parts") {
         *parts = file::with_chat_note(draft.parts());
@@ -110,6 +113,7 @@ pub(crate) fn write(
             engine.pace.count_agents(person, cx.mono());
         }
     }
+
     let to_oneself = matches!(draft.room, RoomKey::Dm(person) if *person == own);
     let at = cx.wall();
     let row = file(

@@ -157,11 +157,13 @@ fn settle(
     };
     held::delete(cx.tx, row)?;
     notices::answered(cx, &row.id)?;
+
     let sender = engine.realm.device(&row.device);
     if sender.is_none_or(|device| device.person != row.person) {
         // The sender has left, so no receipt is sent.
         return Ok(());
     }
+
     let refusal = match contents {
         None => Some(Code::Declined),
         Some((envelope, payload)) => {

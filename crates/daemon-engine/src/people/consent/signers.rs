@@ -81,6 +81,7 @@ fn sign_anew(
     if orphans.is_empty() {
         return Ok(Default::default());
     }
+
     let mut again = Vec::new();
     let mut about = Vec::new();
     let mut kept = 0;
@@ -94,6 +95,7 @@ fn sign_anew(
         // Re-signing only removes levels from a verified grant, so it succeeds. If it fails anyway,
         // the grant stays stored but has no effect.
         let Ok(Resigned { grant, lapsed: levels }) = outcome else { continue };
+
         let mut gone = false;
         match grant {
             Some(grant) => {
@@ -109,6 +111,7 @@ fn sign_anew(
                 again.extend(sign_lapse(&orphan, &ready.keys.identity.signing, at));
             }
         }
+
         lapsed += u64::from(!levels.is_empty());
         about.push(orphan.subject.clone());
         if gone || !levels.is_empty() {
@@ -119,6 +122,7 @@ fn sign_anew(
             grants::review(cx.tx, &Lapsed { subject, said, at: cx.wall() })?;
         }
     }
+
     cx.log(LogEvent::GrantsResigned { kept, lapsed });
     Ok((again, about))
 }

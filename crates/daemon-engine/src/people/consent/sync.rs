@@ -203,12 +203,14 @@ fn merge(
     if grant.is_clear() && grant.resigned_at.is_some() {
         return lapse(engine, cx, &grant).map(Ok);
     }
+
     let held = grants::get(cx.tx, &grant.subject)?;
     if held.is_none() && grants::count(cx.tx)? >= GRANTS_PER_PERSON as u64 {
         return Ok(Err(Code::RateLimited));
     }
     let lapsed = grants::last_lapsed(cx.tx, &grant.subject)?;
     let is_older = lapsed.is_some_and(|lapsed| (grant.ts, grant.id) < (lapsed.ts, lapsed.id));
+
     let grant = match standing(engine, cx, grant)? {
         Some(grant) => grant,
         None => return Ok(Ok(None)),
@@ -217,6 +219,7 @@ fn merge(
     if held.is_some_and(|held| prefer(&grant, &held, current) != Ordering::Greater) {
         return Ok(Ok(None));
     }
+
     grants::put(cx.tx, &grant)?;
     grants::reviewed(cx.tx, &grant)?;
     requests::said(engine, cx, &grant)?;

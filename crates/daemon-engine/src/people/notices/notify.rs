@@ -32,6 +32,7 @@ pub(super) fn of(
     if !settings.is_on() && engine.page.server.is_none() {
         return Ok(None);
     }
+
     let from = row.person.clone();
     let line = row.line;
     let notice = super::view(engine, view, row, settings.preview)?;
@@ -78,6 +79,7 @@ pub(super) fn of(
         }
         _ => (Kind::Alarm, "An alert needs your attention".to_owned()),
     };
+
     let text = notice.line.map(PeerText::new);
     Ok(Some(Notification { kind, id: notice.id, from, title, text, at: notice.at }))
 }

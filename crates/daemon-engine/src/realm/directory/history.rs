@@ -50,11 +50,13 @@ impl Directory {
         if told.is_empty() {
             return Vec::new();
         }
+
         let stays = stays(held);
         // A replacement is reported once, with the old device's removal.
         let successors: BTreeSet<&MachineId> =
             told.iter().filter(|entry| is_replacement(entry)).map(|entry| entry.by()).collect();
         let mut vouched = vouched_before(held, place);
+
         let event = |entry: &&LogEntry| {
             let change = match entry.op() {
                 LogOp::Bind { .. } if successors.contains(entry.device()) => return None,

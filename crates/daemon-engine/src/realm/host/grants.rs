@@ -45,6 +45,7 @@ impl Supervisor {
         if method.is_agent() {
             return Ok(Access::Whole);
         }
+
         let row = method.row();
         let call = Call {
             method: row.name,
@@ -59,6 +60,7 @@ impl Supervisor {
             Ok(grant) => self.spend(cx, conn, &grant)?.map(|()| grant),
             Err(failure) => Err(failure),
         };
+
         match taken {
             Ok(grant) => {
                 let id = |text: &Option<String>| text.as_deref().and_then(HostsId::of);

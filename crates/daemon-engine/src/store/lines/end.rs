@@ -91,6 +91,7 @@ pub(crate) fn bound(
     if held.is_none_or(|(lines, bytes)| lines <= most && bytes <= most_bytes) {
         return Ok(0);
     }
+
     let mut lines = 0;
     let mut bytes = 0;
     let mut last = None;
@@ -109,6 +110,7 @@ pub(crate) fn bound(
             Ok(fits)
         },
     )?;
+
     match last {
         Some(seq) => forget!(tx, "person = ?1 AND seq <= ?2", params![person.as_str(), seq]),
         None => Ok(0),

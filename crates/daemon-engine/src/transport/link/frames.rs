@@ -41,12 +41,14 @@ pub(crate) fn frame(
             return fail(engine, cx, "the relay sent data that is not a frame", Wait::Usual);
         }
     };
+
     // One person's log may be as long as a page of a roster. Spec: §7
     let may_be_long = matches!(&frame, RelayFrame::Roster(_))
         || matches!(&frame, RelayFrame::Directory(reply) if matches!(**reply, DirReply::Persons(_)));
     if text.len() > FRAME_BYTES && !may_be_long {
         return fail(engine, cx, "the relay sent an oversized frame", Wait::Usual);
     }
+
     match (engine.link.phase, frame) {
         (Phase::Open { .. }, RelayFrame::Challenge(challenge)) => {
             challenged(engine, cx, &challenge)

@@ -181,6 +181,7 @@ fn take_page(
                 return fail(engine, cx, JUNK, Wait::Long);
             }
         }
+
         if !matches!(engine.link.phase, Phase::Welcomed { .. }) {
             // The entry removed this device, so the link is closed.
             return Ok(());
@@ -191,6 +192,7 @@ fn take_page(
         // does not belong to the team's chain.
         return fail(engine, cx, JUNK, Wait::Long);
     }
+
     let last = page.entries.last().and_then(|raw| raw.get("seq")).and_then(Value::as_u64);
     if plan.after < plan.target && page.more && last == Some(plan.after) && plan.pages > 1 {
         request(&mut engine.link, cx, Plan { pages: plan.pages - 1, ..plan });

@@ -54,6 +54,7 @@ pub(in crate::membership::flows) fn heard(
     if let RelayFrame::Error(error) = &frame {
         guest.refused = Some(error.code);
     }
+
     let step = std::mem::replace(&mut guest.step, Step::Dialing);
     match (step, frame) {
         (Step::Paging { req, talk }, RelayFrame::Roster(page))

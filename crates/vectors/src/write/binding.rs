@@ -63,6 +63,7 @@ fn links(book: &mut Book) -> Writing {
     };
     let link: LinkRequest = made("a request", draft.sign(&key(4)))?;
     let text = made("a text", link.encode())?;
+
     book.pins("a link request as a text", "link_decode", json!({"text": text}))?;
     for (name, bad) in [
         ("no text", String::new()),
@@ -72,6 +73,7 @@ fn links(book: &mut Book) -> Writing {
         let name = format!("a link request: {name}");
         book.refuses(name, "link_decode", json!({"text": bad}), InvalidRequest)?;
     }
+
     let at = |now| json!({"link": link, "realm": realm.id(), "now": now});
     let ts = realm.clock;
     book.pins("a link request at its last moment", "link_verify", at(ts.plus(LINK_TTL_MS)))?;
@@ -81,6 +83,7 @@ fn links(book: &mut Book) -> Writing {
     {
         book.refuses(format!("a link request that is {name}"), "link_verify", at(now), Expired)?;
     }
+
     for (member, value) in [
         ("enc", json!(EncKey::from_bytes(&[9; 32]))),
         ("label", json!("other")),
@@ -108,11 +111,13 @@ fn statements(book: &mut Book) -> Writing {
         ts: realm.clock,
     };
     let good = made("a statement", draft.sign(&key(1)))?;
+
     let input = |statement: &Value| -> Result<Value, WriteError> {
         let log = entries(&realm, "ada", u64::MAX)?;
         Ok(json!({"realm": context(&realm, "ada"), "log": log, "statement": statement}))
     };
     book.pins("a keys statement", "keys_statement_verify", input(&json!(good))?)?;
+
     let removed = made("a statement", draft.sign(&key(2)))?;
     let stranger = made("a statement", draft.sign(&key(3)))?;
     for (name, statement) in [("a removed device", removed), ("a stranger", stranger)] {
@@ -131,6 +136,7 @@ fn statements(book: &mut Book) -> Writing {
         let name = format!("a keys statement with {member} {value:.8}");
         book.refuses(name, "keys_statement_verify", input(&lie)?, code)?;
     }
+
     for (held, code) in [(3, None), (4, Some(InvalidRequest)), (9, Some(InvalidRequest))] {
         let draft = StatementDraft { seq: KeysSeq(held), ..draft.clone() };
         let mut ask = input(&json!(good))?;

@@ -208,6 +208,7 @@ fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
         });
         book.gives(format!("grants: {hops}"), op, story.verify_input(&chain, hops - 1), kept)?;
     }
+
     for (name, hops) in [
         (
             "each hop narrower",
@@ -233,6 +234,7 @@ fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
         let chain = json!(story.chain(&hops)?);
         book.pins(format!("narrowing: {name}"), op, story.verify_input(&chain, hops.len() - 1))?;
     }
+
     let root = story.grant(0, &none, None)?;
     for (name, edits) in [
         ("sent ahead by the skew", vec![("/ts", Some(json!(NOW.plus(CLOCK_SKEW_MS))))]),
@@ -249,13 +251,16 @@ fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
         let chain = json!([story.forged(0, &root, &edits)?]);
         book.pins(format!("a root: {name}"), op, story.verify_input(&chain, 0))?;
     }
+
     let mut last = story.verify_input(&json!([root]), 0);
     last["now"] = json!(END.minus(1));
     book.pins("a root: its last millisecond", op, last)?;
+
     let later = story.forged(0, &root, &[("/later", Some(json!("kept")))])?;
     let next = story.grant(1, &none, Some(&later))?;
     let input = story.verify_input(&json!([later, next]), 1);
     book.pins("a hash covers members of a later version", op, input)?;
+
     let padded = story.forged(0, &root, &[("/later", Some(json!("")))])?;
     let room = DELEGATION_BYTES - made("size", jcs::canonical(&json!([padded])))?.len();
     for (name, length, code) in [("8 KiB", room, None), ("8 KiB and one", room + 1, Some(TooLarge))]

@@ -98,6 +98,7 @@ fn merging(book: &mut Book, story: &Story) -> Writing {
     let at = |by: &Identity, edits: &[(&str, Option<Value>)]| {
         signed(edited(&story.grant(by, &blocked)?, edits)?, by, Domain::Grant)
     };
+
     let small = at(low, &[])?;
     let large = at(high, &[])?;
     let later = at(high, &[("/ts", Some(json!(NOW.plus(1))))])?;
@@ -107,11 +108,13 @@ fn merging(book: &mut Book, story: &Story) -> Writing {
         &[("/ts", Some(json!(NOW.minus(1)))), ("/id", Some(json!("7ZZZZZZZZZZZZZZZZZZZZZZZZZ")))],
     )?;
     let open = story.grant(low, &json!({"chat": "open"}))?;
+
     let first = |a: &Value, b: &Value| {
         let sig = |value: &Value| value["sig"].as_str().unwrap_or_default().to_owned();
         if sig(a) < sig(b) { a.clone() } else { b.clone() }
     };
     let all = [low.machine(), high.machine()];
+
     for (name, wins, loses, current) in [
         ("a later time", &later, &small, vec![low.machine()]),
         ("an equal time and a larger id", &larger_id, &small, vec![low.machine()]),
@@ -132,6 +135,7 @@ fn merging(book: &mut Book, story: &Story) -> Writing {
             book.gives(format!("merging: {name}{order}"), "grant_merge", input, wins.clone())?;
         }
     }
+
     for (order, copies) in [
         ("", [&small, &later, &large]),
         (", turned", [&later, &large, &small]),
@@ -155,6 +159,7 @@ fn resigning(book: &mut Book, story: &Story) -> Writing {
         }
         input
     };
+
     for (name, said, kept) in [
         ("blocked", json!({"chat": "blocked"}), Some(json!({"chat": "blocked"}))),
         ("muted", json!({"chat": "muted"}), Some(json!({"chat": "muted"}))),
@@ -199,6 +204,7 @@ fn resigning(book: &mut Book, story: &Story) -> Writing {
             book.pins(format!("signing anew: {name}: it verifies"), "grant_verify", input)?;
         }
     }
+
     let full = json!({"chat": "open", "agentMail": "open", "ask": "open", "trustedUntil": until, "later": {"a": 1}});
     let grant = story.grant(&story.phone, &full)?;
     let mut fields = story.fields(&story.desk, &json!({"person": "ada"}), &full);
@@ -210,6 +216,7 @@ fn resigning(book: &mut Book, story: &Story) -> Writing {
         input(&grant, true),
         all,
     )?;
+
     let later = story.grant(&story.phone, &json!({"ask": "no", "later": 1}))?;
     let expected = {
         let mut fields =
@@ -219,6 +226,7 @@ fn resigning(book: &mut Book, story: &Story) -> Writing {
     };
     let name = "signing anew: a member of a later version goes";
     book.gives(name, "grant_resign", input(&later, false), expected)?;
+
     let again =
         story.grant(&story.phone, &json!({"chat": "blocked", "resignedAt": NOW.plus(1)}))?;
     book.pins("signing anew: what was signed anew", "grant_resign", input(&again, false))

@@ -92,12 +92,14 @@ fn method_grants(book: &mut Book, host: &Host) -> Writing {
     let claims = json!({"aud": AUDIENCE, "act": "person.send", "cls": "chat", "in": digest,
         "iat": NOW, "exp": NOW + 60, "jti": "1", "dev": "d", "later": [1]});
     let call = |grant: &str, method: &str, params: &Value, at: u64| json!({"method": method, "params": params, "grant": grant, "now": at * 1_000});
+
     let grant = host.grant(&claims);
     let good = call(&grant, "person.send", &params, NOW);
     book.pins("one call", VERIFY, ask(host, &json!([good])))?;
     book.refuses("the same call again", VERIFY, ask(host, &json!([good, good])), GrantInvalid)?;
     let bare = json!({"method": "person.send", "params": params, "now": NOW * 1_000});
     book.refuses("a call without a grant", VERIFY, ask(host, &json!([bare])), GrantRequired)?;
+
     for (name, call) in [
         ("another method", call(&grant, "channel.leave", &params, NOW)),
         ("other params", call(&grant, "person.send", &json!({"conversation": "dm:ada"}), NOW)),
@@ -107,6 +109,7 @@ fn method_grants(book: &mut Book, host: &Host) -> Writing {
         let name = format!("a grant for {name}");
         book.refuses(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
     }
+
     for (member, value) in [
         ("aud", json!("somebody")),
         ("cls", json!("local")),
@@ -124,6 +127,7 @@ fn method_grants(book: &mut Book, host: &Host) -> Writing {
         let name = format!("a grant with {member} {value:.12}");
         book.refuses(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
     }
+
     for header in [
         json!({"alg": "EdDSA", "typ": "jelly-session+jwt", "kid": "h"}),
         json!({"alg": "EdDSA", "typ": "jelly-act+jwt", "kid": "other"}),

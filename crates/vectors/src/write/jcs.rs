@@ -115,6 +115,7 @@ fn numbers(book: &mut Book) -> Writing {
             json!({"canonical": canonical, "hash": value}),
         )?;
     }
+
     for text in [
         "9007199254740992",
         "-9007199254740992",
@@ -131,6 +132,7 @@ fn numbers(book: &mut Book) -> Writing {
         let name = format!("the number {text} is out of range");
         book.refuses(name, KIND, json!({"text": format!("{{\"n\":{text}}}")}), InvalidRequest)?;
     }
+
     // Doubles of every size, written with more digits than they need.
     let mut rng = SeededRandom::new(1);
     for part in 1..=8 {

@@ -81,6 +81,7 @@ fn usable(book: &mut Book) -> Writing {
         ),
         ("p - 1", with(0xff, 0xec, 0x7f)),
     ];
+
     for (name, bytes) in small {
         for (sign, bytes) in [("", bytes), (", sign bit set", with_sign(bytes))] {
             let name = format!("small order, y = {name}{sign}");
@@ -95,6 +96,7 @@ fn usable(book: &mut Book) -> Writing {
             book.refuses(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
         }
     }
+
     for y in [2, 7, 8, 11] {
         let bytes = with(0x00, y, 0x00);
         let name = format!("no point has y = {y}");
@@ -107,10 +109,12 @@ fn usable(book: &mut Book) -> Writing {
             book.pins(name, KIND, json!({"key": text(&bytes)}))?;
         }
     }
+
     let mut base = [0x66; 32];
     base[0] = 0x58;
     book.pins("the base point", KIND, json!({"key": text(&base)}))?;
     book.pins("the base point, negated", KIND, json!({"key": text(&with_sign(base))}))?;
+
     for (name, key) in [
         ("31 bytes", text(&[3; 31])),
         ("33 bytes", text(&[3; 33])),

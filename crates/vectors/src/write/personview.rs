@@ -94,6 +94,7 @@ fn lies(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     let drop_at = |list: &mut Value, at: usize| {
         list.as_array_mut().map(|list| list.remove(at));
     };
+
     lie("without its last entry", DirectoryInconsistent, &|view| {
         drop_at(&mut view["log"], 3);
         drop_at(&mut view["epochs"], 2);
@@ -146,6 +147,7 @@ fn lies(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     lie("of somebody else", InvalidRequest, &|view| {
         view["person"] = json!(realm.person("ben"));
     });
+
     for (name, view, code) in lies {
         book.refuses(format!("ada {name}"), KIND, at.ask(&at.context, &view), code)?;
     }

@@ -150,6 +150,7 @@ fn jcs(book: &mut Book) -> Writing {
              \\\\\\\"\\/\",\"literals\":[null,true,false]}}"
         )
     };
+
     let text = sample("333333333.33333329, 1E30, 4.50, 2e-3, 0.000000000000000000000000001");
     let name = "RFC 8785 section 3.2.2: 1E30 is out of the protocol's range";
     book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
@@ -162,6 +163,7 @@ fn jcs(book: &mut Book) -> Writing {
         json!({"text": text}),
         hashed(canonical),
     )?;
+
     let text = "{\"\\u20ac\":\"Euro Sign\",\"\\r\":\"Carriage Return\",\"\\ufb33\":\"Hebrew Letter \
                 Dalet With Dagesh\",\"1\":\"One\",\"\\ud83d\\ude00\":\"Emoji: Grinning Face\",\
                 \"\\u0080\":\"Control\",\"\\u00f6\":\"Latin Small Letter O With Diaeresis\"}";
@@ -169,6 +171,7 @@ fn jcs(book: &mut Book) -> Writing {
                      Small Letter O With Diaeresis\",\"\u{20ac}\":\"Euro Sign\",\"\u{1f600}\":\"Emoji: \
                      Grinning Face\",\"\u{fb33}\":\"Hebrew Letter Dalet With Dagesh\"}";
     book.gives("RFC 8785 section 3.2.3", KIND, json!({"text": text}), hashed(canonical))?;
+
     // Appendix B lists doubles and their text. The protocol excludes those beyond 2^53.
     for (bits, expected) in [
         (0x0000_0000_0000_0000, "0"),
@@ -189,6 +192,7 @@ fn jcs(book: &mut Book) -> Writing {
         let name = format!("RFC 8785 appendix B {bits:016x}");
         book.gives(name, KIND, json!({"text": text}), hashed(expected))?;
     }
+
     for bits in [
         0x7fef_ffff_ffff_ffff_u64,
         0xffef_ffff_ffff_ffff,

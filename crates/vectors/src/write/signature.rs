@@ -84,6 +84,7 @@ fn tampering(book: &mut Book, key: &SigningKey, other: &SigningKey) -> Writing {
     let refuse = |book: &mut Book, name: &str, input| {
         book.refuses(name, "verify_value", input, BadSignature)
     };
+
     refuse(book, "another key", verify(other.machine(), prefix, &value(), sig.as_str()))?;
     for (name, value) in [
         ("another number", json!({"b": 2, "a": {"d": [true, null], "c": "x"}})),
@@ -103,6 +104,7 @@ fn tampering(book: &mut Book, key: &SigningKey, other: &SigningKey) -> Writing {
     ] {
         refuse(book, name, verify(key.machine(), prefix, &value(), sig.as_str()))?;
     }
+
     // Flipping any bit must invalidate the signature. Try one in the first and one in the last byte
     // of both R and S.
     let bytes = sig.to_bytes();
@@ -120,6 +122,7 @@ fn tampering(book: &mut Book, key: &SigningKey, other: &SigningKey) -> Writing {
         let input = verify(key.machine(), prefix, &value(), &text(&flipped));
         refuse(book, &format!("flipped: {name}"), input)?;
     }
+
     for (name, sig) in [
         ("a signature of 63 bytes", text(bytes.split_last().map_or(&[], |(_, rest)| rest))),
         ("a signature of 65 bytes", text(&[&bytes[..], &[0]].concat())),
@@ -162,6 +165,7 @@ fn forgeries(book: &mut Book, key: &SigningKey) -> Writing {
     let refuse = |book: &mut Book, name: &str, key: &MachineId, sig: &str| {
         book.refuses(name, "verify_value", verify(key, prefix, &value(), sig), BadSignature)
     };
+
     let beyond = text(&plus_order(&sig.to_bytes()));
     refuse(book, "S past the order of the group", key.machine(), &beyond)?;
     refuse(
@@ -182,6 +186,7 @@ fn forgeries(book: &mut Book, key: &SigningKey) -> Writing {
         key.machine(),
         "zbwWG-ZMQwL1ZEP_KczzaiB1vhofpn_xJrVjFfVoHDgXimr7TpzueRHKy3Zl_aQ5RiG6Nok7_3qEFdqrz-bHCQ",
     )?;
+
     let identity = made("key", MachineId::parse("AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"))?;
     refuse(
         book,
@@ -189,6 +194,7 @@ fn forgeries(book: &mut Book, key: &SigningKey) -> Writing {
         &identity,
         "709i-EeXM62HnPrO08ianDndT8eV7y76HD6v5NcpoIE5MAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
     )?;
+
     // A key with an order-8 component is usable. Its signatures are verified without the cofactor,
     // so only some are valid.
     let mixed = made("key", MachineId::parse("t-HuaI6SKEV1AvYju8DO5qrwhKybGtc77NfI-2YtLNc"))?;

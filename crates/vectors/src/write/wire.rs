@@ -33,6 +33,7 @@ fn json_texts(book: &mut Book) -> Writing {
     ] {
         book.pins(name, KIND, json!({"text": text}))?;
     }
+
     for (name, text) in [
         ("nothing", ""),
         ("only white space", " \n\t\r "),
@@ -98,6 +99,7 @@ fn json_texts(book: &mut Book) -> Writing {
     ] {
         book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
     }
+
     for (depth, fits) in [(32, true), (33, false)] {
         let text = format!("{}{}", "[".repeat(depth), "]".repeat(depth));
         let name = format!("depth {depth}");
@@ -110,6 +112,7 @@ fn json_texts(book: &mut Book) -> Writing {
     }
     let endless = json!({"text": "[".repeat(20_000)});
     book.refuses("20,000 levels that never end", KIND, endless, InvalidRequest)?;
+
     for (name, text, max, fits) in [
         ("as long as its channel allows", "{\"a\":1}", 7, true),
         ("one byte longer", "{\"a\":1}", 6, false),
@@ -167,6 +170,7 @@ fn base64url(book: &mut Book) -> Writing {
             json!({"hex": hex}),
         )?;
     }
+
     for (name, text) in [
         ("padding", "_w=="),
         ("padding of three characters", "__8="),
@@ -186,6 +190,7 @@ fn base64url(book: &mut Book) -> Writing {
         let name = format!("base64url with {name}");
         book.refuses(name, "base64url_decode", json!({"text": text}), InvalidRequest)?;
     }
+
     for (size, wanted) in [(31, 32), (33, 32), (0, 32), (32, 64)] {
         let text = text(&vec![7; size]);
         let name = format!("{size} bytes where {wanted} are due");
@@ -206,10 +211,12 @@ fn ulids(book: &mut Book) -> Writing {
         let input = json!({"ms": ms, "random": random});
         book.gives(format!("a ULID of {name}"), "ulid_make", input, json!({"ulid": expected}))?;
     }
+
     let at = json!({"ms": 1_790_000_000_000_u64, "random": "0123456789abcdef0123"});
     book.pins("a ULID of a day in 2026", "ulid_make", at)?;
     let late = json!({"ms": 1_u64 << 48, "random": "00000000000000000000"});
     book.refuses("a ULID past 48 bits of time", "ulid_make", late, InvalidRequest)?;
+
     for (text, ms) in [
         ("00000000000000000000000000", 0_u64),
         ("7ZZZZZZZZZZZZZZZZZZZZZZZZZ", (1 << 48) - 1),
@@ -243,6 +250,7 @@ fn addresses(book: &mut Book) -> Writing {
     let person = "a".repeat(32);
     let session = "b".repeat(64);
     let label = "c".repeat(32);
+
     for (person, session, label) in [
         ("ada", "api", None),
         ("ada", "api", Some("desk")),
@@ -259,6 +267,7 @@ fn addresses(book: &mut Book) -> Writing {
         }
         book.gives(format!("the address {text}"), KIND, json!({"text": text}), parts)?;
     }
+
     for text in [
         "".to_owned(),
         "ada".to_owned(),

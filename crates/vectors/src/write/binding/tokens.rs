@@ -16,10 +16,12 @@ pub(super) fn write(book: &mut Book) -> Writing {
         json!({"token": token, "jellyKeys": keys, "issuer": ISSUER, "resource": RESOURCE,
             "device": device(1)})
     };
+
     let kind = "jelly_token_verify";
     let claims = host_claims("ada", &device(1), at);
     book.pins("a host's token", kind, ask(issuer.sign(&claims)))?;
     book.pins("a sign-in's token", kind, ask(issuer.sign_in_token("ada", &device(1), at, "j")))?;
+
     for (now, good) in [
         (at, true),
         (at.plus(899_999), true),
@@ -36,6 +38,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
             book.refuses(name, kind, live, BindingInvalid)?;
         }
     }
+
     let second = claims["iat"].as_u64().unwrap_or_default();
     for (member, value) in [
         ("aud", json!([RESOURCE])),
@@ -74,6 +77,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         let name = format!("a token without {member}");
         book.refuses(name, kind, ask(issuer.sign(&spoilt)), BindingInvalid)?;
     }
+
     for header in [
         json!({"alg": "none", "typ": "jelly-resource+jwt", "kid": "k1"}),
         json!({"alg": "EdDSA", "typ": "JWT", "kid": "k1"}),
@@ -84,6 +88,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         let name = format!("a token under the header {header}");
         book.refuses(name, kind, ask(issuer.sign_with(&header, &claims)), BindingInvalid)?;
     }
+
     for (name, window, good) in [
         ("before its key", json!({"nbf": second + 1}), false),
         ("with its key", json!({"nbf": second}), true),

@@ -38,6 +38,7 @@ fn shape(book: &mut Book, story: &Story<'_>) -> Writing {
     let root = story.grant(0, &none, None)?;
     let mut five = story.chain(&vec![none; 4])?;
     five.extend(five.last().cloned());
+
     for (name, chain, hop) in [
         ("no grant", json!([]), 0),
         ("five grants", json!(five), 3),
@@ -49,6 +50,7 @@ fn shape(book: &mut Book, story: &Story<'_>) -> Writing {
     ] {
         refuse(book, story, &format!("shape: {name}"), &chain, hop, InvalidRequest)?;
     }
+
     for name in ["realm", "task", "from", "to", "by", "ts", "exp", "maxDepth"] {
         let pointer = format!("/{name}");
         let chain = json!([story.forged(0, &root, &[(pointer.as_str(), None)])?]);
@@ -56,6 +58,7 @@ fn shape(book: &mut Book, story: &Story<'_>) -> Writing {
     }
     let chain = json!([edited(&root, &[("/sig", None)])?]);
     refuse(book, story, "shape: without sig", &chain, 0, InvalidRequest)?;
+
     for (name, pointer, member) in [
         ("a realm with padding", "/realm", json!(format!("{}=", story.cast.realm))),
         ("a task in lower case", "/task", json!("01kq00000000000000000000m1")),
@@ -138,6 +141,7 @@ fn grants(book: &mut Book, story: &Story<'_>) -> Writing {
             let chain = put(story.forged(at, grant, &edits)?);
             refuse(book, story, &format!("{which}: {name}"), &chain, 1, code)?;
         }
+
         let other = put(signed(grant.clone(), &cast.eve)?);
         refuse(book, story, &format!("{which}: signed by nobody"), &other, 1, BadSignature)?;
         for (name, member) in [
@@ -153,10 +157,12 @@ fn grants(book: &mut Book, story: &Story<'_>) -> Writing {
             let name = format!("{which}: {name} set after it was signed");
             refuse(book, story, &name, &chain, 1, BadSignature)?;
         }
+
         let later = story.forged(at, grant, &[("/later", Some(json!(1)))])?;
         let chain = put(edited(&later, &[("/later", None)])?);
         let name = format!("{which}: an unknown member taken away");
         refuse(book, story, &name, &chain, 1, BadSignature)?;
+
         // The same key and text, signed under another domain.
         let text = made("text", jcs::canonical_without(grant, "sig"))?;
         let sig = story.signer(at).signing.sign(Domain::Grant, &text);
@@ -177,6 +183,7 @@ fn places(book: &mut Book, story: &Story<'_>) -> Writing {
     };
     let again = story.forged(0, root, &[("/later", Some(json!(1)))])?;
     let with_parent = story.forged(0, root, &[("/parent", second.get("parent").cloned())])?;
+
     for (name, chain, hop) in [
         ("a root with a parent", json!([with_parent]), 0),
         ("a second grant alone", json!([second]), 1),
@@ -187,6 +194,7 @@ fn places(book: &mut Book, story: &Story<'_>) -> Writing {
     ] {
         refuse(book, story, &format!("place: {name}"), &chain, hop, InvalidRequest)?;
     }
+
     for (name, edit) in [
         ("no parent", ("/parent", None)),
         ("another parent", ("/parent", Some(json!(Hash::from_bytes(&[9; 32]))))),
@@ -195,6 +203,7 @@ fn places(book: &mut Book, story: &Story<'_>) -> Writing {
         let chain = json!([root, story.forged(1, second, &[edit])?]);
         refuse(book, story, &format!("place: {name}"), &chain, 1, InvalidRequest)?;
     }
+
     for (name, edit) in [
         ("a label more", ("/scope", Some(json!(["review", "test", "deploy"])))),
         ("another label", ("/scope", Some(json!(["rev"])))),
@@ -226,6 +235,7 @@ fn whole(book: &mut Book, story: &Story<'_>) -> Writing {
         let chain = json!(story.chain(&hops)?);
         refuse(book, story, &format!("depth: {name}"), &chain, hop, Forbidden)?;
     }
+
     let chain = story.chain(&vec![none.clone(); 3])?;
     for (name, hop, to) in [
         ("itself", 0, 0),
@@ -241,6 +251,7 @@ fn whole(book: &mut Book, story: &Story<'_>) -> Writing {
         input["hop"]["to"] = json!(story.session(to));
         book.refuses(format!("cycle: to {name}"), "delegation_verify", input, Forbidden)?;
     }
+
     let chain = json!(chain);
     for (name, member, value) in [
         ("another machine sent it", "device", json!(story.cast.ada.machine())),
@@ -252,6 +263,7 @@ fn whole(book: &mut Book, story: &Story<'_>) -> Writing {
         input["hop"][member] = value;
         book.refuses(format!("hop: {name}"), "delegation_verify", input, Forbidden)?;
     }
+
     refuse(book, story, "hop: the one before", &chain, 1, Forbidden)?;
     let cut = json!(story.chain(&[none.clone(), none])?);
     refuse(book, story, "hop: the one after", &cut, 2, Forbidden)

@@ -90,6 +90,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         let name = format!("adopt {size} after {held:?}");
         book.pins(name, adopt, story.ask(held, size)?)?;
     }
+
     let good = story.ask(Some(3), 12)?;
     let mut lies: Vec<(&str, Value, Code)> = Vec::new();
     let mut lie = |name, code, change: &dyn Fn(&mut Value)| {
@@ -97,6 +98,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         change(&mut ask);
         lies.push((name, ask, code));
     };
+
     lie("without its rotations", DirectoryInconsistent, &|ask| ask["rotations"] = json!([]));
     lie("with the middle rotation left out", DirectoryInconsistent, &|ask| {
         if let Some(rotations) = ask["rotations"].as_array_mut() {
@@ -135,6 +137,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
     lie("with a member more", InvalidRequest, &|ask| ask["sth"]["more"] = json!(1));
     lie("of no epoch", InvalidRequest, &|ask| ask["sth"]["size"] = json!(0));
     lie("with a null signature", InvalidRequest, &|ask| ask["sth"]["sig"] = json!(null));
+
     for (name, ask, code) in lies {
         book.refuses(format!("do not adopt a head {name}"), adopt, ask, code)?;
     }

@@ -34,10 +34,12 @@ pub(super) fn write(book: &mut Book) -> Writing {
         let name = format!("a subtree of height {height} without a leaf");
         book.pins(name, "empty_subtree", json!({"height": height}))?;
     }
+
     let values = values();
     let root = run("map_root", &json!({"values": values}))?;
     book.pins("the root of nobody", "map_root", json!({"values": {}}))?;
     book.gives("the root of nine", "map_root", json!({"values": values}), root.clone())?;
+
     let shared = book.share("nine persons", json!(values));
     let absent = person("nobody");
     let everybody = values.iter().map(|(person, value)| (person.as_str(), Some(value)));
@@ -45,6 +47,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         let proof = run("map_prove", &json!({"values": values, "person": person}))?;
         let input = json!({"values": shared, "person": person});
         book.gives(format!("proof {number}"), "map_prove", input, proof.clone())?;
+
         let mut claim = json!({"root": root, "person": person, "proof": proof});
         if let Some(value) = value {
             claim["value"] = value.clone();
@@ -56,6 +59,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
             claim.clone(),
             root.clone(),
         )?;
+
         let mut lie = claim.clone();
         lie["value"] = match value {
             Some(Value::String(_)) => json!({"log": {"seq": 0, "hash": root}, "keys": []}),

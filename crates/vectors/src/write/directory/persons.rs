@@ -15,6 +15,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         let name = format!("no account id: {} characters, {sub:.9}", sub.len());
         book.refuses(name, "person_id", json!({"iss": ISSUER, "sub": sub}), InvalidRequest)?;
     }
+
     let key = book.party("directory", 1).machine().to_owned();
     let realm = |url: &str| json!({"url": url, "issuer": ISSUER, "key": key});
     for url in ["wss://relay.example/a", "wss://RELAY.example:443/b", "ws://[::1]:8080/"] {
@@ -26,6 +27,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         realm("https://relay.example"),
         InvalidRequest,
     )?;
+
     for (email, handle) in [
         ("Ada.Lovelace@example.org", "ada-lovelace"),
         ("--ada--@example.org", "ada"),
@@ -36,6 +38,7 @@ pub(super) fn write(book: &mut Book) -> Writing {
         let name = format!("handle of {email}");
         book.gives(name, "hosted_handle", json!({"email": email}), json!(handle))?;
     }
+
     for (email, org) in [
         ("ada@Example.ORG", json!("domain:example.org")),
         ("ada@a.example.org", json!(null)),

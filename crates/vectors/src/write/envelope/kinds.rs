@@ -72,6 +72,7 @@ fn messages(book: &mut Book, cast: &mut Cast) -> Writing {
     let hi = || mail(json!([{"text": "hi"}]));
     let later =
         edited(&hi(), &[("/later", Some(json!([1]))), ("/message/later", Some(json!({})))])?;
+
     let rows = [
         ("mail", agents(&[]), hi()),
         ("mail with everything", agents(&[]), full),
@@ -83,9 +84,11 @@ fn messages(book: &mut Book, cast: &mut Cast) -> Writing {
     for (name, fields, payload) in rows {
         both(book, cast, name, fields, payload)?;
     }
+
     let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
     fields["anchor"] = cast.older.clone();
     both(book, cast, "mail with an older anchor", fields, hi())?;
+
     let fields = cast.fields("message", Some("builder"), Some("reviewer"));
     let task = task(cast)?;
     both(book, cast, "a task request", fields, task)
@@ -118,6 +121,7 @@ fn lines(book: &mut Book, cast: &mut Cast) -> Writing {
         conv(json!([{"text": op}]), change)
     };
     let request = |text: &str| conv(json!([{"text": text}]), json!({"kind": "request"}));
+
     let rows = [
         ("a line", None, mail(hi())),
         ("a line in a thread", None, thread),
@@ -149,6 +153,7 @@ fn lines(book: &mut Book, cast: &mut Cast) -> Writing {
             conv(json!([{"data": {"get": true}}]), json!({"kind": "card", "what": "get"})),
         ),
     ];
+
     for (name, agent, payload) in rows {
         let fields = cast.fields("message", agent, None);
         both(book, cast, name, fields, payload)?;
@@ -224,6 +229,7 @@ fn updates(book: &mut Book, cast: &mut Cast) -> Writing {
         "artifact": {"artifactId": "a1", "name": "", "description": "d", "parts": [{"text": "x"}], "metadata": {}}
     });
     let cancel = json!({"taskId": TASK, "reason": "no longer needed", "metadata": {}});
+
     let rows = [
         ("a receipt: delivered", "receipt", None, receipt("delivered")),
         ("a receipt: held", "receipt", None, receipt("held")),
@@ -236,6 +242,7 @@ fn updates(book: &mut Book, cast: &mut Cast) -> Writing {
         ("an artifact", "task.artifact", Some("builder"), piece),
         ("a cancel", "task.cancel", Some("builder"), cancel),
     ];
+
     for (name, kind, agent, payload) in rows {
         let mut fields = cast.fields(kind, agent, None);
         if matches!(kind, "task.status" | "task.artifact") {
@@ -243,6 +250,7 @@ fn updates(book: &mut Book, cast: &mut Cast) -> Writing {
         }
         both(book, cast, name, fields, payload)?;
     }
+
     let mut fields = cast.fields("task.cancel", Some("builder"), None);
     fields["replyTo"] = json!(EARLIER);
     both(book, cast, "a cancel that names its request", fields, json!({"taskId": TASK}))

@@ -46,6 +46,7 @@ fn policies(book: &mut Book, story: &Story) -> Writing {
             expected,
         )?;
     }
+
     let grant = |levels: Value| story.grant(&story.desk, &levels);
     let channel = |levels: Value| story.of_channel(&levels);
     for (name, relation, said, channels, expected) in [
@@ -135,6 +136,7 @@ fn table(book: &mut Book, story: &Story) -> Writing {
     let refused = json!({"refuse": "refused"});
     let first = json!({"refuse": "request_required"});
     let hold = json!({"hold": true});
+
     // In the order of `kinds`: answer, line, agent's line, change, ask, request.
     let blocked = [&guarded, &refused, &refused, &refused, &refused, &refused];
     let rows = [
@@ -171,6 +173,7 @@ fn table(book: &mut Book, story: &Story) -> Writing {
             [&guarded, &guarded, &refused, &first, &hold, &hold],
         ),
     ];
+
     for (relation, said, outcomes) in rows {
         let told = said.as_ref().map_or("nothing said".to_owned(), |said| said.to_string());
         let grant = said.map(|said| story.grant(&story.desk, &said)).transpose()?;

@@ -111,6 +111,7 @@ fn rules(book: &mut Book, story: &Story) -> Writing {
     let own = Some(json!({"person": "ben"}));
     let open = Some(json!("open"));
     let soon = Some(json!(NOW.plus(1)));
+
     for (name, edits) in [
         ("lines of a channel", vec![("/subject", channel.clone())]),
         (

@@ -22,6 +22,7 @@ fn seals(book: &mut Book, cast: &mut Cast) -> Writing {
     };
     let cut = json!(body.get(..body.len() / 4 * 4 - 4).unwrap_or_default());
     let ada_as_sender = end("ada", cast.ada.machine(), None);
+
     let rows: Vec<(&str, Vec<Edit<'_>>)> = vec![
         ("another id in the header", vec![("/id", Some(json!("01KQ00000000000000000000E1")))]),
         ("another ts in the header", vec![("/ts", Some(json!(1)))]),
@@ -74,6 +75,7 @@ fn seals(book: &mut Book, cast: &mut Cast) -> Writing {
             BadSignature,
         )?;
     }
+
     let eve = edited(&good, &[("/from", Some(end("eve", cast.eve.machine(), Some("builder"))))])?;
     let taken_over = signed(eve, &cast.eve)?;
     book.refuses(
@@ -82,10 +84,12 @@ fn seals(book: &mut Book, cast: &mut Cast) -> Writing {
         cast.open_input(&taken_over),
         BadSignature,
     )?;
+
     let other = json!([text(&*cast.ben.enc.to_bytes()), text(&*cast.phone.enc.to_bytes())]);
     for (name, keys) in [("open: with other keys", other), ("open: with no key", json!([]))] {
         book.refuses(name, "envelope_open", json!({"envelope": good, "keys": keys}), BadSignature)?;
     }
+
     let presence =
         cast.presence(json!({"seq": 1, "label": "desk", "sessions": [], "features": []}))?;
     book.refuses("open: presence", "envelope_open", cast.open_input(&presence), InvalidRequest)

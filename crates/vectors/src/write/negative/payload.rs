@@ -144,6 +144,7 @@ fn tasks(book: &mut Book, cast: &mut Cast) -> Writing {
             ("/message/contextId", Some(json!("c"))),
         ],
     )?;
+
     let grants = |grant: Value| ("/delegation", Some(json!([grant])));
     let rows: Vec<(&str, Edit<'_>)> = vec![
         ("a task without a chain", ("/delegation", None)),
@@ -173,6 +174,7 @@ fn tasks(book: &mut Book, cast: &mut Cast) -> Writing {
     for (name, edit) in rows {
         refuse(book, cast, name, Ends::Agents, &edited(&task, &[edit])?)?;
     }
+
     let ulid = ("/message/contextId", Some(json!(ULID)));
     refuse(book, cast, "a task to a person", Ends::Persons("contact"), &edited(&task, &[ulid])?)
 }
@@ -313,6 +315,7 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
     };
     let good = card("card", json!({"card": shape}));
     let get = card("get", json!({"get": true}));
+
     for (name, payload) in [("a card", &good), ("the wish for a card", &get)] {
         refuse(book, cast, &format!("{name} between own devices"), Ends::Persons("self"), payload)?;
         refuse(book, cast, &format!("{name} from an agent"), Ends::FromAgent("contact"), payload)?;
@@ -326,6 +329,7 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
             refuse(book, cast, &format!("{name} with {with}"), Ends::Persons("contact"), &payload)?;
         }
     }
+
     let later_can = edited(&shape, &[("/can/ask", Some(json!("maybe")))])?;
     let to_self = edited(&shape, &[("/to", Some(json!("ben")))])?;
     let trusted = edited(&shape, &[("/can/trustedUntil", Some(json!(5)))])?;
@@ -348,6 +352,7 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
     ] {
         refuse(book, cast, &format!("a card {name}"), Ends::Persons("contact"), &payload)?;
     }
+
     for (name, data) in [
         ("that is a card", json!({"card": shape})),
         ("that is none", json!({"get": false})),
@@ -371,6 +376,7 @@ fn others(book: &mut Book, cast: &mut Cast) -> Writing {
         json!({"taskId": ULID, "contextId": "c", "status": {"state": "TASK_STATE_WORKING"}});
     let artifact = json!({"taskId": ULID, "contextId": "c", "artifact": {"artifactId": "a", "parts": [{"text": ""}]}});
     let cancel = json!({"taskId": ULID});
+
     let rows: Vec<(&str, &str, &Value, Edit<'_>)> = vec![
         ("a receipt without ref", "receipt", &receipt, ("/ref", None)),
         ("a receipt for no ULID", "receipt", &receipt, ("/ref", Some(json!("x")))),
@@ -456,10 +462,12 @@ fn others(book: &mut Book, cast: &mut Cast) -> Writing {
             ("/metadata", Some(json!("x"))),
         ),
     ];
+
     for (name, kind, payload, edit) in rows {
         let fields = update(cast, kind);
         refuse_sealed(book, cast, name, fields, &edited(payload, &[edit])?)?;
     }
+
     let rejected = json!({"ref": ULID, "stage": "rejected", "code": "Refused!"});
     let fields = update(cast, "receipt");
     refuse_sealed(book, cast, "a rejection with a malformed code", fields, &rejected)

@@ -15,6 +15,7 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
     let own = Some(end("ben", cast.phone.machine(), None));
     let request = conv(json!([{"text": "May I?"}]), json!({"kind": "request"}));
     let deep = (0..31).fold(json!(1), |inner, _| json!([inner]));
+
     let rows: Vec<(&str, Vec<Edit<'_>>)> = vec![
         ("to no key", vec![("/recipientEnc", None)]),
         ("to a key of 0", vec![("/recipientEnc", Some(json!(EncKey::from_bytes(&[0; 32]))))]),
@@ -71,6 +72,7 @@ pub(super) fn write(book: &mut Book, cast: &mut Cast) -> Writing {
         ("an integer past 2^53 - 1", vec![("/payload/later", Some(json!(u64::MAX)))]),
         ("33 levels", vec![("/payload/later", Some(json!([deep])))]),
     ];
+
     for (name, edits) in rows {
         let input = edited(&good, &edits)?;
         book.refuses(format!("seal: {name}"), "envelope_seal", input, InvalidRequest)?;

@@ -39,6 +39,7 @@ fn members(book: &mut Book, cast: &mut Cast) -> Writing {
         refuse(book, cast, &format!("without {name}"), &envelope, InvalidRequest)?;
     }
     refuse(book, cast, "without sig", &edited(&mail, &[("/sig", None)])?, InvalidRequest)?;
+
     let deep = (0..33).fold(json!(1), |inner, _| json!([inner]));
     let rows: [(&str, &str, Value); 35] = [
         ("a later version", "/v", json!("messaging/2")),
@@ -86,6 +87,7 @@ fn members(book: &mut Book, cast: &mut Cast) -> Writing {
         let envelope = signed(envelope.clone(), &cast.ben).unwrap_or(envelope);
         refuse(book, cast, name, &envelope, InvalidRequest)?;
     }
+
     let sig = edited(&mail, &[("/sig", Some(json!(text(&[7; 63]))))])?;
     refuse(book, cast, "a sig of 63 bytes", &sig, InvalidRequest)?;
     let large = edited(&mail, &[("/later", Some(json!(9_007_199_254_740_992_u64)))])?;
@@ -105,6 +107,7 @@ fn header(book: &mut Book, cast: &mut Cast) -> Writing {
     let ben = || Some(end("ben", cast.ben.machine(), None));
     let line: [Edit<'_>; 2] = [("/from/agent", None), ("/to/agent", None)];
     let request = ("/class", Some(json!("request")));
+
     let rows: [(&str, Vec<Edit<'_>>); 21] = [
         ("mail from no agent", vec![("/from/agent", None)]),
         ("class self between two persons", vec![("/class", Some(json!("self")))]),
@@ -159,6 +162,7 @@ fn header(book: &mut Book, cast: &mut Cast) -> Writing {
             ],
         ),
     ];
+
     for (name, edits) in rows {
         let envelope = signed(edited(&mail, &edits)?, &cast.ben)?;
         refuse(book, cast, name, &envelope, InvalidRequest)?;
@@ -173,6 +177,7 @@ fn presence(book: &mut Book, cast: &mut Cast) -> Writing {
         cast.presence(json!({"seq": 7, "label": "desk", "sessions": [session], "features": []}))?;
     let ulid = || Some(json!("01KQ00000000000000000000E1"));
     let device = Some(end("ada", cast.ada.machine(), None));
+
     let rows: [(&str, &str, Option<Value>); 34] = [
         ("to a device", "/to", device),
         ("to no team", "/to/team", Some(json!(false))),
@@ -217,6 +222,7 @@ fn presence(book: &mut Book, cast: &mut Cast) -> Writing {
         let envelope = signed(edited(&good, &[(pointer, member)])?, &cast.ben)?;
         refuse(book, cast, &format!("presence {name}"), &envelope, InvalidRequest)?;
     }
+
     let body = json!({"seq": 7, "label": "desk", "sessions": [], "features": [], "z": "z".repeat(PRESENCE_BYTES)});
     let large = cast.presence(body)?;
     book.refuses(
@@ -237,6 +243,7 @@ fn steps(book: &mut Book, cast: &mut Cast) -> Writing {
     let now = NOW.0;
     let eve = cast.eve.clone();
     let dan = cast.dan.clone();
+
     let rows: [(&str, Vec<Edit<'_>>, Code); 13] = [
         ("another realm", vec![("/realm", Some(other))], NotMember),
         ("an epoch anchor", vec![("/anchor", Some(cast.epoch.clone()))], InvalidRequest),
@@ -268,6 +275,7 @@ fn steps(book: &mut Book, cast: &mut Cast) -> Writing {
         let envelope = signed(edited(&mail, &edits)?, &cast.ben)?;
         refuse(book, cast, name, &envelope, code)?;
     }
+
     for (name, who, person) in [
         ("a stranger", &eve, "eve"),
         ("a stranger as Ben", &eve, "ben"),
@@ -277,6 +285,7 @@ fn steps(book: &mut Book, cast: &mut Cast) -> Writing {
         let envelope = signed(edited(&mail, &[("/from", Some(from))])?, who)?;
         refuse(book, cast, &format!("from {name}"), &envelope, NotMember)?;
     }
+
     let mut input = cast.verify_input(&mail);
     input["now"] = json!(1.5);
     book.refuses("verify: a clock with a fraction", "envelope_verify", input, InvalidRequest)

@@ -45,6 +45,7 @@ fn urls(book: &mut Book) -> Writing {
         let name = format!("no origin: {url:?}");
         book.refuses(name, "url_origin", json!({"url": url}), InvalidRequest)?;
     }
+
     for url in [
         "wss://relay.example/v1/connect",
         "wss://10.1.2.3:8443/",
@@ -58,6 +59,7 @@ fn urls(book: &mut Book) -> Writing {
     ] {
         book.pins(format!("may dial {url}"), "relay_url_allowed", json!({"url": url}))?;
     }
+
     for url in [
         "",
         "wss://",
@@ -125,6 +127,7 @@ fn hellos(book: &mut Book, story: &Story) -> Writing {
     let realm = Hash::from_bytes(&[0x65; 32]);
     let Challenge { relay, nonce } = &challenge;
     let seed = text(&*key.seed());
+
     book.pins(
         "team hello: signed",
         "roster_hello_sign",
@@ -135,6 +138,7 @@ fn hellos(book: &mut Book, story: &Story) -> Writing {
         "hosted_hello_sign",
         json!({"seed": seed, "relay": relay, "realm": realm, "person": person, "nonce": nonce, "ts": NOW}),
     )?;
+
     let of_team = json!(made("hello", RosterHello::sign(&challenge, &team, NOW, key))?);
     let hosted = json!(made("hello", HostedHello::sign(&challenge, &realm, &person, NOW, key))?);
     let other = Hash::from_bytes(&[0x66; 32]);
@@ -144,12 +148,14 @@ fn hellos(book: &mut Book, story: &Story) -> Writing {
         ("a machine that is not usable", "machine", json!(MachineId::from_bytes(&[0; 32]))),
     ];
     hello(book, "team hello", "roster_hello_verify", &of_team, &hosted, &changes)?;
+
     let changes = [
         ("another realm", "realm", json!(other)),
         ("another person", "person", json!("p_aaaaaaaaaaaaaaaaaaaaaaaaaa")),
         ("another device", "device", json!(story.eve.machine())),
     ];
     hello(book, "hosted hello", "hosted_hello_verify", &hosted, &of_team, &changes)?;
+
     for person in ["ben", "p_", "P_elmokocvhtjapy3fc3soeimutu"] {
         let mut frame = hosted.clone();
         frame["person"] = json!(person);
@@ -183,6 +189,7 @@ fn hello(
     ] {
         book.pins(format!("{title}: {name}"), kind, answered(frame, now))?;
     }
+
     let with = |name: &str, value: Value| {
         let mut frame = frame.clone();
         frame[name] = value;
@@ -194,6 +201,7 @@ fn hello(
     ] {
         book.pins(format!("{title}: {name}"), kind, answered(&with(member, value), NOW))?;
     }
+
     for (name, now) in
         [("late by more", NOW.plus(skew + 1)), ("ahead by more", NOW.minus(skew + 1))]
     {
@@ -202,6 +210,7 @@ fn hello(
     let unsigned = with("sig", json!(text(&[0; 64])));
     let late = answered(&unsigned, NOW.plus(skew + 1));
     book.refuses(format!("{title}: the clock before the signature"), kind, late, Expired)?;
+
     let borrowed = with("sig", other_form["sig"].clone());
     let more = [
         ("another time", with("ts", json!(NOW.0 + 1))),
@@ -212,6 +221,7 @@ fn hello(
     for (name, frame) in changes.chain(more) {
         book.refuses(format!("{title}: {name}"), kind, answered(&frame, NOW), BadSignature)?;
     }
+
     for (name, member, value) in [
         ("another relay", "relay", json!("wss://other.example")),
         ("the relay with a slash", "relay", json!("wss://relay.example/")),

@@ -72,6 +72,7 @@ fn redeems(book: &mut Book, story: &Story, open: &InviteTicket) -> Writing {
     for (name, who) in [("the admin", ada), ("another stranger", dan)] {
         story.fails(book, &format!("redeem: signed by {name}"), who, &good, Forbidden)?;
     }
+
     for (name, who, member, code) in [
         ("a current machine", ben, member(ben, "eve", "pad")?, Forbidden),
         ("a removed machine", dan, member(dan, "eve", "pad")?, Forbidden),
@@ -96,12 +97,14 @@ fn redeems(book: &mut Book, story: &Story, open: &InviteTicket) -> Writing {
         let op = redeem(&ticket, member(eve, "eve", "pad")?)?;
         story.fails(book, &format!("redeem: {name}"), eve, &op, InviteInvalid)?;
     }
+
     let dated = |ts: Ms| changed(&story.next(eve, &good)?, "ts", json!(ts), eve);
     let last = dated(open.expires.minus(1))?;
     let on = |entry: &Value| story.on(story.entries.len(), entry);
     book.pins("redeem: in the last millisecond", "roster_apply", on(&last))?;
     let late = dated(open.expires)?;
     story.fails_raw(book, "redeem: when the invite has ended", &late, InviteInvalid)?;
+
     let mut backdated = on(&last);
     backdated["now"] = json!(open.expires.plus(CLOCK_SKEW_MS));
     book.refuses("redeem: backdated, live", "roster_apply", backdated, Expired)

@@ -181,6 +181,7 @@ fn forks(book: &mut Book, story: &Story, next: &Value) -> Writing {
         book.pins(format!("check: {name}"), KIND, check(&entry))?;
     }
     book.pins("check: the next entry", KIND, check(next))?;
+
     // A competing entry with sequence number 3, signed when Ben was a member and Cyn was not.
     let (Some(team), Some(two)) = (story.roster.team_id(), story.roster.entries().get(2)) else {
         return Ok(());
@@ -190,6 +191,7 @@ fn forks(book: &mut Book, story: &Story, next: &Value) -> Writing {
     };
     let fork = at(&story.ben, rekey(story.ben.machine(), 0x52))?;
     book.pins("check: another valid entry 3, a fork", KIND, check(&fork))?;
+
     for (name, entry, code) in [
         (
             "a number past the next",

@@ -44,6 +44,7 @@ fn values(book: &mut Book, story: &Story, entry: &Value) -> Writing {
         deep = json!([deep]);
     }
     let ts = entry["ts"].as_u64().unwrap_or_default();
+
     for (name, value) in [
         ("v", json!("messaging/2")),
         ("v", json!(1)),
@@ -79,6 +80,7 @@ fn values(book: &mut Book, story: &Story, entry: &Value) -> Writing {
         let name = format!("shape: a member of a later version is {name}");
         story.fails_raw(book, &name, &entry, InvalidRequest)?;
     }
+
     for (name, value) in [
         ("machine", json!("AAAA")),
         ("enc", json!("AAAA")),
@@ -105,15 +107,18 @@ fn values(book: &mut Book, story: &Story, entry: &Value) -> Writing {
         let name = format!("shape: {name} of the member is {shown}");
         story.fails_raw(book, &name, &entry, InvalidRequest)?;
     }
+
     let mut short = entry.clone();
     short["sig"] = json!(super::super::book::text(&[1; 63]));
     story.fails_raw(book, "shape: a signature of 63 bytes", &short, InvalidRequest)?;
+
     // The size counts the canonical form, signature included.
     let padded = |chars: usize| changed(entry, "pad", "x".repeat(chars), &story.ada);
     let room = ROSTER_ENTRY_BYTES - made("entry", jcs::canonical(&padded(0)?))?.len();
     let on = story.on(story.entries.len(), &padded(room)?);
     book.pins("size: exactly 16 KiB", "roster_apply", on)?;
     story.fails_raw(book, "size: one byte more", &padded(room + 1)?, TooLarge)?;
+
     let whole = changed(entry, "ts", json!(1_790_000_660_000.0), &story.ada)?;
     book.pins(
         "shape: a time written as a double",
@@ -158,10 +163,12 @@ fn keys(book: &mut Book, story: &Story) -> Writing {
     not_canonical[31] = 0x7f;
     let mut off_curve = [0; 32];
     off_curve[0] = 2;
+
     let text = story.roster.entries().first().map_or("", |entry| entry.canonical().as_str());
     let founding: Value = made("genesis", serde_json::from_str(text))?;
     let team = story.ticket.team;
     let label = made("label", "pad".parse())?;
+
     for (name, bytes) in [
         ("of small order", [0; 32]),
         ("not canonical", not_canonical),

@@ -71,6 +71,7 @@ fn refusals(book: &mut Book, ticket: &Value) -> Writing {
         let name = format!("no ticket: {name}");
         book.refuses(name, "ticket_decode", json!({"text": text}), InvalidRequest)
     };
+
     for name in ["v", "relay", "team", "inviteId", "secret", "person", "expires"] {
         let mut less = ticket.clone();
         drop_member(&mut less, name);
@@ -104,6 +105,7 @@ fn refusals(book: &mut Book, ticket: &Value) -> Writing {
         other[name] = value;
         refuse(&format!("{name} is {shown}"), &text_of(&other))?;
     }
+
     let body = whole.trim_start_matches("messaging1.");
     for (name, text) in [
         ("nothing", String::new()),

@@ -95,12 +95,14 @@ impl Daemon {
             return Err(StartError::HalfRepaired);
         }
         Store::check(&home.store(), &LAYOUT).map_err(store_error)?;
+
         let environment = options.environment.clone();
         let proxies = environment.proxies.clone();
         let trust = environment.trust.clone();
         let ways = Connector { proxies, trust, home: Some(home.root().to_owned()) };
         let ask = async |ask: WebAsk| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::settle(&home, supervision, ask).await?;
+
         let (agents, admins) = match supervision {
             Some(host) => (host.socket_group, host.socket_group),
             None => (config.agent_group, None),
@@ -114,10 +116,12 @@ impl Daemon {
         if home.parent_writable() {
             log::write(&log, &LogEvent::HomeParentWritable {});
         }
+
         keys::clear_leftovers(&home)?;
         snapshot::clear_leftovers(&home)?;
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
+
         let mut servers = vec![Server::Tau, Server::Relay, Server::Service(Service::Offers)];
         servers.push(Server::Service(Service::Page));
         servers.extend(config.scp.clone().map(Server::Scp));
@@ -127,6 +131,7 @@ impl Daemon {
         let max_bytes = config.max_file_bytes;
         let refuses_secrets = config.refuse_secrets;
         let own_keys = watch::Sender::new(identity.as_ref().map(OwnKeys::of).unwrap_or_default());
+
         let boot = Boot {
             host,
             config,
@@ -140,6 +145,7 @@ impl Daemon {
         let store = Store::open(&home.store(), &LAYOUT, &[]).map_err(store_error)?;
         let (engine, first) =
             DaemonEngine::start(store, boot, clock.now(), SystemRandom).map_err(engine_error)?;
+
         let reactor =
             Reactor::new().map_err(|error| StartError::System { what: "threads", error })?;
         // Bind this socket first, so that it exists by the time a client finds the others.
@@ -149,10 +155,12 @@ impl Daemon {
             Door { listener: bind(&home.agent_socket(), agents)?, tier: Tier::Agent },
             Door { listener: bind(&home.admin_socket(), admins)?, tier: Tier::Admin },
         ];
+
         let (inbox, arrivals) = Inbox::new();
         let (link, link_commands) = mpsc::unbounded_channel();
         let (stop_seen, stopping) = watch::channel(false);
         let (health, health_seen) = watch::channel(engine.machine().health());
+
         let file_access = watch::Sender::new(None);
         let relay = files::Relay::new(ways.clone(), file_access.subscribe());
         let files = Files {
@@ -164,6 +172,7 @@ impl Daemon {
             own_keys: own_keys.subscribe(),
             uploads: Default::default(),
         };
+
         let at = home.root().to_path_buf();
         let waker = Waker::new(Handle::current(), inbox.clone(), environment, at);
         let services = Services::default();
@@ -196,6 +205,7 @@ impl Daemon {
             file_access,
         };
         owner.lend_file_access();
+
         Ok(Daemon {
             lock,
             log,
@@ -243,6 +253,7 @@ impl Daemon {
             servers,
             services,
         } = self;
+
         let never = tokio::sync::watch::Sender::new(());
         let supervise = crate::children::supervise;
         let start = |server| {
@@ -263,6 +274,7 @@ impl Daemon {
             ))
         };
         let children: Vec<_> = servers.into_iter().map(start).collect();
+
         let home_gone = deleted(owner.home.root().to_owned(), log.clone());
         let stop = async {
             tokio::select! {
@@ -270,6 +282,7 @@ impl Daemon {
                 () = home_gone => {}
             }
         };
+
         let shared = Shared {
             inbox: inbox.clone(),
             hello: Arc::from(Hello::new(std::process::id(), deployment).line()),
@@ -283,6 +296,7 @@ impl Daemon {
         let files = tokio::spawn(files.serve(files_socket, stopping.clone()));
         let link = link::serve(link_commands, inbox.clone(), ways);
         let watch = tokio::spawn(awake::watch(clock, inbox.clone()));
+
         let (ended, mut engine_ended) = watch::channel(false);
         let thread = std::thread::Builder::new().name("owner".into()).spawn(move || {
             reactor.run(async { owner.run(tokio::spawn(link)).await });
@@ -295,6 +309,7 @@ impl Daemon {
             }
             () = raised(&mut stopping) => {}
         }
+
         let finished = timeout(STOP_GRACE, raised(&mut engine_ended)).await.is_ok();
         if finished {
             join(thread);

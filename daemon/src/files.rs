@@ -55,6 +55,7 @@ impl Files {
                 false => drop(tokio::spawn(Arc::clone(&self).discard(id))),
             }
         }
+
         let room = Arc::new(Semaphore::new(CLIENTS));
         let mut hours = tokio::time::interval(Duration::from_secs(3_600));
         let accept = async || {
@@ -63,6 +64,7 @@ impl Files {
                 listener.accept().await.and_then(local::into_blocking).ok()?,
             ))
         };
+
         loop {
             tokio::select! {
                 () = raised(&mut stopping) => return,

@@ -116,6 +116,7 @@ impl Call<'_> {
         let Call { link, commands, inbox } = self;
         let backlog = &Backlog::default();
         let (texts, mut to_write) = mpsc::unbounded_channel::<String>();
+
         let listen = async {
             loop {
                 backlog.room().await;
@@ -142,6 +143,7 @@ impl Call<'_> {
                 }
             }
         };
+
         let hear = async move {
             loop {
                 match commands.recv().await.ok_or(Gone)? {
@@ -158,6 +160,7 @@ impl Call<'_> {
                 }
             }
         };
+
         let mut write = pin!(async {
             let mut ping = interval_at(Instant::now() + PING, PING);
             ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -182,6 +185,7 @@ impl Call<'_> {
             let _ = sink.close().await;
             LinkFault::Closed
         });
+
         let heard: Result<Heard, Gone> = tokio::select! {
             end = listen => return end,
             why = &mut write => return Ok(why.into()),

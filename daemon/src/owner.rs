@@ -157,6 +157,7 @@ impl Owner {
         for out in self.first.take().into_iter().flatten() {
             self.carry_out(out, &mut connections, &mut own);
         }
+
         loop {
             let mut inputs: Vec<In> = own.drain(..).collect();
             if inputs.is_empty() {
@@ -184,6 +185,7 @@ impl Owner {
                     }
                 }
             }
+
             let released = self.engine.turn(self.clock.now(), inputs);
             self.publish_health();
             self.lend_file_access();
@@ -194,6 +196,7 @@ impl Owner {
                 }
                 self.carry_out(out, &mut connections, &mut own);
             }
+
             rooms.clear();
             // Yield so that the link can write and read, even if the inbox is never empty.
             yield_now().await;

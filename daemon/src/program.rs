@@ -79,6 +79,7 @@ fn start(args: &Args) -> Result<(), StartError> {
         log_level: Args::log_level()?,
         environment: Environment::of_process(),
     };
+
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKERS)
         .enable_all()
@@ -109,6 +110,7 @@ fn start(args: &Args) -> Result<(), StartError> {
             .await;
         Ok(())
     });
+
     // Tasks that still wait for a silent peer end with the process.
     runtime.shutdown_background();
     served

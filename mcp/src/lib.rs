@@ -131,6 +131,7 @@ impl Prepared {
         let (told, heard) = mpsc::channel(HEARD);
         let (ask, asks) = mpsc::channel(HEARD);
         let handover = Handover::read().unwrap_or_default();
+
         let place = args.place(environment)?;
         let wish = Wish {
             name: args.name(environment)?,
@@ -150,6 +151,7 @@ impl Prepared {
         if let Some(kind) = &handover.borrower {
             link.borrower.get_or_init(|| kind.clone());
         }
+
         let random = || b64::encode(&random::bytes::<16>(&mut SystemRandom));
         let instance = handover.instance.clone().unwrap_or_else(random);
         let options = Options {
@@ -162,6 +164,7 @@ impl Prepared {
             Tools::new(link, SystemRandom, options.clone()).writing_to(args.persons.clone()),
         );
         tools.recall(&handover.memory);
+
         let met = Met::known(handover.host);
         let server =
             Server::new(Conversations::new(Arc::clone(&tools), options), args, met.clone());
@@ -171,6 +174,7 @@ impl Prepared {
     /// Serves until the host is gone or a signal comes.
     async fn serve(self) {
         let Self { tools, server, met, heard, asks, instance, handover } = self;
+
         let (to_push, pushed) = mpsc::channel(HEARD);
         tokio::spawn(conversations::listen(Arc::downgrade(&tools), heard, move |event| {
             if let Event::Inbox { item, .. } = event
@@ -180,6 +184,7 @@ impl Prepared {
                 let _ = to_push.try_send(item.id);
             }
         }));
+
         let staying = Arc::clone(&tools);
         let host = met.clone();
         let home_gone = tokio::spawn(async move {
@@ -188,6 +193,7 @@ impl Prepared {
             host.spoke().await;
             staying.link().stay().await;
         });
+
         let (reader, whole) = stdio::input();
         let pipes = Pipes::new(handover.answered.clone(), stdio::output());
         let (inside, running) = pipes.run(reader, handover.said());
@@ -200,6 +206,7 @@ impl Prepared {
             whole,
         };
         tokio::spawn(replacing.run(running.listening));
+
         let telling = running.telling;
         let session = async move {
             // A host that disconnects before its first message leaves nothing to do.

@@ -177,6 +177,7 @@ impl DaemonLink {
         let mut tried = None;
         let (window, mut has_window) = watch::channel(true);
         let mut is_watched = false;
+
         loop {
             if !*has_window.borrow_and_update() {
                 // Disconnect. The daemon keeps the session for the folder's next agent.
@@ -189,6 +190,7 @@ impl DaemonLink {
                 self.waiting.replace(&daemon).await;
                 tried = Some(daemon);
             }
+
             if !is_watched {
                 let window = window.clone();
                 let is_open = move |open| _ = window.send(open);
@@ -202,6 +204,7 @@ impl DaemonLink {
             {
                 return;
             }
+
             let works = |open: &Open| open.lives() && open.session.address.is_some();
             let pause = if self.open.lock().await.as_ref().is_some_and(works) {
                 CONNECTED

@@ -160,6 +160,7 @@ impl ServerHandler for Server {
         arguments.remove("wait_for_previous");
         let arguments = Value::Object(arguments);
         let call = serde_json::to_value(&context.id).unwrap_or_default();
+
         let conversation = CONVERSATION.iter().find_map(|name| context.meta.get(*name)?.as_str());
         let refuse = |code, message| {
             let error = ToolError { code, message, step: None, reason: None };
@@ -181,6 +182,7 @@ impl ServerHandler for Server {
             };
             return Ok(result(Answer { result: Err(error), news: None }, None).into());
         }
+
         let peer = context.meta.get(GUARDED_PEER);
         let answer = match peer.map(|peer| peer.as_str().and_then(|id| PersonId::parse(id).ok())) {
             None => tools.call(&request.name, arguments, &call).await,
@@ -194,6 +196,7 @@ impl ServerHandler for Server {
         if let (Ok(value), None) = (&mut answer.result, peer) {
             tools.add_undelivered(value).await;
         }
+
         let value = answer.result.as_ref().ok().filter(|_| self.compact);
         let compact = value.map(|value| tools.compact(value));
         Ok(result(answer, compact).into())

@@ -241,6 +241,7 @@ impl Config {
         if tls.is_some() && flags.relay_id.as_ref().is_some_and(|id| id.0.starts_with("ws:")) {
             return Err(Wrong("with TLS, --relay-id must start with wss://"));
         }
+
         let postgres = flags.postgres.database(&flags.db)?;
         if postgres.is_some() && flags.tls_self_signed {
             return Err(Wrong(
@@ -252,6 +253,7 @@ impl Config {
                 "--shard needs --db postgres://…; with SQLite each shard has its own file",
             ));
         }
+
         let place = postgres
             .as_ref()
             .map_or(Place::Beside(&flags.db), |database| Place::Shared(database.shard()));
@@ -284,6 +286,7 @@ impl Config {
             postgres,
             timings: Timings::default(),
         };
+
         config.origin(config.listen.port)?;
         Ok(config)
     }

@@ -91,6 +91,7 @@ impl Connection {
     async fn talk(&mut self) -> io::Result<End> {
         let Timings { ping, silence, .. } = self.timings;
         let mut alarm = std::pin::pin!(sleep_until(self.heard + ping));
+
         loop {
             // Read the owner's verdict before the mailbox, so that frames queued before a close are
             // written before it.
@@ -104,6 +105,7 @@ impl Connection {
                 }
                 Some(Verdict::Welcome) | None => {}
             }
+
             self.write()?;
             if self.reading && self.unread {
                 if let Some(end) = self.read().await {
@@ -113,6 +115,7 @@ impl Connection {
                     continue;
                 }
             }
+
             tokio::select! {
                 biased;
                 () = self.line.changed() => {}

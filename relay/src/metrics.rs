@@ -308,12 +308,14 @@ fn store(page: &mut Text, survey: &Survey) {
     page.sample("relay_commit_seconds_bucket", &[("le", "+Inf")], counts.commits);
     page.sample("relay_commit_seconds_sum", &[], nanos(counts.commit_nanos));
     page.sample("relay_commit_seconds_count", &[], counts.commits);
+
     page.one(
         "relay_commit_writes_total",
         Kind::Counter,
         "Writes committed; a commit contains several.",
         counts.commit_writes,
     );
+
     let StoreSurvey { file, log_bytes, .. } = store.unwrap_or_default();
     page.each(
         "relay_store_bytes",

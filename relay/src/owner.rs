@@ -58,6 +58,7 @@ pub(crate) fn start(
     // A directory compares this clock with the wall clock, and signs nothing while they disagree.
     let clock = SystemClock::start_sleepless();
     let Loaded { store, mut engine, witness, lock } = load(config, relay_id, &clock)?;
+
     let (inbox, jobs) = Inbox::new();
     let outside = config
         .directory
@@ -65,6 +66,7 @@ pub(crate) fn start(
         .zip(witness)
         .map(|(settings, witness)| Outside::new(&settings.issuer, witness, log));
     let errands = outside.map(|outside| Errands::new(outside, inbox.way_back()));
+
     if store.is_alone() {
         engine.suspect_store(clock.now());
     }
@@ -72,6 +74,7 @@ pub(crate) fn start(
         log.write(Level::Warn, "store.unlocked", &[("error", kind.to_string().into())]);
     }
     let documents = engine.documents().cloned();
+
     let mut turns = Loop::new(store, engine, SystemRandom);
     turns.set_stopwatch(clock::stopwatch);
     let owner = Owner {
@@ -87,6 +90,7 @@ pub(crate) fn start(
         erasures: watch::Sender::new(0),
         _lock: lock,
     };
+
     let (ended, when_ended) = oneshot::channel();
     let erasures = owner.erasures.subscribe();
     let body = move || {
@@ -229,6 +233,7 @@ impl Owner {
         let mut next = first;
         let mut waited = Duration::ZERO;
         let mut patience = None;
+
         loop {
             while let Some(job) = next {
                 if self.take(job, inputs, rooms) {
@@ -239,6 +244,7 @@ impl Owner {
                 }
                 next = self.jobs.waiting.try_recv().ok();
             }
+
             next = if self.should_delay_commit(waited, rooms.len()) {
                 waited += PAUSE;
                 if rooms.len() < STREAM {
@@ -403,6 +409,7 @@ impl Owner {
                 Out::Log(event) => self.tell(&event),
             }
         }
+
         let are_few = touched.len() <= FEW;
         for conn in touched {
             let Some(link) = self.links.get_mut(&conn) else { continue };

@@ -99,17 +99,20 @@ impl Relay {
         }
         let certificate = config.tls.as_ref().map(Certificate::load).transpose();
         let certificate = certificate.map_err(StartError::Tls)?.map(Arc::new);
+
         let (socket, address) = bind(&config.listen).await?;
         let metrics = match &config.metrics {
             Some(listen) => Some(bind(listen).await.map_err(StartError::of_metrics)?),
             None => None,
         };
         let relay_id = config.origin(address.port()).map_err(|_| StartError::NoRelayId)?;
+
         Objects::open(&config.files.store).map_err(StartError::Files)?;
         let started = match standby::attempt(&config, &relay_id, &log).await {
             Err(error) if config.postgres.is_some() && error.is_temporary() => None,
             started => Some(started?),
         };
+
         let files = files::allow(files_for(&config));
         let metrics_address = metrics.as_ref().map(|(_, address)| *address);
         let front = Front {
@@ -123,6 +126,7 @@ impl Relay {
             relay_id: relay_id.clone(),
             log: log.clone(),
         };
+
         let mut fields = vec![
             ("address", address.to_string().into()),
             ("relay", relay_id.as_str().into()),
@@ -140,6 +144,7 @@ impl Relay {
             let fields = [("metrics", address.to_string().into())];
             log.write(Level::Warn, "relay.insecure", &fields);
         }
+
         Ok(Self { term: front.term(started), front, address, metrics_address, certificate })
     }
 
@@ -345,6 +350,7 @@ async fn serve_http(
     let request_time = door.request_time();
     let permit = Arc::new(permit);
     let transferring = Transferring::default();
+
     let service = service_fn(|mut request: hyper::Request<_>| {
         request.extensions_mut().insert(transferring.clone());
         let reply = Arc::clone(&door).answer(request, peer.ip(), access, Arc::clone(&permit));
@@ -359,6 +365,7 @@ async fn serve_http(
             Ok::<_, Infallible>(reply)
         }
     });
+
     let mut requests = pin!(
         http1::Builder::new()
             .timer(TokioTimer::new())

@@ -229,6 +229,7 @@ impl Auditor {
                 return Err(Failure::invalid("answer"));
             }
         };
+
         if let Err(lie) = judged {
             self.stage = Stage::Done;
             let pin = self.history.pin();

@@ -43,6 +43,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     let voice = Voice { json: args.json };
+
     let done = match args.command {
         Command::Follow(follow) => follow::run(&follow, voice),
         Command::Compare { ours, theirs, evidence } => files::history(&ours)
@@ -70,6 +71,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             })
         }
     };
+
     ExitCode::from(done.unwrap_or_else(|trouble| {
         voice.trouble(&trouble);
         FAILED

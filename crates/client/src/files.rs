@@ -205,6 +205,7 @@ fn put(
             .map(|it: Metadata| (it.len(), messaging_runtime::files::stamp(&it)))
             .map_err(unreadable),
     };
+
     let mut reader: Box<dyn Read> = match &file.source {
         Source::Bytes(bytes) => Box::new(&bytes[..]),
         Source::File(open) => Box::new(open),
@@ -212,6 +213,7 @@ fn put(
     let before @ (size, _) = version()?;
     let mut daemon = Connection::open(place, &Request::Put { size, upload })?;
     daemon.reply()?;
+
     let mut hash = Sha256::new();
     let mut piece = vec![0; PIECE];
     let mut done = 0;
@@ -233,6 +235,7 @@ fn put(
         done += length as u64;
         observer(Progress { name: &file.name, bytes: done, size, waiting: None });
     }
+
     let Reply::Stored { id, key } = daemon.reply()? else { return Err(interrupted()) };
     let name = PeerText::new(&file.name);
     let media_type = file.media_type.as_ref().map(PeerText::new);

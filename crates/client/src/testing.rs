@@ -117,6 +117,7 @@ fn serve(
     if stream.write_all(greeting).is_err() {
         return;
     }
+
     loop {
         while let Ok(Some(line)) = lines.next_line() {
             let mut last = false;
@@ -154,6 +155,7 @@ fn serve(
                 return;
             }
         }
+
         match stream.read(&mut chunk) {
             Ok(0) | Err(_) => return,
             Ok(read) => lines.push(chunk.get(..read).unwrap_or_default()),

@@ -117,6 +117,7 @@ pub fn judge(conv: &ChannelConv, facts: &Facts<'_>) -> Result<Verdict, Failure> 
                 .ok_or(Failure::new(Code::NotFound, "conv.id"))?,
         ),
     };
+
     let named: &[PersonId] = match &conv.op {
         ChannelOp::Create { persons, .. }
         | ChannelOp::Invite { persons }
@@ -126,6 +127,7 @@ pub fn judge(conv: &ChannelConv, facts: &Facts<'_>) -> Result<Verdict, Failure> 
     if !named.iter().all(facts.admissible) {
         return Err(Failure::new(Code::NotFound, "conv.persons"));
     }
+
     match (&conv.op, held) {
         (ChannelOp::Create { persons, creator }, _) => {
             let record = ChannelRecord {

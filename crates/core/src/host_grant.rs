@@ -120,6 +120,7 @@ impl ActionKey {
         if claims.aud != AUDIENCE {
             return Err(invalid("audience"));
         }
+
         let scope = if claims.act == HOST_ACT { GrantScope::Host } else { GrantScope::Method };
         let life = match scope {
             GrantScope::Host => HOST_LIFE_S,
@@ -128,6 +129,7 @@ impl ActionKey {
         if !is_in_time(claims.iat, claims.exp, life, call.now) {
             return Err(invalid("lifetime"));
         }
+
         match scope {
             GrantScope::Host => {
                 if claims.r#in.is_some() || claims.cls.is_some() || !call.in_host_scope {
@@ -145,6 +147,7 @@ impl ActionKey {
                 }
             }
         }
+
         let jti = claims.jti;
         let printable = jti.bytes().all(|byte| (0x20..0x7f).contains(&byte));
         if jti.is_empty() || jti.len() > JTI_CHARS || !printable {

@@ -329,11 +329,13 @@ fn judge(
             }
         }
     }
+
     if let Some(Live { now, skew_ms }) = live
         && entry.ts().distance(now) > skew_ms
     {
         return Err(Failure::new(Code::Expired, "ts"));
     }
+
     // A current member's key is already decoded. Decode any other key.
     let key = match state.seats.get(entry.by()) {
         Some(seat) => Some(seat.key),

@@ -84,6 +84,7 @@ pub(crate) fn home<'a>(
     if rows.is_empty() {
         rows.push_str("<li>None yet: an account exists once it is named.</li>");
     }
+
     let signs: String = SignsWith::ALL
         .into_iter()
         .map(|one| {
@@ -94,6 +95,7 @@ pub(crate) fn home<'a>(
     let Settings { issuer, resource, .. } = settings;
     let down = if faults.down { " checked" } else { "" };
     let wake = faults.wake_status.map_or(String::new(), |status| status.to_string());
+
     page(
         "An issuer for development",
         &format!(

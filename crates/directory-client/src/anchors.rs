@@ -91,6 +91,7 @@ impl DirectoryClient {
     ) -> Option<Result<Relation, Failure>> {
         let held = self.heads.held().map(|held| (held.sth.clone(), held.fetched));
         let relation = self.view.as_ref().map(|view| view.relate(&Anchor::Epoch { size, root }));
+
         match (relation, held) {
             (Some(Relation::Consistent), _) => return Some(Ok(Relation::Consistent)),
             (Some(diverged @ Relation::Diverged { .. }), Some((sth, _))) => {

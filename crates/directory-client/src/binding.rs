@@ -310,6 +310,7 @@ impl DirectoryClient {
         if self.question.is_none() && self.place() == BindingPhase::Unknown && self.has_keys() {
             self.doubt(now);
         }
+
         let (Some(question), Some(person)) = (self.question, self.own.subject().cloned()) else {
             self.question = None;
             return false;
@@ -324,6 +325,7 @@ impl DirectoryClient {
             }
             return true;
         }
+
         if !self.line.is_up() {
             return false;
         }
@@ -349,6 +351,7 @@ impl DirectoryClient {
                 }
             }
         }
+
         self.question = None;
         true
     }

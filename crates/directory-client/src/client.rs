@@ -97,6 +97,7 @@ impl DirectoryClient {
         };
         let own = kept.own.as_deref().map(Own::read).transpose()?.unwrap_or_default();
         let alarm = kept.alarm.as_deref().map(Alarm::read).transpose()?;
+
         let mut client = Self {
             view: heads.held().map(|held| DirectoryView::new(&held.sth)),
             persons: BTreeMap::new(),
@@ -124,6 +125,7 @@ impl DirectoryClient {
             heads,
             own,
         };
+
         for row in kept.persons {
             client.replay(&row);
         }

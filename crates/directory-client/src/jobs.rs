@@ -148,6 +148,7 @@ impl DirectoryClient {
             Act::Arm(arm) => Doing::Ask(DirAsk::Arm(arm)),
             Act::Disarm => Doing::Ask(DirAsk::Disarm),
         };
+
         let id = self.add_job(step, doing);
         self.tend(step);
         Ok(id)
@@ -245,6 +246,7 @@ impl DirectoryClient {
                 }
                 return None;
             }
+
             let next = match &mut job.doing {
                 Doing::Over(done) => Next::End(Ok(done.clone())),
                 Doing::Bind(bind) => self.go_on_with_bind(step, job.id, bind),
@@ -257,6 +259,7 @@ impl DirectoryClient {
                 Doing::Link(linking) => self.go_on_with_link(step, linking),
                 Doing::Ask(ask) => self.go_on_with_ask(step, job.id, ask),
             };
+
             match next {
                 Next::Wait => {
                     *is_free &= !extends;

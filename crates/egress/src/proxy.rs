@@ -124,6 +124,7 @@ fn proxy(text: &str) -> Option<Proxy> {
         Some((user, place)) => (Some(user), place),
         None => (None, rest),
     };
+
     let (host, port) = match place.strip_prefix('[') {
         Some(rest) => {
             let (host, port) = rest.split_once(']')?;
@@ -142,11 +143,13 @@ fn proxy(text: &str) -> Option<Proxy> {
         }
         Some(_) => return None,
     };
+
     let is_name =
         |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_' | b':');
     if host.is_empty() || !host.bytes().all(is_name) {
         return None;
     }
+
     let authorization = match user {
         None => None,
         Some(user) => {

@@ -331,6 +331,7 @@ impl Hook<'_> {
         if wait.is_overtaken(&held.shown) {
             return Some(Ending::Done);
         }
+
         let before = held.shown.clone();
         let shown = &mut held.shown;
         let is_other = |known: &String| event.names_conversation && *known != event.conversation;
@@ -341,6 +342,7 @@ impl Hook<'_> {
             shown.holds = 0;
             shown.stops = Stops::default();
         }
+
         let step = self.turn(shown).step(self.harness, event);
         if event.peer.is_none() {
             shown.follow(event, step.proof);
@@ -349,6 +351,7 @@ impl Hook<'_> {
         if matches!(event.moment, Moment::Stop { .. }) {
             shown.set_background(&event.background, clock::wall());
         }
+
         let may_hold = step.shows && matches!(event.moment, Moment::Stop { .. });
         let state = match event.moment {
             // A start event in the middle of a turn comes from a context compaction.
@@ -359,6 +362,7 @@ impl Hook<'_> {
             // would also wake it.
             _ => state_of(!self.ends_turn() || may_hold),
         };
+
         let told = daemon.and_then(|mut daemon| {
             daemon.set_deadline(until);
             let mut session = Session::open(daemon, seat, &self.registration(seat, state)?)?;
@@ -389,6 +393,7 @@ impl Hook<'_> {
             }
             Some(Ending::Done)
         });
+
         held.shown.peers.retain(|_, turn| turn.is_open());
         if held.shown != before && held.save().is_err() {
             return Some(Ending::Done);
@@ -476,6 +481,7 @@ impl Hook<'_> {
         let NewsPage { mut entries, items, mark, has_waiter, .. } = page;
         let address = session.registered.address.clone();
         let unread = session.registered.unread;
+
         let mut texts = Vec::new();
         let mut lines = Vec::new();
         let mut pushed = Vec::new();
@@ -503,6 +509,7 @@ impl Hook<'_> {
             }
             _ => {}
         }
+
         if let Moment::Prompt(prompt) = &event.moment {
             // `messaging-mcp --push` has put these items in front of the model already.
             let is_pushed = |entry: &mut NewsEntry| {
@@ -521,6 +528,7 @@ impl Hook<'_> {
             texts.append(&mut shown.collisions);
             shown.can_wake = has_waiter || self.will_wait(session.seat);
         }
+
         let waits = items.saturating_sub(u64::try_from(pushed.len()).ok()?);
         let mut budget = self.options.budget;
         if entries.iter().take(budget.items).any(long::is_steer) {
@@ -529,6 +537,7 @@ impl Hook<'_> {
         let note = self.compose(session, shown, &entries, waits, budget, rng).unwrap_or_default();
         texts.extend((!note.text.is_empty()).then(|| note.text.clone()));
         lines.extend_from_slice(&note.lines);
+
         if !texts.is_empty() {
             // Print first, so that a hook that dies in between shows the same entries again.
             print(&self.harness.show(event, &texts.join("\n\n"), &lines)).then_some(())?;

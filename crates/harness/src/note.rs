@@ -194,6 +194,7 @@ pub(crate) fn with_bodies(
     let Style { pointers, budget, alone, explains, key } = style;
     let mut note = Note { text: HEAD.to_owned(), ..Note::default() };
     note.text.extend(explains.then(|| explanation(key)));
+
     for entry in entries.iter().take(budget.items) {
         let room = if note.ids.is_empty() { alone } else { budget.bytes }.saturating_sub(FOOT);
         let mut row = row(entry, rng);
@@ -209,11 +210,13 @@ pub(crate) fn with_bodies(
             row.full = Some(line);
             row.is_whole = is_whole;
         }
+
         let Row { class, pointer, full, is_whole } = row;
         let fits = |line: &String| note.text.len() + 1 + line.len() <= room;
         let full = full.filter(fits).filter(|_| !pointers || class != Some(ConsentClass::Guarded));
         let shows_text = full.is_some();
         let Some(line) = full.or(Some(pointer).filter(fits)) else { break };
+
         note.text.push('\n');
         note.text.push_str(&line);
         note.ids.push(entry.id());
@@ -228,6 +231,7 @@ pub(crate) fn with_bodies(
             NewsEntry::Undelivered { .. } | NewsEntry::Line { .. } => {}
         }
     }
+
     if note.ids.is_empty() {
         return None;
     }

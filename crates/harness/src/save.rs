@@ -179,6 +179,7 @@ impl Folder {
         if let Some(entry) = entries.iter().find(|entry| self.0.has(&entry.name)) {
             return Err(taken(&entry.name));
         }
+
         // The hidden name of each file, and the open handle that holds its lock.
         let mut staged = Vec::new();
         let mut stage = |(entry, number): (&Entry, u32)| {
@@ -197,11 +198,13 @@ impl Folder {
             staged.push((name, file));
             synced
         };
+
         let saved = entries
             .iter()
             .zip(1..)
             .try_for_each(&mut stage)
             .and_then(|()| self.publish(entries, &staged));
+
         let may_resume = saved.as_ref().is_err_and(|error| {
             matches!(error.code, Code::RelayUnavailable | Code::DaemonUnavailable)
         });
@@ -266,6 +269,7 @@ fn download(
     let mut hash = Sha256::new();
     let mut at = layout.offset(from);
     let mut piece = vec![0; 1 << 16];
+
     file.set_len(at).and_then(|()| file.rewind()).map_err(unwritable)?;
     if let Some(free) = folder.free_bytes().filter(|free| *free < stored.size - at) {
         let message =
@@ -279,6 +283,7 @@ fn download(
     while let length @ 1.. = file.read(&mut piece).map_err(unwritable)? {
         hash.update(&piece[..length]);
     }
+
     let write = |bytes: &[u8]| {
         hash.update(bytes);
         file.write_all(bytes).map_err(unwritable)?;
@@ -289,6 +294,7 @@ fn download(
         Ok(())
     };
     files::fetch(place, stored, from, write, observer)?;
+
     match Hex(hash.finalize().into()) == stored.sha256 {
         true => Ok(()),
         // A crash may have corrupted the part kept from an earlier attempt, so download the whole

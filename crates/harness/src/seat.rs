@@ -175,6 +175,7 @@ impl Seat {
         let _lock = lock(folder)?;
         let scope = scope(place)?;
         remove_stale_seats(folder, &scope);
+
         let Wish { key, agent, name, ticket_file, cwd, channels } = wish;
         // A path that is not UTF-8 cannot be stored.
         let cwd = cwd.map(|cwd| PathBuf::from(&*cwd.to_string_lossy()));
@@ -192,6 +193,7 @@ impl Seat {
             beside: None,
             is_worker: false,
         };
+
         let paths = || (1..=SEATS).map(|number| path_of(folder, &scope, host, number));
         let first = |path: PathBuf| Some((read(&path).filter(|it| it.beside.is_none())?, path));
         let own = paths().filter_map(first).find(|(found, _)| found.server == server);
@@ -204,6 +206,7 @@ impl Seat {
                     && !found.server.lives()
             })
         };
+
         let is_own = own.is_some();
         let path = match own.or_else(left) {
             Some((found, path)) => {
@@ -223,6 +226,7 @@ impl Seat {
                 paths().find(|path| is_free(path))?
             }
         };
+
         if !is_own {
             // Discard the previous server's hook state, which belongs to another conversation.
             let _ = std::fs::remove_file(path.with_extension("shown"));

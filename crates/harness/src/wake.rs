@@ -71,6 +71,7 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     {
         return None;
     }
+
     let conversation = event.as_ref().map(|event| event.conversation.as_str());
     let find = || {
         let mut seats = seat::around(place);
@@ -97,6 +98,7 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
             }
         }
     };
+
     if let Some(Event { moment: Moment::Prompt(_), turn, .. }) = &event {
         // Until the prompt's own hook has run, the agent looks idle, and the same mail would wake it again.
         let seat = patient()?;
@@ -109,6 +111,7 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     if way == Wake::Rewake {
         pace(&find()?);
     }
+
     match (way, peer) {
         (Wake::Rewake, _) => writeln!(std::io::stderr(), "{NUDGE}"),
         (Wake::Plugin, None) => writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE})),

@@ -141,6 +141,7 @@ impl Issuer {
         )
         .ip();
         let cookie = request.cookie(self.cookie_name()).unwrap_or_default();
+
         let answer = match (ask.post, ask.path) {
             _ if request.is_forged(&self.config.url) => {
                 pages::refused(403, "the form came from another site")
@@ -285,6 +286,7 @@ impl State {
         else {
             return pages::refused(403, "this page has expired");
         };
+
         let id = account.id.to_string();
         let code = ask.field("user_code");
         if self.guesses.is_used_up(&id, now.mono) {
@@ -304,6 +306,7 @@ impl State {
                 "This code is wrong or has expired. Check it, or run messaging login again.",
             );
         };
+
         let is_approved = match ask.field("decision") {
             "" => return pages::confirm(&account.email, &csrf, one),
             decision => decision == "approve",
@@ -314,6 +317,7 @@ impl State {
             ("approved", is_approved.into()),
         ];
         log.write(Level::Info, "issuer.decided", &fields);
+
         self.service.sign_ins.decide(code, is_approved.then_some(&id), now.wall);
         self.visits.end(cookie);
         pages::decided(is_approved)
@@ -333,6 +337,7 @@ impl State {
             self.service.keys = keys;
             self.version = version;
         }
+
         if ask.path == AUTHORIZE
             && let Err(wait_ms) = self.codes.take(from, now.mono)
         {
@@ -341,6 +346,7 @@ impl State {
                 ..Answer::refusal(429, "slow_down")
             });
         }
+
         Ok(match self.service.answer(&ask, now.wall, &mut SystemRandom) {
             // The cached keys may belong to a previous relay, and a directory waits an hour after
             // a 401. So return 503 unless the keys were just fetched.

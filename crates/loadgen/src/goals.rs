@@ -74,12 +74,14 @@ pub(crate) async fn measure(
         let figures = load::run(&plan, &target, folder, progress).await?;
         Ok::<_, Problem>((figures, relay.commits()?))
     };
+
     let ticks = Ticks::now();
     let (alone, _) = run(1, 1, 1_000).await?;
     let least = skeleton::measure(&[Hop::Relay], folder)?;
     let (busy, commits) = run(16, 64, effort.messages).await?;
     // Keep about the same total number of messages in flight, but send them from more devices.
     let (wide, _) = run(200, 5, effort.messages).await?;
+
     let acks = busy.times.len();
     let mut goals = vec![Goal {
         name: "P3",
@@ -97,6 +99,7 @@ pub(crate) async fn measure(
         bound: Bound::AtLeast(0.9),
         beside: format!("{:.0} a second", wide.taken_per_second()),
     });
+
     let drained = drain(folder, progress).await?;
     goals.push(Goal {
         name: "P5",
@@ -105,6 +108,7 @@ pub(crate) async fn measure(
         bound: Bound::AtLeast(0.8),
         beside: format!("{drained:.0} a second"),
     });
+
     let relay = OwnRelay::start(folder)?;
     let idle = idle::measure(&relay, effort.connections, progress).await?;
     for (what, bytes, most) in [
@@ -126,6 +130,7 @@ pub(crate) async fn measure(
         let bound = Bound::AtMost(32.0 * 1_024.0);
         goals.push(Goal { name: "P6", what, value: kib(relay.end.resident), bound, beside });
     }
+
     progress.end();
     goals.sort_by_key(|goal| goal.name);
     // The latency run is short, so its CPU steal time would vanish in the overall average.

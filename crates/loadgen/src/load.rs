@@ -77,6 +77,7 @@ pub(crate) async fn run(
     let before = yardsticks::measure(folder)?;
     progress.step("connecting");
     let mut crew = Crew::connect(target.url, plan.size).await?;
+
     let mut times = Vec::new();
     let mut refused = Refused::new();
     let mut sending = Duration::ZERO;
@@ -85,6 +86,7 @@ pub(crate) async fn run(
     let mut held = Vec::new();
     let mut asked = 0;
     let ticks = Ticks::now();
+
     while let Some(load) = plan.next(asked, times.len() + refused.values().sum::<usize>(), sending)
     {
         progress.step("signing");
@@ -105,10 +107,12 @@ pub(crate) async fn run(
         }
     }
     let steal = ticks.steal_since();
+
     drop(crew);
     progress.step("measuring this machine");
     let after = yardsticks::measure(folder)?;
     progress.end();
+
     let relay = Spent::new(cpu, &held);
     let yardsticks = before.between(&after);
     Ok(Figures { times, refused, sending, taking, relay, yardsticks, steal })

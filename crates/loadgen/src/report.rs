@@ -21,6 +21,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
         Pace::InFlight(count) => format!("{count} in flight from each"),
         Pace::Every(pause) => format!("one every {:.2} ms from each", ms(pause)),
     };
+
     let mut text = format!(
         "{} messages of {} characters: {} senders to {} recipients in {}, {pace}\n\n{:14}{:>12}{:>12}{:>12}{:>12}\n",
         figures.times.len(),
@@ -43,6 +44,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
         }
         text.push('\n');
     }
+
     text.push('\n');
     for (name, rate) in
         [("acknowledged", figures.sends_per_second()), ("delivered", figures.taken_per_second())]
@@ -67,6 +69,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
             relay.warm.files,
         );
     }
+
     let _ = writeln!(
         text,
         "{:14}{:>9.0} signature checks a second (V), a sync {:.2} ms, {:.0} commits a second",

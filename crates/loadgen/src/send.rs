@@ -65,6 +65,7 @@ pub(crate) async fn send_all(
     // The start of the timeout. Other frames, such as the relay's pings, do not reset it.
     let mut since = start;
     let mut outcome = Outcome::default();
+
     loop {
         let now = Instant::now();
         if until.is_some_and(|until| now >= until) {
@@ -85,6 +86,7 @@ pub(crate) async fn send_all(
             sent += 1;
         }
         socket.flush().await?;
+
         if waiting.is_empty() && mail.len() == 0 {
             return Ok(outcome);
         }
@@ -96,6 +98,7 @@ pub(crate) async fn send_all(
             () = until_then(patience) => return Err("timed out waiting for an answer".into()),
             () = until_then(next) => None,
         };
+
         // Drain all available frames before the next write.
         while let Some(message) = answer {
             match Answer::of(&message.ok_or("the relay hung up")??) {

@@ -29,6 +29,7 @@ pub(crate) async fn take_all(
     let mut last = None;
     // The start of the timeout. Other frames, such as the relay's pings, do not reset it.
     let mut since = Instant::now();
+
     while last.is_none_or(|last| taken < last) {
         let message = tokio::select! {
             biased;
@@ -42,6 +43,7 @@ pub(crate) async fn take_all(
                 return Err("timed out waiting for a delivery".into());
             }
         };
+
         let mut message = Some(message);
         // Drain all available frames before the next write.
         while let Some(delivery) = message {
@@ -58,6 +60,7 @@ pub(crate) async fn take_all(
         }
         socket.flush().await?;
     }
+
     // The relay sends the pong only after committing everything before the ping.
     socket.send(Message::text(r#"{"t":"ping"}"#)).await?;
     while !matches!(next(socket).await?, RelayFrame::Pong(_)) {}

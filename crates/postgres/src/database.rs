@@ -51,6 +51,7 @@ impl Database {
         let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
         let Parameters { sslmode, sslrootcert: roots, rest } =
             Parameters::read(query, |name| std::env::var(name).ok())?;
+
         let (mode, check) = match (sslmode.as_deref().unwrap_or("prefer"), roots.as_deref()) {
             ("disable", _) => (SslMode::Disable, Check::Nothing),
             ("verify-full", _) | (_, Some("system")) => (SslMode::Require, Check::Name),
@@ -64,6 +65,7 @@ impl Database {
                 );
             }
         };
+
         let read = |place: String| {
             let mut config: Config =
                 format!("postgres://{place}?{rest}").parse().map_err(|_| RULE)?;
@@ -76,12 +78,14 @@ impl Database {
             config.ssl_mode(mode).target_session_attrs(TargetSessionAttrs::ReadWrite);
             Ok(config)
         };
+
         let (user, place) = place.split_at(place.find('@').map_or(0, |at| at + 1));
         let (hosts, name) = place.split_once('/').unwrap_or((place, ""));
         let hosts = hosts
             .split(',')
             .map(|host| read(format!("{user}{host}/{name}")))
             .collect::<Result<_, _>>()?;
+
         let roots = roots.filter(|roots| roots != "system").map(PathBuf::from);
         Ok(Self { hosts, tls: Tls { check, roots }, shard, password_file })
     }

@@ -63,6 +63,7 @@ impl Parameters {
                 .map(|value| value.trim().to_owned())
                 .filter(|value| !value.is_empty())
         };
+
         for (name, twin, harmless, refusal) in UNSUPPORTED {
             if take(name, twin)
                 .is_some_and(|value| !harmless.iter().any(|it| it.eq_ignore_ascii_case(&value)))
@@ -70,8 +71,10 @@ impl Parameters {
                 return Err(refusal);
             }
         }
+
         let sslmode = take("sslmode", "PGSSLMODE");
         let sslrootcert = take("sslrootcert", "PGSSLROOTCERT");
+
         let from_variables =
             [("channel_binding", "PGCHANNELBINDING"), ("connect_timeout", "PGCONNECT_TIMEOUT")];
         let mut rest = Vec::from_iter(

@@ -54,6 +54,7 @@ impl RelayEngine {
         else {
             return Ok(());
         };
+
         *frames = frames.saturating_add(1);
         let frames = *frames;
         let until = *until;
@@ -61,6 +62,7 @@ impl RelayEngine {
             self.too_many_before_hello(conn, out);
             return Ok(());
         }
+
         match kind {
             Kind::NoFrame => {
                 self.close_with(conn, Failure::invalid("frame"), CloseCode::Protocol, out);

@@ -69,6 +69,7 @@ impl RelayEngine {
             Some(mail) => Some(self.pace_mail(turn, recipient, env, mail)?),
             None => None,
         };
+
         let staged_before = self.staged.len();
         if let Err(full) = self.fits(turn, sender, recipient, bytes)? {
             // A resend needs no space, so check for one before refusing.
@@ -79,6 +80,7 @@ impl RelayEngine {
         }
         self.queue_full = false;
         let made_room = self.staged.len() > staged_before;
+
         let remembered = Seen { digest: env.digest, until: exp.plus(CLOCK_SKEW_MS) };
         let is_known_new = self.prefetched.new_ids.remove(id);
         let is_new = seen::insert(&mut turn.tx, sender, id, &remembered, is_known_new)?;
@@ -92,6 +94,7 @@ impl RelayEngine {
             // The remembered entry has expired, so the ID is free again.
             seen::replace(&mut turn.tx, sender, id, &remembered)?;
         }
+
         let pos = self.next_pos;
         self.next_pos = pos.saturating_add(1);
         let row = NewRow {
@@ -112,6 +115,7 @@ impl RelayEngine {
             }
             return Err(error.into());
         }
+
         self.quotas.add(recipient, &sender.machine, bytes, *exp);
         self.staged.push(Staged::Queued {
             recipient: *recipient,

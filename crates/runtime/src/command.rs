@@ -68,6 +68,7 @@ impl Invocation<'_> {
     pub async fn run(self) -> Result<Vec<u8>, Failure> {
         let [program, arguments @ ..] = self.argv else { return Err(Failure::NotStarted) };
         check_program(Path::new(program))?;
+
         let mut command = Command::new(program);
         // Use a separate process group, so that a timeout also kills the command's children.
         Tree::prepare(command.as_std_mut());
@@ -83,6 +84,7 @@ impl Invocation<'_> {
             .spawn()
             .map_err(|_| Failure::NotStarted)?;
         let group = child.id().and_then(Tree::adopt).ok_or(Failure::NotStarted)?;
+
         let input = child.stdin.take();
         let output = child.stdout.take();
         // Ignore I/O errors: a command need not read its input, and the caller rejects incomplete
@@ -99,6 +101,7 @@ impl Invocation<'_> {
                 .filter(|_| self.drains)?;
             tokio::io::copy(&mut output, &mut tokio::io::sink()).await.ok()
         };
+
         match tokio::time::timeout(self.time, async { tokio::join!(tell, listen, child.wait()).2 })
             .await
         {

@@ -62,16 +62,19 @@ pub(crate) async fn event(
     if *mode == Mode::ForeignHook {
         return Ok(row);
     }
+
     broker.activity.borrow_mut().push_back(row.clone());
     if row.id > ACTIVITY_KEEP as u64 {
         broker.activity.borrow_mut().pop_front();
     }
+
     let Activity { id, endpoint, kind, tool, summary, agent, .. } = &row;
     fleet::notify(
         broker,
         me,
         &Event::Activity { id: *id, endpoint, kind: *kind, tool, summary, agent },
     );
+
     match kind {
         // A subagent's tool call does not count as a tool call of its root agent.
         ActivityKind::Tool if agent.is_none() || me.is_subagent() => {

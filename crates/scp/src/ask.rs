@@ -122,6 +122,7 @@ async fn wait(
                 _ => {}
             }
         }
+
         let answers = broker.db.answers(copies.first().ok_or_else(Error::no_message)?)?;
         let refusals = answers.iter().filter(|one| one.notice.is_some()).count();
         let is_reply = |one: &Delivery| {
@@ -134,6 +135,7 @@ async fn wait(
             inbox::acknowledge(broker, me, reply.seq.as_slice()).await?;
             return Ok(Answer::Reply { reply: Box::new(reply) });
         }
+
         if refusals == copies.len() || copies.iter().all(|sent| sent.expires <= wall()) {
             return Ok(Answer::Expired { expired: True });
         }
@@ -141,6 +143,7 @@ async fn wait(
         if ended.is_some() {
             return Ok(Answer::Pending { pending: True, ended });
         }
+
         if (returns_held && held.is_some()) || !broker.wait(connection, until).await {
             return Ok(held.map_or(Answer::Pending { pending: True, ended: None }, |held| {
                 Answer::Held { held }

@@ -173,6 +173,7 @@ fn position(
         None => above,
     };
     wish.parent = above.as_ref().map(|above| above.id.clone());
+
     if claim.grant.is_some() && presented.is_none() {
         let above = above
             .ok_or_else(|| Error::unauthorized("grant refused: it is unknown, spent or over"))?;
@@ -183,12 +184,14 @@ fn position(
     if claim.handle.is_some() && name.is_some_and(|name| *name != wish.handle) {
         return Err(Error::unauthorized("grant refused: it is for another name"));
     }
+
     let Some(grant) = presented.or(bound) else { return Ok(None) };
     let under = broker.endpoint(&grant.under).ok().filter(|under| !under.is_gone);
     let under = under.ok_or_else(|| Error::unauthorized("grant refused: its parent has ended"))?;
     if !under.is_human() && above.is_some_and(|above| !broker.is_within(&under, &above.id)) {
         return Err(Error::unauthorized("grant refused: it places the claim outside its lineage"));
     }
+
     wish.parent = Some(under.id);
     wish.grant = Some(grant.id.clone());
     if let Some(name) = &grant.name {

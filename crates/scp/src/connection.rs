@@ -132,6 +132,7 @@ async fn read(
         if line.trim_ascii().is_empty() {
             continue;
         }
+
         let Request { id, method, params } = match Request::parse(&line) {
             Ok(request) => request,
             Err(response) => {
@@ -139,6 +140,7 @@ async fn read(
                 continue;
             }
         };
+
         let Ok(permit) = Arc::clone(&room).acquire_owned().await else { break };
         let is_hello = method == "hello";
         let broker = Rc::clone(&broker);
@@ -154,6 +156,7 @@ async fn read(
         // need the binding that it creates.
         if is_hello { request.await } else { drop(spawn_local(request)) }
     }
+
     connection.is_closing.set(true);
     broker.wake();
     drop(room.acquire_many(REQUESTS).await);

@@ -49,8 +49,10 @@ pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -
     if is_being_sent || broker.db.by_envelope(&row.id, &item.id)?.is_some() {
         return Ok(());
     }
+
     let get = GetItem { key: row.key.clone(), id: item.id, message: true };
     let Some(entry) = if_found(broker.call::<ipc::InboxGet>(&get).await)? else { return Ok(()) };
+
     let is_task = item.kind == TaskOrMessage::Task;
     let kind = if item.reply_to.is_some() {
         MessageKind::Reply
@@ -79,6 +81,7 @@ pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -
         &mail,
         &entry.message.as_ref().map(Extension::of).unwrap_or_default(),
     )?;
+
     let (_, is_new) = broker.db.write(|tx| store::deliver(tx, &delivery))?;
     if is_new {
         announce(broker, &delivery);
@@ -108,6 +111,7 @@ pub(crate) fn describe(
         .map(|id| broker.db.grant(id))
         .transpose()?
         .flatten();
+
     let head = Envelope {
         seq: None,
         id: if is_message_id(message_id) && !is_taken {

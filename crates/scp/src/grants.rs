@@ -61,6 +61,7 @@ impl Params {
                 "a grant places an endpoint below its issuer, and a spawn directly below it",
             ));
         }
+
         params::check_labels(&self.labels)?;
         params::check_sizes(&self.bind_process)?;
         if self.bind_process.as_deref().is_some_and(|key| origin::pid(key).is_none()) {
@@ -68,12 +69,14 @@ impl Params {
         }
         let ttl_s = Some(self.ttl_s.unwrap_or(WEEK_S)).filter(|ttl| (1..=WEEK_S).contains(ttl));
         let ttl_s = ttl_s.ok_or_else(|| Error::invalid(format!("ttl_s is from 1 to {WEEK_S}")))?;
+
         let default =
             self.spawn.then(|| broker.options.protocol.pick(Preset::Parent, Preset::Open));
         let preset = Preset::with_allow(self.scope, &self.allow)?.or(default);
         let title =
             self.title.map(|title| params::one_line("title", &title, TITLE_CHARS)).transpose()?;
         let may_widen = *mode != Mode::Lineage;
+
         Ok(Grant {
             id: hash(token),
             issuer: me.id.clone(),

@@ -267,6 +267,7 @@ pub(crate) async fn group(
     ] {
         member.refuse(name)?;
     }
+
     let groups = all(broker).await?;
     let name = params.name.ok_or_else(|| Error::invalid("name is required"));
     let visible = |name: &GroupName| {
@@ -275,6 +276,7 @@ pub(crate) async fn group(
             .filter(|group| group.is_visible(broker, me))
             .ok_or_else(|| Kind::NotFound.error("no such group"))
     };
+
     match action {
         Action::Ls => {
             let seen = groups.iter().filter(|(_, group)| group.is_visible(broker, me));

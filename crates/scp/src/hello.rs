@@ -87,6 +87,7 @@ pub(crate) async fn hello(
     }
     params.join.refuse("join")?;
     params.live.refuse("live")?;
+
     let claiming = broker.claiming.lock().await;
     let (binding, token) = bind(broker, &Origin::of(broker, connection.pid), params).await?;
     let Binding { endpoint: id, mode, is_counted } = binding.clone();
@@ -103,6 +104,7 @@ pub(crate) async fn hello(
     }
     *connection.binding.borrow_mut() = Some(binding);
     drop(claiming);
+
     let endpoint =
         if mode == Mode::Observer { None } else { Some(view::fetch(broker, &id).await?) };
     if is_counted || mode == Mode::Hook {
@@ -127,6 +129,7 @@ async fn bind(
 ) -> Result<(Binding, Option<String>)> {
     let is_counted = !params.brief;
     let session = |endpoint| Binding { endpoint, mode: Mode::Full, is_counted };
+
     if let Some(claim) = params.claim.as_ref().filter(|_| params.transient) {
         let claimed = claim::claim(broker, origin, claim, true).await?;
         let mode = if claimed.is_foreign { Mode::ForeignHook } else { Mode::Hook };
@@ -135,6 +138,7 @@ async fn bind(
     if params.observe {
         return Ok((observe(broker, origin, params).await?, None));
     }
+
     if params.human
         && let Some(row) = origin::first_holder(broker, &params.lineage)
     {
@@ -155,6 +159,7 @@ async fn bind(
         origin.check(&broker.human()?)?;
         return Ok((session(HUMAN.to_owned()), None));
     }
+
     let claim = params
         .claim
         .ok_or_else(|| Error::invalid("hello needs claim, resume, human or observe"))?;

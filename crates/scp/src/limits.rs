@@ -79,6 +79,7 @@ pub(crate) fn table(protocol: Protocol) -> BTreeMap<&'static str, Option<u64>> {
         ("recipients", RECIPIENTS),
         ("stderrBytes", STDERR_BYTES),
     ];
+
     let numbers = [
         ("auditKeepS", MONTH_S),
         ("causalWindowS", CAUSAL_WINDOW_S),
@@ -104,6 +105,7 @@ pub(crate) fn table(protocol: Protocol) -> BTreeMap<&'static str, Option<u64>> {
         ("ttlMaxS", MONTH_S),
         ("waitMaxS", WAIT_MAX_S.into()),
     ];
+
     let sizes = sizes.map(|(name, size)| (name, size as u64));
     let on = sizes
         .into_iter()

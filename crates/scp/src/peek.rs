@@ -127,15 +127,18 @@ pub(crate) async fn peek(
             set: None,
         })
         .await?;
+
     let mut kept = &found.turns[..];
     while kept.len() > 1
         && kept.iter().map(|turn| turn.text.as_untrusted().len()).sum::<usize>() > DIGEST_BYTES
     {
         kept = &kept[1..];
     }
+
     let detail =
         Detail { auth: Some(LOCAL_AUTH.to_owned()), turns: Some(kept.len()), ..Detail::by(me) };
     broker.audit(&Entry::new("peek", endpoint.clone(), detail))?;
+
     let activity = broker.activity.borrow();
     let tools = activity
         .iter()

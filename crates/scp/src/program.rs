@@ -76,6 +76,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
             "remove it, or accept that with --ignore-policy.",
         )
     })?;
+
     let protocol = options.protocol;
     let folder = options
         .folder
@@ -87,6 +88,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
     })?;
     let own = options.home.join("scp");
     private_folder(&folder).and(private_folder(&own))?;
+
     let _locks =
         Locks::take(&folder.join("broker.lock"), &own.join(format!("{}.lock", protocol.slug())))
             .map_err(|why| match why {
@@ -102,6 +104,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
     let socket = socket_path(protocol, &folder)?;
     let mut stop =
         files::survive_size_limit().and_then(|()| StopSignal::listen()).map_err(unusable(&own))?;
+
     let about = About {
         name: "messaging",
         conformance: CONFORMANCE,
@@ -110,6 +113,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
         pid: std::process::id(),
     };
     let record = Running::path(&options.home, protocol);
+
     let store = own.join(format!("{}.db", protocol.slug()));
     let broken = |why: String| {
         Failure(
@@ -120,6 +124,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
     };
     let db = Db::open(&store).map_err(|why| broken(why.to_string()))?;
     let broker = Rc::new(Broker::load(options, about, db).map_err(|why| broken(why.message))?);
+
     let (tried, first_attempt) = tokio::sync::oneshot::channel();
     let accept = async {
         let _ = first_attempt.await;
@@ -131,6 +136,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
         failed = accept => failed,
         () = stop.requested() => Ok(()),
     };
+
     let _ = fs::remove_file(&record);
     served
 }

@@ -241,12 +241,14 @@ pub(crate) async fn widen(
     let mut others = [params.r#in.names()?, outgoing.clone()].concat();
     others.sort();
     others.dedup();
+
     let _claiming = broker.claiming.lock().await;
     let (row, fleet) = target(call, Some(&params.endpoint)).await?;
     check_widener(call, &row)?;
     if is_capped_above(broker, me, &row) {
         return Err(refused("nothing to widen: the cap was set from further up"));
     }
+
     let node = fleet.node(&row.handle)?;
     let mut result = Widened::default();
     for name in others {
@@ -272,6 +274,7 @@ pub(crate) async fn widen(
             });
         }
     }
+
     if result.added.is_empty() {
         return Err(refused(
             "nothing to widen: the endpoint is open, or you reach none of these agents",

@@ -88,6 +88,7 @@ pub(crate) async fn post(
     let mut draft = Draft::new(me, params, is_ask)?;
     policy::check(&broker.options)?;
     recipients::check_list(broker, &draft.to)?;
+
     let parent = draft
         .reply_to
         .as_ref()
@@ -106,6 +107,7 @@ pub(crate) async fn post(
         Some((thread, hop)) => (thread, Some(hop)),
         None => (thread(broker, me, &draft)?, None),
     };
+
     let link = broker.link()?;
     let addresses: Vec<_> = recipients.iter().map(|to| link.device.full(&to.address)).collect();
     let asked = to_value((&draft.extension, &draft.body, &thread, &draft.reply_to, &addresses))?;
@@ -114,6 +116,7 @@ pub(crate) async fn post(
     let digest = draft.client_id.as_ref().map(|_| hash(&format!("{} {asked}", me.key.as_str())));
     let earlier = if digest.is_some() { broker.db.sent_in(&me.id, &thread)? } else { Vec::new() };
     let first = earlier.into_iter().find(|sent| Some(&sent.digest) == digest.as_ref());
+
     let causal_hop = broker.live(&me.id, |live| live.causal_hop(wall()));
     let hop = causal_hop.max(parent_hop).filter(|_| !me.is_human()).map_or(0, |hop| hop + 1);
     if first.is_none() && (hop > HOP_MAX || broker.db.thread_length(&thread)? >= THREAD_MAX) {
@@ -121,6 +124,7 @@ pub(crate) async fn post(
             "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"
         )));
     }
+
     // Also check in advance if there is a `client_id`, because after a rejected send the daemon
     // would answer every retry with the same rejection.
     if first.is_none() && (recipients.len() > 1 || digest.is_some()) {
@@ -137,6 +141,7 @@ pub(crate) async fn post(
         })?;
     }
     draft.extension.hop = Some(first.map_or(hop, |sent| sent.hop));
+
     let outgoing = Outgoing {
         broker,
         sender: me,
@@ -150,6 +155,7 @@ pub(crate) async fn post(
     let outcome = outgoing.send_all(&recipients).await;
     broker.sending.borrow_mut().remove(&outgoing.new_id);
     let outcome = outcome?;
+
     outgoing.close_parent().await?;
     Ok(outcome)
 }
@@ -207,6 +213,7 @@ impl Outgoing<'_> {
             duplicate: None,
             warnings: Vec::new(),
         };
+
         for (number, Recipient { address, is_offline, last_seen }) in recipients.iter().enumerate()
         {
             let shown = self.broker.show(address);
@@ -240,6 +247,7 @@ impl Outgoing<'_> {
                 last_seen: *last_seen,
             });
         }
+
         outcome.duplicate = True::when(outcome.id != self.new_id);
         Ok(outcome)
     }
@@ -308,6 +316,7 @@ impl Outgoing<'_> {
         if sent.digest != self.digest {
             return Err(Error::invalid("this client_id was used for another message"));
         }
+
         let describe = |row: Endpoint| {
             let mail = Mail {
                 envelope: sent.envelope,
@@ -325,6 +334,7 @@ impl Outgoing<'_> {
             delivery::describe(broker, &row, &mail, &draft.extension)
         };
         let delivery = broker.at(to).map(describe).transpose()?;
+
         let detail = Detail {
             to: Some(sent.address.clone()),
             kind: draft.extension.kind,
@@ -338,6 +348,7 @@ impl Outgoing<'_> {
             }
             delivery.as_ref().map(|one| store::deliver(tx, one)).transpose()
         })?;
+
         if let (Some(one), Some((_, true))) = (&delivery, numbered) {
             delivery::announce(broker, one);
         }

@@ -43,6 +43,7 @@ pub(crate) async fn spawn(
     };
     let keeper_key = derive("keeper")?;
     row.key = derive("worker")?;
+
     let spawn = Spawn {
         key: issuer.key.clone(),
         worker_key: row.key.clone(),
@@ -65,6 +66,7 @@ pub(crate) async fn spawn(
         external: Some(External { stoppable: row.seat.is_some() }),
     };
     let worker = broker.call::<ipc::WorkerSpawn>(&spawn).await?.worker;
+
     row.keeper = Some(keeper_key.clone());
     row.handle = worker.name;
     row.is_present = true;
@@ -73,6 +75,7 @@ pub(crate) async fn spawn(
     broker.db.write(|tx| store::put_endpoint(tx, &row).and(store::put_grant(tx, &grant)))?;
     broker.remember(&row);
     broker.prompts.borrow_mut().remove(&grant.id);
+
     keep(broker, row, grant.id.clone());
     broker.call::<ipc::WorkerStart>(&Start { keeper_key }).await?;
     Ok(grant)
@@ -197,6 +200,7 @@ async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
     let _claiming = broker.claiming.lock().await;
     let mut grant = broker.db.grant(id)?.ok_or_else(Error::not_found)?;
     let name = grant.name.as_ref().map_or_else(|| format!("worker-{id:.6}"), ToString::to_string);
+
     if grant.spender.is_none() && !grant.is_over {
         // The worker never joined, so create a stand-in under which the daemon can store its
         // output.
@@ -212,11 +216,13 @@ async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
         )
         .await?;
     }
+
     let worker = grant.spender.as_ref().map(|id| broker.endpoint(id)).transpose()?;
     let handback = match worker.clone().filter(|_| !grant.is_over) {
         Some(row) => Some(hand_back(broker, grant.clone(), row, &name, ending).await?),
         None => None,
     };
+
     let joined =
         worker.filter(|row| row.grant.is_some()).map(|row| Endpoint { is_gone: true, ..row });
     let last_view = |row: &Endpoint| {

@@ -61,15 +61,18 @@ impl Store {
         if identity(&path).is_some_and(|found| found != place.file) {
             return Err(StoreError::Gone);
         }
+
         let copy = beside(&path, "-back");
         // Remove any half-written copy.
         remove(&copy)?;
         self.copy_to(&copy)?;
         sync(&copy)?;
+
         // These belong to the deleted file, and SQLite would treat them as part of the new one.
         remove(&beside(&path, "-wal"))?;
         remove(&beside(&path, "-shm"))?;
         fs::rename(&copy, &path).map_err(|_| StoreError::Io)?;
+
         let opened = path.parent().map_or(Ok(()), sync).and_then(|()| {
             let mut store = Self::open(&path, layout, &[]).map_err(|error| match error {
                 OpenError::Failed(error) => error,

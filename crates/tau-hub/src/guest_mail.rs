@@ -78,6 +78,7 @@ fn send(
     else {
         return Ok(Role::Unsent);
     };
+
     let (message, role, counted) = match letter.reply_to {
         Some(answered) => {
             // The daemon lets a session reply only to mail in its own inbox.
@@ -112,6 +113,7 @@ fn send(
             ((Place::first(id), Content::Message { text, sub }), Role::First, Counted::Threads)
         }
     };
+
     outbox::queue(node, tx, &contact, message, Author::Hub(Some(letter.session.clone())), now)?;
     if !letter.is_person {
         store::count(tx, address, counted, now)?;

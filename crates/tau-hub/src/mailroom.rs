@@ -156,6 +156,7 @@ impl Mailroom<'_> {
             Err(error) if error.code == Code::RateLimited => return Ok(false),
             Err(error) => error.code,
         };
+
         let is_progress = match refusal {
             // The mail that this one replies to has been deleted, so retry without the reference.
             Code::NotFound if mail.reply_to.take().is_some() => true,
@@ -176,6 +177,7 @@ impl Mailroom<'_> {
                 return hub.node.write(|tx| Ok(work::remove(tx, seq).map(|_| true)?));
             }
         };
+
         mail.attempt = mail.attempt.wrapping_add(1);
         hub.node.write(|tx| Ok(work::update(tx, seq, &mail)?))?;
         Ok(is_progress)
@@ -224,6 +226,7 @@ impl Mailroom<'_> {
         if items.is_empty() {
             return Ok(());
         }
+
         let sessions = self.client.call::<call::AgentsList>(&Nothing {}).await?.agents;
         for item in items {
             if let (Some(address), Some(answered)) = (&guest, item.reply_to)
@@ -235,6 +238,7 @@ impl Mailroom<'_> {
                 self.unread.insert(guest);
                 return Ok(());
             }
+
             let whole = self
                 .client
                 .call::<call::InboxGet>(&GetItem { key: key.clone(), id: item.id, message: true })
@@ -244,6 +248,7 @@ impl Mailroom<'_> {
                 .iter()
                 .find(|view| view.agent == session)
                 .and_then(|view| view.client.as_ref());
+
             let letter = Letter {
                 id: item.id,
                 is_person: client.is_some_and(|client| client.as_str() == MAILBOX),

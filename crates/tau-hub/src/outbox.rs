@@ -79,6 +79,7 @@ pub(crate) fn queue(
             format!("the text contains a credential ({})", kind.as_str()),
         ));
     }
+
     let entry = Entry::new(Direction::Out, &contact.address, &place, &content, now);
     let box_key = contact.box_key.ok_or(messaging_store::StoreError::Corrupt)?;
     let (author, next_at) = match author {
@@ -86,6 +87,7 @@ pub(crate) fn queue(
         Author::Command => (None, now.plus(1_000)),
         Author::Hub(session) => (session, now),
     };
+
     outbox::push(
         tx,
         &Outgoing {
@@ -207,6 +209,7 @@ fn settle(
             return Ok(false);
         }
     };
+
     let Outgoing { address, place, author, .. } = outgoing;
     if outbox::remove(tx, seq)? {
         log::set_stage(tx, &address, &place.id, stage)?;
@@ -239,6 +242,7 @@ async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgo
         reply_to: place.reply_to.as_ref().map(Id::to_string),
         hops: place.hops,
     };
+
     let unusable = |why: &str| {
         Tried::Refused(Error::new(Code::UnknownAddress, format!("{address} cannot be used: {why}")))
     };
@@ -251,12 +255,14 @@ async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgo
     ) else {
         return unusable("its box key is invalid");
     };
+
     let reply = match peers::post(node, address, &header.sign(&sealed, identity)).await {
         Ok(reply) => reply,
         Err(why @ (Unanswered::Url | Unanswered::NotPublic)) => return unusable(why.explained()),
         Err(_) => return Tried::Later,
     };
     let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+
     match reply.status {
         202 => Tried::Relayed,
         200 if body["status"] == "duplicate" => Tried::Relayed,

@@ -100,6 +100,7 @@ fn record(
     if before.is_none() && contacts::requests(tx)? >= REQUESTS {
         return Ok(Err("too_many_requests"));
     }
+
     let fresh = card.map(|card| (Some(card.sign_key), card.box_key));
     let mut contact = known.unwrap_or_else(|| {
         let (sign_key, box_key) = fresh.unwrap_or_default();
@@ -112,6 +113,7 @@ fn record(
         }
         return key_changed(tx, contact, now).map(|()| Err("key_changed"));
     }
+
     let (Ok(thread), Ok(reply_to)) =
         (Id::parse(&header.thread), header.reply_to.as_deref().map(Id::parse).transpose())
     else {
@@ -120,6 +122,7 @@ fn record(
     let Some(content) = envelope.sealed.open(header.binding(), &node.own()?.0) else {
         return Ok(Err("unopenable"));
     };
+
     let place = Place { id: header.id.clone(), thread, hops: header.hops, reply_to };
     let entry = Entry::new(Direction::In, &header.from, &place, &content, now);
     let settings = node.settings()?;
@@ -127,10 +130,12 @@ fn record(
     if entry.own_sub.as_ref().is_some_and(|sub| settings.exposed_to(sub, &header.from).is_none()) {
         return Ok(Err("no_public_sub"));
     }
+
     let seq = log::append(tx, &entry)?;
     if let Some(answered) = &place.reply_to {
         log::set_stage(tx, &header.from, answered, Stage::Replied)?;
     }
+
     let (Content::Request { name, .. } | Content::Accept { name }) = &content else {
         return route(tx, &settings, Turn { message: entry, seq }, &place, now).map(Ok);
     };

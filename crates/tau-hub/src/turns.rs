@@ -98,6 +98,7 @@ async fn run(
         history: &history,
         text: message.text.as_untrusted(),
     };
+
     let own: [(&str, OsString); 5] = [
         ("MESSAGING_HOME", hub.home.clone().into()),
         ("TAU_CONTACT", address.as_str().into()),
@@ -110,6 +111,7 @@ async fn run(
     ];
     let mut variables = command::inherited(|name| std::env::var_os(name));
     variables.extend(own.map(|(name, value)| (name.into(), value)));
+
     let home = std::env::home_dir().filter(|home| home.is_dir());
     let invocation = Invocation {
         argv,
@@ -120,6 +122,7 @@ async fn run(
         output_bytes: OUTPUT_BYTES,
         drains: true,
     };
+
     Ok(match invocation.run().await {
         Ok(output) => String::from_utf8_lossy(&output).into_owned(),
         Err(why) => {

@@ -56,9 +56,11 @@ impl Config {
             })
             .transpose()
         }
+
         let switch =
             |name| parsed(name, variable(name), "1 or 0", input::switch).map(|on| on == Some(true));
         let limit = |name| parsed(name, variable(name), "a number", |text| text.parse().ok());
+
         let token = match (variable("HUB_TOKEN"), variable("HUB_TOKEN_FILE")) {
             (Some(_), Some(_)) => {
                 return Err("set HUB_TOKEN or HUB_TOKEN_FILE, not both".to_owned());
@@ -80,6 +82,7 @@ impl Config {
         let brain = variable("BRAIN_URL")
             .map(|url| Request::to("GET", &format!("{}/health", url.trim_end_matches('/'))));
         let header = &flags.client_ip_header;
+
         Ok(Self {
             token: token.map(|token| Sha256::digest(token).into()),
             address: parsed(

@@ -28,6 +28,7 @@ pub(crate) async fn route(spine: &Arc<Spine>, path: &str, request: &mut Request)
     }) {
         return Err(Error::Code(401, "unauthorized"));
     }
+
     let method = request.method().clone();
     let only = |allowed| http::allow(&method, allowed);
     match path.split_once('/').map_or((path, None), |(first, rest)| (first, Some(rest))) {

@@ -98,6 +98,7 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     }
     let envelope = Envelope::parse(&http::json_body(request, ENVELOPE_BYTES).await?)
         .map_err(|wrong| Error::BadRequest(wrong.0))?;
+
     let header = &envelope.header;
     let own = spine.address(request)?;
     let now = spine.gate.clock.now();
@@ -107,6 +108,7 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     if header.ts.abs_diff(now.wall.seconds()) > SKEW {
         return Err(Error::Code(400, "stale"));
     }
+
     let client = ClientAddress::named_by(
         peer,
         request.headers(),
@@ -116,6 +118,7 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     if let Some(client) = client {
         spine.gate.by_ip.count(client, now.mono)?;
     }
+
     let key = match header.from == own {
         true => spine.db.run(|tx| mailbox::card(tx)).await?.map(|card| card.sign_key),
         false => sender_key(spine, &header.from, client, now.mono).await,
@@ -126,6 +129,7 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     // This check is later than the protocol specifies, so that forgeries do not use up the real
     // sender's limit.
     spine.gate.by_sender.count(&header.from, now.mono)?;
+
     let spine = Arc::clone(spine);
     let from = header.from.clone();
     let id = header.id.clone();
@@ -144,6 +148,7 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
         }
         arrival
     });
+
     match queued.await.map_err(|_| crate::store::Failed)?? {
         Arrival::Queued(_) => Ok(http::reply(202, &json!({"status": "queued", "id": header.id}))),
         Arrival::Duplicate => {

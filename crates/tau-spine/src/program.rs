@@ -53,6 +53,7 @@ fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
         TryLockError::WouldBlock => failed(&"another spine is using it"),
         TryLockError::Error(error) => failed(&error),
     })?;
+
     let _ = files::allow(2 * serve::CONNECTIONS as u64);
     // Each card fetch may block a thread on its name lookup.
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -60,6 +61,7 @@ fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
         .enable_all()
         .build();
     let runtime = runtime.map_err(|error| format!("cannot start: {error}"))?;
+
     let served = runtime.block_on(async {
         let signals = files::survive_size_limit().and_then(|()| StopSignal::listen());
         let mut stop = signals.map_err(|error| format!("cannot handle signals: {error}"))?;
@@ -93,6 +95,7 @@ fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
         log.write(Level::Info, "spine.stopped", &[]);
         Ok(())
     });
+
     runtime.shutdown_background();
     served
 }

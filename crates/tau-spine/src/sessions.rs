@@ -62,6 +62,7 @@ pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) ->
         _ => return Err(NOT_FOUND),
     };
     http::allow(request.method(), allowed)?;
+
     let id = |at: usize| parts.get(at).map_or(Ok(String::new()), |part| checked(decoded(part)));
     let mid = parts.get(4).map_or(Some(0), |part| http::digits(part)).ok_or(BAD_NUMBER)?;
     let mut call = Call { sid: id(0)?, aid: id(2)?, mid, ..Call::default() };
@@ -91,6 +92,7 @@ pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) ->
         }
         (true, _) => {}
     }
+
     let handler = if is_read { read } else { write };
     let done = db.run(move |tx| match handler(tx, &call) {
         Ok(reply) => Ok(Ok(reply)),

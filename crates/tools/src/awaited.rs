@@ -60,10 +60,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
             self.link().quiet(until.min(now.saturating_add(POLL_INTERVAL_MS))).await;
         };
+
         shown.insert("outcome".into(), outcome.as_str().into());
         shown.insert("stage".into(), look.stage.as_str().into());
         put(&mut shown, "code", look.code.map(Code::as_str));
         put(&mut shown, "state", look.state.map(state_word));
+
         let note = match outcome {
             Outcome::Reply => {
                 let answer = match sent.task_id {

@@ -32,6 +32,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         {
             return Err(ToolError::field(field, "not with a group"));
         }
+
         let (parts, _) = self
             .parts(
                 Some(Part::text(asked.text.into_string())),
@@ -43,6 +44,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let key = asked.key.map_or_else(|| self.derived_key(call, arguments), Ok)?;
         let members =
             self.ask::<GroupResolve>(&Resolve { key: session.key.clone(), to }).await?.members;
+
         let mut results = Vec::new();
         let mut context = None;
         let mut reached = false;
@@ -84,6 +86,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 }
             }
         }
+
         if !reached {
             let words = format!("no member could be reached: {}", codes(&results));
             return Err(ToolError::new(Code::NoRecipients, words));

@@ -57,6 +57,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             write_member(person, name, text);
         }
         text.push('\n');
+
         let mut about = Vec::new();
         for agent in list(person.get("agents")) {
             let address = word(agent, "address");
@@ -78,6 +79,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     .push(format!("{}:{said}", address.split_once('/').map_or(address, |it| it.1)));
             }
         }
+
         if !about.is_empty() {
             let about = self.fenced(&about.join("\n"), word(person, "person"), FenceKind::Presence);
             let _ = writeln!(text, "{about}");

@@ -98,6 +98,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         // A cursor inside a message must fetch that message again.
         let from =
             after.map(|spot| if spot.offset > 0 { spot.seq.saturating_sub(1) } else { spot.seq });
+
         let params = ReadParams {
             key: None,
             conversation: Conversation::Room(chat),
@@ -110,6 +111,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let ConvPage::Lines { lines, more, .. } = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
+
         let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         let mut rest = None;
@@ -137,12 +139,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 }
             }
         }
+
         if !forward {
             shown.reverse();
         }
         let first = shown.first().map(|(seq, _)| *seq);
         let last = shown.last().map(|(seq, _)| *seq);
         let at = |seq: Option<u64>| seq.map(|seq| LinePosition { seq, offset: 0 }.cursor());
+
         let mut answer = Map::new();
         answer.insert("kind".into(), "lines".into());
         answer.insert("conversation".into(), name.into());
@@ -250,6 +254,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 .map(|cursor| entry_cursor(field, cursor).map(PageCursor::Entry))
                 .transpose()
         };
+
         let forward = asked.after.is_some();
         let params = ReadParams {
             key: Some(session.key.clone()),
@@ -266,6 +271,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let ConvPage::Agent { conversation, entries, more } = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
+
         let own = self.sent_previews(session, &entries).await;
         let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
@@ -279,10 +285,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
             shown.push((at, value));
         }
+
         let all = shown.len() == count;
         if !forward {
             shown.reverse();
         }
+
         let mut answer = Map::new();
         answer.insert("kind".into(), "agent".into());
         answer.insert("conversation".into(), conversation.to_string().into());

@@ -37,6 +37,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let mut before =
             asked.cursor.as_ref().map(|cursor| entry_cursor("cursor", cursor)).transpose()?;
+
         // Reset the flag that marks unreported arrivals before listing, so that anything that
         // arrives later sets it again.
         self.tells_unread();
@@ -74,6 +75,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 break;
             }
         }
+
         self.hand(session, handed).await?;
         let mut answer = Map::new();
         answer.insert("items".into(), items.into());

@@ -155,6 +155,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             },
             None => body(content),
         };
+
         let mut part = Map::new();
         part.insert("author".into(), section.author.as_str().into());
         part.insert("type".into(), body.kind.into());
@@ -166,6 +167,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if let Some(bytes) = body.bytes {
             part.insert("bytes".into(), bytes.into());
         }
+
         let start = floor_to_char_boundary(&body.text, offset);
         let before = *room;
         if !room.take(&Value::Object(part.clone())) {
@@ -179,6 +181,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if binary || own {
             return Some((Value::Object(part), None));
         }
+
         let Some(end) = room.take_text(&body.text, start, PER_PART) else {
             *room = before;
             return None;
@@ -188,6 +191,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if start > 0 {
             part.insert("offset".into(), start.into());
         }
+
         let rest = end < body.text.len();
         if rest {
             part.insert("truncated".into(), true.into());

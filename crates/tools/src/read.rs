@@ -118,6 +118,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             Err(error) if error.code == Code::NotFound => {}
             Err(error) => return Err(error),
         }
+
         let params = Get { key: session.key.clone(), task_id: *id, role: None };
         match self.ask::<TaskGet>(&params).await {
             Ok(found) => {
@@ -134,6 +135,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             Err(error) if error.code == Code::NotFound => {}
             Err(error) => return Err(error),
         }
+
         let params = ReadItem { key: session.key.clone(), id: *id };
         match self.ask::<ItemRead>(&params).await? {
             Item::Sent { envelope_id, to, stage, code, waiting, history, message } => {
@@ -182,6 +184,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let item = &entry.item;
         let message = entry.message.unwrap_or_default();
         let from = from_of(&item.from).to_owned();
+
         let mut shown = self.item(session, item);
         // The parts already include the preview's text.
         shown.remove("preview");
@@ -193,6 +196,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         // Move the item's kind to `type`, because `kind` names the kind of result here.
         let kind = shown.insert("kind".into(), "message".into());
         shown.insert("type".into(), kind.unwrap_or_default());
+
         let mut room = OutputBudget::new(self.budget());
         room.take(&Value::Object(shown.clone()));
         let section = Section {
@@ -204,6 +208,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             beside: Map::new(),
         };
         let filled = self.fill(&[section], start, &mut room);
+
         let lengths: Vec<usize> = message
             .parts()
             .map(|(content, part)| {
@@ -233,12 +238,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
             state.progress.whole(&item.id, &lengths)
         };
+
         let parts: Vec<Value> = filled.shown.into_iter().flat_map(|(_, parts)| parts).collect();
         shown.insert("parts".into(), parts.into());
         if let Some(next) = filled.next {
             shown.insert("truncated".into(), true.into());
             shown.insert("cursor".into(), next.cursor().into());
         }
+
         // Send the receipt only now that the result is built, and mark the message as read only if
         // all of it has been shown.
         if whole {

@@ -111,6 +111,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
         };
         self.state().sent.iter().for_each(&mut take);
+
         let mut before = None;
         for _ in 0..PAGES {
             let (items, more) = self.inbox_page(key, 200, before).await?;
@@ -123,6 +124,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 break;
             }
         }
+
         let mut cursor = None;
         for _ in 0..PAGES {
             let page = self.task_page(key, None, cursor).await?;
@@ -135,6 +137,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 break;
             }
         }
+
         match found.as_slice() {
             [id] => Ok(*id),
             [] => Err(ToolError::new(

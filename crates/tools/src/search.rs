@@ -34,6 +34,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if places.is_empty() && !self.options().persons {
             return Err(ToolError::new(Code::Forbidden, "this agent has no access to any channel"));
         }
+
         let mut rooms = Vec::new();
         for place in &places {
             rooms.push(Some(match place {
@@ -50,6 +51,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if rooms.is_empty() {
             rooms.push(None);
         }
+
         let mut more = false;
         let mut hits: Vec<ChatLine> = Vec::new();
         for (at, conversation) in rooms.into_iter().enumerate() {
@@ -66,6 +68,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             hits.extend(found.hits);
         }
         hits.sort_by(|a, b| b.at.cmp(&a.at).then_with(|| b.id.cmp(&a.id)));
+
         let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         for line in &hits {

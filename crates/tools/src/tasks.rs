@@ -35,6 +35,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             },
         };
         let state = asked.state.map(|state| List::new(state.states())).transpose();
+
         let mut params = ListTasks {
             key: session.key.clone(),
             role: asked.role.map(|role| match role {
@@ -49,6 +50,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             cursor: asked.cursor.clone(),
         };
         let mut page = self.ask::<TaskList>(&params).await?;
+
         let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         let mut decided = HashMap::new();
@@ -61,6 +63,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
             shown.push((task.id, value));
         }
+
         if shown.len() < page.tasks.len() {
             // The daemon's cursor points past its whole page, so refetch only the tasks that fit to
             // get the right cursor.
@@ -79,6 +82,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         for (id, _) in &shown {
             self.looked_at(id);
         }
+
         let tasks: Vec<Value> = shown.into_iter().map(|(_, value)| value).collect();
         let mut answer = Map::new();
         answer.insert("tasks".into(), tasks.into());
@@ -139,6 +143,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if (asked.append || asked.last.is_some()) && asked.artifact.is_none() {
             return Err(ToolError::field("append", "append and last need an artifact"));
         }
+
         let is_unnamed = asked.artifact.as_ref().is_some_and(|artifact| artifact.id.is_none());
         let message = match asked.text {
             Some(text) => Some(crate::files::text_only(Part::text(text.into_string()))?),
@@ -146,6 +151,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         };
         let task_id =
             self.resolve_task("taskId", asked.task_id, &session.key, TaskRole::Executor).await?;
+
         let mut stored = Vec::new();
         let artifact = match asked.artifact {
             Some(artifact) => {
@@ -170,6 +176,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
             None => None,
         };
+
         let params = UpdateParams {
             key: session.key.clone(),
             task_id,
@@ -190,6 +197,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if task.status.state.is_terminal() {
             self.dealt_with(session, task.request_id).await;
         }
+
         let mut shown = Map::new();
         shown.insert("taskId".into(), task.id.as_str().into());
         shown.insert("state".into(), state_word(task.status.state).into());

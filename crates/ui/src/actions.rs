@@ -306,12 +306,14 @@ fn conversation(
             return [write(&name, to(None))].into_iter().chain(reply).chain(save).collect();
         }
     };
+
     let entries = match content {
         Some(Content::Mail { entries, .. }) => &entries[..],
         _ => &[],
     };
     let mut entries = entries.iter().map(|(entry, _)| entry);
     let selected = entries.clone().find(|entry| Some(entry.cursor().id) == message);
+
     let mut keys = Vec::new();
     if session.as_str() == MAILBOX {
         // Use the address from a message, because it names the device and the conversation does

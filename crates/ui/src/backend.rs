@@ -79,6 +79,7 @@ impl Backend {
         let mut refresh_at = None;
         // The screen may be gone while the last actions run.
         let tell = |update| drop(updates.send(update));
+
         loop {
             tokio::select! {
                 biased;
@@ -105,17 +106,20 @@ impl Backend {
                     Err(error) => Update::Away(format!("Cannot use the daemon: {}.", error.message())),
                 }),
             }
+
             if refresh_at.take_if(|at| *at <= Instant::now()).is_none() && refresh_at.is_some() {
                 continue;
             }
             let wanted = wanted.borrow_and_update().clone();
             let (Some(wanted), Ok((client, names))) = (wanted, self.feed.link()) else { continue };
+
             let began = Instant::now();
             let content =
                 content::load(client, &self.actor.saver.place, &wanted, &mut bodies).await;
             if matches!(wanted, Wanted::Output(_) | Wanted::Diff(_)) {
                 refresh_at = Some(Instant::now() + REFRESH.max(began.elapsed() * 20));
             }
+
             if let Ok(Content::Lines { lines, .. }) = &content {
                 names.learn(client, &Vec::from_iter(lines.iter().map(|line| &line.person))).await;
             }

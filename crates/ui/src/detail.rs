@@ -69,6 +69,7 @@ impl<'a> Writer<'a> {
             Subject::Thread(thread, _) => self.overview.title(thread),
             Subject::Task(_) => "Task".to_owned(),
         };
+
         if is_alone {
             self.document.lines.clear();
         }

@@ -116,6 +116,7 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
         Some(status) if status.relay.state == RelayState::Connected => ("online", GOOD),
         Some(_) => ("relay away", BAD),
     };
+
     let mut tabs = Line::default();
     for (view, number) in View::ALL.into_iter().zip(1..) {
         let count = overview.map_or(0, |overview| match view {
@@ -138,6 +139,7 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
             if view == app.view { SELECTED.patch(STRONG) } else { idle },
         ));
     }
+
     let who = overview.and_then(|overview| {
         let identity = overview.status.identity.as_ref()?;
         let away = if overview.approvals.away { "you are away  " } else { "" };
@@ -147,6 +149,7 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
         who.filter(|who| tabs.width() + width(who) + width(link) + 2 <= usize::from(area.width));
     let right =
         vec![Span::styled(who.unwrap_or_default(), DIM), Span::styled(link, style), Span::raw(" ")];
+
     frame.render_widget(tabs, area);
     frame.render_widget(Line::from(right).right_aligned(), area);
 }
@@ -275,6 +278,7 @@ fn hints(app: &App, room: usize) -> Line<'static> {
             &[("?", "keys"), ("q", "quit")]
         }
     };
+
     let columns = |key: &str, label: &str| width(key) + width(label) + 3;
     let mut used: usize = always.iter().map(|(key, label)| columns(key, label)).sum();
     let fitting =
@@ -282,6 +286,7 @@ fn hints(app: &App, room: usize) -> Line<'static> {
             used += columns(key, label);
             used <= room + 1
         });
+
     let spans = fitting.chain(always.iter().copied()).flat_map(|(key, label)| {
         [Span::styled(format!(" {key}"), KEY), Span::raw(format!(" {label} "))]
     });

@@ -188,6 +188,7 @@ impl Builder<'_> {
         for root in agents.iter().filter(is_root) {
             descend(&agents, root, ("", ""), &mut tree);
         }
+
         let row = |(name, agent): (String, &AgentView)| {
             let activity = self.overview.attention.activities.get(&agent.agent);
             let age = activity.map(|it| time::short(self.now.0.saturating_sub(it.since.0)));

@@ -146,6 +146,7 @@ impl Command {
             reply_to,
             task,
         };
+
         let act = match action {
             Action::Chat(room) => return send(Recipient::Room { room, thread: None }).await,
             Action::Write(to, reply_to) => return send(agent(to, reply_to, None)).await,

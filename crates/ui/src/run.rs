@@ -71,6 +71,7 @@ pub async fn run(options: Options) -> io::Result<End> {
         ),
     };
     let backend = tokio::spawn(backend.serve(queued, wanted, tell));
+
     let mut keyboard = Keyboard::open(Mode::Screen)?;
     // Buffered, so that a frame is one write and does not flicker.
     let mut terminal =
@@ -83,6 +84,7 @@ pub async fn run(options: Options) -> io::Result<End> {
         tmux: workers::tmux_socket(),
     };
     app.drafts = drafts::load(&options.home);
+
     let mut seconds = tokio::time::interval(Duration::from_secs(1));
     seconds.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut is_changed = true;
@@ -120,6 +122,7 @@ pub async fn run(options: Options) -> io::Result<End> {
         }
         is_changed = true;
     };
+
     let saved = drafts::save(&options.home, &app.unsent());
     // Skip the terminal's `drop`, which would panic if it printed to a closed terminal.
     std::mem::forget(terminal);

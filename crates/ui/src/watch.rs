@@ -76,6 +76,7 @@ fn gone(old: &Change, now: &[Change]) -> Option<Change> {
 fn states(overview: &Overview) -> Vec<(Change, bool)> {
     let mut states = Vec::new();
     let mut add = |json, text: &str, is_quiet| states.push((change(json, text), is_quiet));
+
     let relay = match &overview.status {
         status if status.relay.url.is_none() => "none",
         status if status.is_offline() => "offline",
@@ -89,6 +90,7 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         let text = alert.line.as_deref().unwrap_or_default();
         add(json!({"type": "alert", "id": alert.id, "text": text}), text, false);
     }
+
     for request in &overview.requests {
         let (kind, from, to) = match request {
             RequestView::Message(held) => ("message", held.address.as_str(), Some(&held.to)),
@@ -119,6 +121,7 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         let json = json!({"type": "request", "id": from, "kind": "tau", "from": from, "to": null});
         add(json, &format!("{from} asks to become a tau contact"), false);
     }
+
     for agent in overview.agents() {
         let AgentView { agent: id, unread, .. } = &agent.released;
         let status = State::declared(agent).as_str();
@@ -157,6 +160,7 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         let json = json!({"type": "conversation", "id": id, "agent": agent, "unread": unread, "lastAt": listed.last_at});
         add(json, &format!("{}, {unread} unread", overview.title(&listed.thread)), unread == 0);
     }
+
     let needs = overview.needs();
     for Summary { kind, id, command, .. } in needs.iter().map(|need| need.summary(overview)) {
         let id = format!("{kind}:{id}");

@@ -82,6 +82,7 @@ impl Double {
         let port = listener.local_addr().unwrap().port();
         let asked = Arc::new(Mutex::new(Vec::new()));
         let seen = Arc::clone(&asked);
+
         tokio::spawn(async move {
             loop {
                 let (mut client, _) = listener.accept().await.unwrap();

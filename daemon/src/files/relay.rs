@@ -161,6 +161,7 @@ fn setback(reply: &Reply, size: u64) -> Setback {
         )
     };
     let until_expiry = "wait until older files expire, or ask the relay's operator.";
+
     match (reply.status, body["error"].as_str().unwrap_or_default()) {
         (_, "not_found") => Setback::Unknown,
         (_, "incomplete") => Setback::Later("the sender has not finished the upload"),

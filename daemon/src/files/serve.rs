@@ -201,6 +201,7 @@ impl Client<'_> {
         };
         let wanted = (segment..layout.segments()).take(IN_FLIGHT).skip(ahead.len());
         ahead.extend(wanted.map(fetch));
+
         let mut request = ahead.pop_front();
         let mut failing_since = None;
         loop {
@@ -214,6 +215,7 @@ impl Client<'_> {
                 Err(_) if !is_fresh => continue,
                 Err(setback) => setback,
             };
+
             let waited = failing_since.get_or_insert_with(Instant::now).elapsed();
             match setback {
                 Setback::Final(error) => return Err(error),

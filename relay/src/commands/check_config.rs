@@ -67,6 +67,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     {
         files.load().map_err(StartError::Tls)?;
     }
+
     // Reading from S3 or from a witness in shared storage needs an async runtime.
     let is_s3 = matches!(config.files.store, crate::FileStore::S3 { .. });
     let runtime = (is_s3 || config.postgres.is_some()).then(super::runtime).transpose();
@@ -78,6 +79,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     if let Some(database) = &config.postgres {
         database.check().map_err(StartError::Postgres)?;
     }
+
     if is_taken(&config.listen)? {
         notes.push("the address is in use, possibly by this relay".to_owned());
     }
@@ -89,6 +91,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
             notes.push("the --metrics address is in use, possibly by this relay".to_owned());
         }
     }
+
     let layout = if config.directory.is_some() { &DIRECTORY_RELAY } else { &TEAM_RELAY };
     let _context = runtime.as_ref().map(tokio::runtime::Runtime::enter);
     if config.postgres.is_none() {
@@ -105,6 +108,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
         let relay_id = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
         check_directory(config, settings, &relay_id)?;
     }
+
     let wanted = files_for(config);
     let allowed = files::allow(wanted);
     if allowed < wanted {
@@ -113,6 +117,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
              ulimit -n"
         ));
     }
+
     let behind_proxy = config.relay_id.as_ref().is_some_and(|id| id.as_str().starts_with("wss:"));
     if behind_proxy && config.tls.is_none() && config.trusted_proxies.is_empty() {
         notes.push(

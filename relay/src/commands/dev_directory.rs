@@ -51,6 +51,7 @@ impl DevDirectory {
         let refused = |error: std::io::Error| no_start(&error.kind().to_string());
         let mut stop = StopSignal::listen().map_err(refused)?;
         let folder = tempfile::tempdir().map_err(refused)?;
+
         let seed = u64::from_le_bytes(random::bytes(&mut SystemRandom));
         let issuer = DevIssuer::start_on(self.issuer_port, |url| Settings {
             seed,
@@ -64,6 +65,7 @@ impl DevDirectory {
             "kty": "OKP", "crv": "Ed25519", "x": service_key.key.machine(), "kid": service_key.kid,
         }]});
         issuer.with(|service, _| service.trust_client(&known));
+
         let db = folder.path().join("relay.db");
         let config = Config {
             listen: Listen { host: Ipv4Addr::LOCALHOST.to_string(), port: self.port },
@@ -87,6 +89,7 @@ impl DevDirectory {
                     error => Refusal::failed(error.to_string(), error.next()),
                 },
             )?;
+
         // Ignore write errors: a reader that closed the pipe wants no output.
         let _ = std::io::stdout().write_all(words(relay.address(), issuer.url()).as_bytes());
         relay

@@ -130,6 +130,7 @@ impl Issuer {
             sign_ins_per_hour: self.sign_ins_per_hour,
             backup: self.backup,
         };
+
         let records = open(&self.db)?;
         let real = |path: &Path| messaging_runtime::files::real(path).ok();
         if config.backup.as_deref().is_some_and(|backup| real(backup) == real(&self.db)) {
@@ -141,11 +142,13 @@ impl Issuer {
                 "give a domain, such as example.org",
             ));
         }
+
         let log = Logger::stderr(Level::Info);
         let fields =
             [("issuer", config.url.as_str().into()), ("resource", config.resource.as_str().into())];
         log.install();
         fatal::exit_on_panic(log.clone(), "issuer.fatal");
+
         let unusable = |error: std::io::Error| {
             Refusal::failed(
                 format!("cannot listen: {}", error.kind()),
@@ -168,6 +171,7 @@ impl Issuer {
             ),
             None => None,
         };
+
         log.write(
             Level::Info,
             "issuer.listening",

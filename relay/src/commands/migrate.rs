@@ -70,12 +70,14 @@ impl Migrate {
                 "give the old relay's --files, or `off` if it has none",
             ));
         }
+
         let layout = from.layout()?;
         let witnesses = (layout.marks == DIRECTORY_RELAY.marks)
             .then(|| Ok((from.witness(self.from_witness)?, to.witness(self.to_witness)?)))
             .transpose()?;
         let (source, _lock) = from.take(layout, false)?;
         let (target, _other_lock) = to.take(layout, true)?;
+
         let is_copy = || {
             target
                 .has_rows_of(source.view(), layout)
@@ -87,6 +89,7 @@ impl Migrate {
                 "give a new file, database or --shard",
             ));
         }
+
         let heads = match &witnesses {
             Some((old, new)) => copy_witness(
                 source.view(),
@@ -108,6 +111,7 @@ impl Migrate {
             })?,
             (None, _) => 0,
         };
+
         let rows =
             target.replace_rows(source.view(), layout).map_err(failed("cannot copy the rows"))?;
         if !is_copy()? {
@@ -117,6 +121,7 @@ impl Migrate {
             ));
         }
         target.checkpoint().map_err(failed("--to"))?;
+
         Ok(if self.json {
             format!("{}\n", json!({"rows": rows, "fileSegments": segments, "treeHeads": heads}))
         } else {

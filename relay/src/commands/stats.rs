@@ -70,6 +70,7 @@ fn page(samples: &Samples, now: u64) -> String {
     };
     let connections = |state| count(samples.count_of("relay_connections", "state", state));
     let envelopes = if samples.count("relay_queue_rows") == 1 { "envelope" } else { "envelopes" };
+
     let rows = [
         ("ready", ready),
         ("version", format!("{version}, up {}", span(now.saturating_sub(started)))),

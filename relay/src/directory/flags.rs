@@ -143,6 +143,7 @@ impl DirectoryFlags {
                 Ok(None)
             };
         }
+
         let missing = |rule| Err(Wrong(rule));
         let Some(epoch_key) = self.epoch_key else {
             return missing(
@@ -157,6 +158,7 @@ impl DirectoryFlags {
                 "--directory on needs --resource, the `aud` claim of the issuer's tokens",
             );
         };
+
         let deletion_feed = self.deletion_feed.unwrap_or(!self.service_key.is_empty());
         if deletion_feed && self.service_key.is_empty() {
             return missing("--deletion-feed on needs --service-key");
@@ -164,6 +166,7 @@ impl DirectoryFlags {
         if self.service_key.len() > 2 {
             return missing("--service-key accepts one file, or two during key rotation");
         }
+
         let all = [Some(&epoch_key), self.previous_epoch_key.as_ref()];
         let all: Vec<&KeyFile> = all.into_iter().flatten().chain(&self.service_key).collect();
         for (at, one) in all.iter().enumerate() {
@@ -180,6 +183,7 @@ impl DirectoryFlags {
         {
             return missing("the two service keys have the same `kid`: give each its own");
         }
+
         Ok(Some(DirectorySettings {
             issuer,
             resource,

@@ -133,6 +133,7 @@ impl Index {
         if self.files.contains_key(&name.id) {
             return Ok(());
         }
+
         let unfinished = self.files.values().filter(|entry| !entry.is_whole());
         let promised: u64 = unfinished
             .map(|entry| entry.name.layout.0 - entry.name.layout.offset(entry.next()))
@@ -142,6 +143,7 @@ impl Index {
         };
         let shared =
             self.used.iter().filter(|(owner, _)| is_shared(owner)).map(|(_, used)| used).sum();
+
         for (which, limit, used, more) in [
             ("too_large", self.settings.max_bytes, 0, name.layout.0),
             (
@@ -168,6 +170,7 @@ impl Index {
                 return Err(Over { which, limit, used });
             }
         }
+
         self.insert(name).written_at = Some(now);
         Ok(())
     }

@@ -69,6 +69,7 @@ impl Files {
         let by = self
             .authenticate(token.unwrap_or_default(), &format!("{} {target}", head.method))
             .await?;
+
         let objects =
             self.objects.as_ref().ok_or(Refusal(StatusCode::NOT_IMPLEMENTED, "disabled"))?;
         if let Some(Transferring(flag)) = head.extensions.get() {
@@ -81,6 +82,7 @@ impl Files {
         .await
         .map(drop)
         .map_err(|_| STORAGE)?;
+
         let (id, rest) = target
             .split_at_checked(32)
             .and_then(|(id, rest)| Some((FileId::parse(id)?, rest)))

@@ -15,6 +15,7 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
         "How long ago the latest tree head was signed.",
         seconds(clock::wall().since(gauges.signed_at)),
     );
+
     page.one("directory_persons", Kind::Gauge, "People in the directory.", gauges.persons);
     page.one(
         "directory_persons_refused_total",
@@ -22,6 +23,7 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
         "Stored logs that did not verify.",
         gauges.refused,
     );
+
     page.each(
         "directory_log_appends_total",
         Kind::Counter,
@@ -53,6 +55,7 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
             seconds(at.0),
         );
     }
+
     page.each(
         "wake_presentations_total",
         Kind::Counter,

@@ -65,6 +65,7 @@ impl Auditor {
             let head = head.clone();
             return Err(Box::new(Lie::Unproven { held, sth, head, consistency: None }));
         }
+
         for (person, asked) in persons.into_iter().zip(asked) {
             let at = At { sth, head, kept: &KeptHeads::new() };
             if person.person != asked || verify_person_head(&person, at).is_err() {
@@ -83,6 +84,7 @@ impl Auditor {
             }
             self.read.push(later);
         }
+
         if self.read.len() == self.followed.len() {
             self.derive(head);
             for committed in std::mem::take(&mut self.read) {

@@ -64,6 +64,7 @@ pub fn create_grant(
             Some((parent.map_err(|_| Failure::invalid("parent"))?, grant_hash(raw)?))
         }
     };
+
     let longest = request.ts.plus(TTL_MS);
     let mut grant = DelegationGrant {
         realm: request.realm,
@@ -78,6 +79,7 @@ pub fn create_grant(
         parent: None,
         sig: Sig::from_bytes(&[0; 64]),
     };
+
     if let Some((parent, hash)) = above {
         if parent.exp <= now {
             return Err(Failure::new(Code::Expired, "parent.exp"));
@@ -97,6 +99,7 @@ pub fn create_grant(
     if grant.exp < grant.ts || grant.exp > longest {
         return Err(Failure::invalid("exp"));
     }
+
     let mut raw = jcs::to_value(&grant)?;
     let sig = key.sign(Domain::Delegation, &jcs::canonical_without(&raw, "sig")?);
     if let Some(members) = raw.as_object_mut() {

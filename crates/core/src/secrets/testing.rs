@@ -59,6 +59,7 @@ pub fn table() -> Vec<(Kind, [String; 2], [String; 2])> {
     let segments =
         |a, b, signature: String| format!("{eyj}{}.{eyj}{}.{signature}", mixed(a), mixed(b));
     let workflow = format!("{hook}workflows/T{}/A{}/{}a", capitals(8), capitals(8), digits(18));
+
     [
         (
             Kind::PrivateKey,

@@ -14,6 +14,7 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
     if let Some((one, other)) = conflicting_rotations(heads, is.all_rotations()) {
         return ("rotation", json!({"one": one, "other": other}));
     }
+
     let is_signed = heads.keys.iter().any(|key| sth.is_signed_by(key));
     if sth.realm != pins.realm.realm || !is_signed {
         return ("unsigned", json!({"sth": sth}));
@@ -26,6 +27,7 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
             ("unproven", json!({"sth": sth, "head": head}))
         };
     }
+
     let Some(Held { sth: held, head: last, .. }) = &heads.held else {
         return ("unsigned", json!({"sth": sth}));
     };
@@ -35,6 +37,7 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
     if sth.size == held.size && sth.root != held.root {
         return ("fork", json!({"older": held, "newer": sth}));
     }
+
     // The proof for the adopted head's last epoch yields the root at that size, so the directory's
     // own proof shows the fork.
     let proof: Option<&EpochProof> = epoch.as_ref().filter(|it| it.index == held.last_epoch());

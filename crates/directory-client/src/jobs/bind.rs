@@ -97,12 +97,14 @@ impl DirectoryClient {
         if self.line.waits_for(|about| *about == About::Job(id)) {
             return Next::Wait;
         }
+
         let judged = self.judge_token(step, &bind.token);
         let (claims, person) = match judged.map(|it| it.and_then(|it| Ok((it.person()?, it)))) {
             None => return Next::Wait,
             Some(Err(failure)) => return Next::End(Err(Refused::from(failure))),
             Some(Ok((person, claims))) => (claims, person),
         };
+
         if self.line.challenge().is_none() || !self.has_newer_head(step.now.mono, &mut bind.newer) {
             return Next::Wait;
         }
@@ -114,6 +116,7 @@ impl DirectoryClient {
             Some(CommittedPerson::Live { value }) => Some(value.log),
             Some(CommittedPerson::Absent {}) => None,
         };
+
         self.own.account = Some(claims.sub);
         match self.send_bind(step, id, bind, &person, head.as_ref()) {
             Ok(()) => Next::Wait,

@@ -70,10 +70,12 @@ impl DirectoryClient {
         let Some(device) = self.own.device.filter(|_| self.has_keys()) else {
             return Err(refused(Code::NoIdentity, "keys"));
         };
+
         self.cancel_login(step);
         let called = self.called(label.clone(), kind);
         let (sign_in, ask) = SignIn::begin(&self.pins.realm, &device, called.0, called.1);
         self.login_is(step, LoginState::Starting { purpose: name });
+
         let ask = Some(ask);
         let web = None;
         let end = None;

@@ -53,6 +53,7 @@ impl DirectoryClient {
             self.keep_own(step);
             return Ok(Doing::Over(Done::Replacing(Replacing::MakeKeys)));
         };
+
         let Some(device) = replace.device.filter(|_| self.has_keys()) else {
             return Ok(Doing::Over(Done::Replacing(Replacing::MakeKeys)));
         };
@@ -63,6 +64,7 @@ impl DirectoryClient {
             // the predecessor.
             return Ok(Doing::Over(done));
         }
+
         let Some(token) = token else {
             let wanted = Replacing::Token { device, bound: replace.bound };
             return Ok(Doing::Over(Done::Replacing(wanted)));

@@ -63,6 +63,7 @@ impl DirectoryClient {
             let failure = Failure::new(Code::DirectoryInconsistent, "view.sth");
             return self.fail_round(step, &round.persons, failure);
         }
+
         self.reads.again = false;
         let mut served = Vec::new();
         let mut misread = BTreeMap::new();
@@ -78,6 +79,7 @@ impl DirectoryClient {
                 }
             }
         }
+
         // Persons after the last one served did not fit in the answer. Missing persons before it
         // were left out.
         let is_there = |person: &HostedPerson| served.iter().any(|view| view.person == *person);
@@ -94,6 +96,7 @@ impl DirectoryClient {
                 }
             }
         }
+
         if !served.is_empty() {
             self.reads.round = Some(Round { served: Some(served), ..round });
         }
@@ -133,6 +136,7 @@ impl DirectoryClient {
         let round = self.reads.round.take();
         let is_old = round.as_ref().is_some_and(|round| round.is_old);
         let persons = round.map(|round| round.persons).unwrap_or_default();
+
         match (failure.code, about) {
             // A directory answers this way if its log is shorter than the adopted head. Ask for its
             // latest head without a proof to find out.

@@ -103,12 +103,14 @@ fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
     use GitCommand::{Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch};
     let commands = [Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch];
     let command = commands.into_iter().find(|it| it.as_str() == name)?;
+
     let args = Arguments::read(command, args);
     let is_dry =
         args.has(&["--dry-run"]) || (matches!(command, Add | Clean | Rm) && args.has(&["-n"]));
     if is_dry || args.has(&["-h", "--help", "--pathspec-from-file"]) {
         return None;
     }
+
     let is_forced = args.has(&["-f", "--force", "--discard-changes"]);
     let creates_branch =
         args.has(&["-b", "-B", "-c", "-C", "--create", "--force-create", "--orphan"]);
@@ -141,6 +143,7 @@ fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
         Checkout | Switch if is_forced || !named.is_empty() => Vec::new(),
         _ => return None,
     };
+
     let paths = paths.into_iter().map(|path| path.map(str::to_owned)).collect::<Option<_>>()?;
     Some(GitUse { command, cwd, paths, is_staged_only })
 }
@@ -179,6 +182,7 @@ impl<'a> Arguments<'a> {
             GitCommand::Checkout | GitCommand::Switch => &["-b", "-B", "-c", "-C"],
             GitCommand::Add | GitCommand::Reset | GitCommand::Rm => &[],
         };
+
         let mut read = Self::default();
         let mut words = words.iter().copied();
         while let Some(word) = words.next() {

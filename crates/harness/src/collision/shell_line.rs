@@ -39,6 +39,7 @@ impl Lexer<'_> {
         let mut words = Vec::new();
         let mut delimiters = Vec::new();
         let mut subshells = 0_usize;
+
         loop {
             self.skip_blanks();
             match self.chars.peek().copied() {

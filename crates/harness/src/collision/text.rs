@@ -30,6 +30,7 @@ pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> Str
     let Collision { by, change, edits, total, is_refused, is_for_owner } = collision;
     let Some(newest) = edits.first() else { return String::new() };
     let other = format!("me/{}", if *is_for_owner { by } else { &newest.agent });
+
     let mut name = |text: String| fence(&text, &other, FenceKind::Name, rng);
     let paths = Vec::from_iter(
         edits.iter().map(|edit| one_line(&edit.file.path.as_str().replace('\n', "\\n"), 200)),
@@ -38,6 +39,7 @@ pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> Str
         0 => name(paths.join(", ")),
         more => format!("{} and {more} more", name(paths.join(", "))),
     };
+
     if *is_for_owner {
         let action = match change.action {
             Action::Edit { .. } => "edit".to_owned(),
@@ -48,6 +50,7 @@ pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> Str
             "Messaging: agent {other} {warned} {action} your uncommitted work in {files}. Read again before you edit."
         );
     }
+
     let age = age(now.0.saturating_sub(newest.at.0));
     if newest.file.worktree != change.worktree {
         let checkout = Checkout::containing(Path::new(newest.file.worktree.as_str()));
@@ -60,6 +63,7 @@ pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> Str
             "Messaging: agent {other} is also changing {files} in another worktree{branch}, last {age} ago."
         );
     }
+
     let risk = match change.action {
         Action::Edit { .. } => String::new(),
         Action::Git { command } => format!(" `git {}` can take or discard it.", command.as_str()),

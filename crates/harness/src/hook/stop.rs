@@ -109,12 +109,14 @@ impl Hook<'_> {
         if let Some(steers) = select(shown.stops.steers < STEERS, &page.entries, long::is_steer) {
             return Verdict::Steers(steers);
         }
+
         let is_first = self.event.moment == Moment::Stop { going_on: false };
         let may_answer = self.options.hold_stop && is_first && shown.holds < ANSWERS;
         if let Some(answers) = select(may_answer, &page.entries, |entry| self.holds(session, entry))
         {
             return Verdict::Answers(answers);
         }
+
         let may_wait = !self.options.wait_workers.is_zero()
             && shown.stops.workers < WORKERS
             && !self.continues_by_wake(session.seat, page);
@@ -131,6 +133,7 @@ impl Hook<'_> {
         if let Some((names, since)) = waits.then(|| session.stuck_workers(shown)).flatten() {
             return Verdict::Stuck(names, since);
         }
+
         match self.end_turn(session, shown) {
             Some(items) => Verdict::Remind(items),
             None if waits => Verdict::Wait,
@@ -200,6 +203,7 @@ impl Hook<'_> {
             shown.turn.wait();
             return Some(Ending::Waits(shown.turn.clone()));
         }
+
         let wakes = matches!(verdict, Verdict::Remind(_))
             && self.continues_by_wake(session.seat, &page)
             && !self.harness.row().hooks.reports_idle;
@@ -207,6 +211,7 @@ impl Hook<'_> {
         if let Some(Note { text, lines, .. }) = note.take_if(|_| wakes) {
             shown.reminder = Some(Reminder { text, lines, has_woken: false });
         }
+
         let hold =
             |note: &Note| (self.harness.row().hooks.hold)(&note.text, &note.lines.join("\n"));
         // Print first, so that a hook that dies in between shows the same entries again.
@@ -227,6 +232,7 @@ impl Hook<'_> {
                 page.mark
             }
         };
+
         self.turn(shown).seal(self.harness, &self.event, mark);
         Some(if wakes { Ending::Wakes } else { Ending::Done })
     }
@@ -292,6 +298,7 @@ impl Hook<'_> {
         // Skip the check for a worker: its hook is ended along with its other processes, and may be
         // unable to see the keeper process.
         let lives = || seat.record.is_worker || seat.record.server.lives();
+
         while lives() && !wait.is_overtaken(&look(&seat.shown)) && answered.elapsed() < RESTART {
             if wait.left().is_zero() {
                 return true;

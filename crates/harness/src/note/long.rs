@@ -204,6 +204,7 @@ fn hand_back(
     let status = result.exit.filter(|_| result.reason != EndReason::Exited);
     line.extend(status.map(|status| format!(" (exit status {status})")));
     line.push('.');
+
     if observed.is_empty() {
         line.extend(
             result.branch.as_ref().map(|name| format!(" Its branch is {}.", neutral(name))),
@@ -217,6 +218,7 @@ fn hand_back(
         let count = result.unread.len();
         line.push_str(&format!(" It never saw {count} of your messages: {}.", ids.join(", ")));
     }
+
     let output = if result.cut { "The end of its output" } else { "Its output" };
     let mut is_cut = false;
     for (label, text) in [(output, &result.output), ("Its standard error", &result.stderr)] {

@@ -49,9 +49,11 @@ impl Server<'_> {
         let Some(result) = &worker.result else { return Ok(()) };
         let get = GetObserved { key: self.offer.key.clone(), task: worker.task };
         let mut observed = self.client.call::<call::WorkerObserved>(&get).await?;
+
         let mut lines = vec![format!("The worker {} {}.", worker.name, result.summary())];
         let mut state = outcome(result.reason, result.exit == Some(0));
         let facts = Facts { conversation: worker.conversation.clone(), ..Facts::default() };
+
         let mut sent = Vec::new();
         for (name, text) in [("output", &result.output), ("stderr", &result.stderr)] {
             if !text.is_empty() {
@@ -64,6 +66,7 @@ impl Server<'_> {
             let notes = self.attach_changes(task, worker, worktree, &facts).await;
             sent.push(("patch", notes.map(|notes| lines.extend(notes))));
         }
+
         for (name, fault) in sent.into_iter().filter_map(|(name, sent)| Some((name, sent.err()?))) {
             if fault.code == Code::DaemonUnavailable {
                 return Err(fault);
@@ -74,6 +77,7 @@ impl Server<'_> {
                 fault.message
             ));
         }
+
         let whole = format!("`messaging workers logs {}` on its device has more", worker.name);
         lines.extend(result.cut.then(|| format!("The start of its output is cut; {whole}.")));
         let missed = missed + result.unread.len();
@@ -84,6 +88,7 @@ impl Server<'_> {
         observed.branch = None;
         lines.extend(has_no_changes.then(|| "No changes.".to_owned()));
         lines.push(observed.describe(10));
+
         self.end(task, state, lines.join("\n").trim_end()).await
     }
 

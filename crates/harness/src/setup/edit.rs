@@ -208,6 +208,7 @@ fn without(text: &str, node: &Node, container: &Container, at: usize) -> String 
     if alone {
         return apply(text, vec![(node.span.start + 1..node.span.end - 1, String::new())]);
     }
+
     let mut start = item.lead;
     if item.after_line_comment {
         // Keep the line feed that ends the comment, unless another one directly follows the item.
@@ -217,6 +218,7 @@ fn without(text: &str, node: &Node, container: &Container, at: usize) -> String 
             start += gap.find('\n').map_or(gap.len(), |at| at + 1);
         }
     }
+
     let mut edits = Vec::new();
     match item.comma {
         Some(comma) if blank(text, item.span.end..comma) => edits.push((start..end, String::new())),
@@ -312,6 +314,7 @@ impl Style {
         let label = key.map(|key| format!("{}: ", Value::from(key))).unwrap_or_default();
         let outer = indent_at(text, node.span.start);
         let newline = self.newline;
+
         let Some(last) = container.items.last() else {
             let inner = format!("{outer}{}", self.unit);
             let item = format!("{newline}{inner}{label}{}", self.print(value, &inner));
@@ -324,6 +327,7 @@ impl Style {
                 apply(text, vec![(container.filled..container.filled, item)])
             };
         };
+
         let trailing = last.comma.is_some();
         let spread = inside.contains('\n');
         let own_line = |item: &&Item| {
@@ -342,6 +346,7 @@ impl Style {
         };
         let tail = if trailing { "," } else { "" };
         let mut item = format!("{printed}{tail}");
+
         if container.ends_in_line_comment
             && !text.get(container.filled..close).unwrap_or_default().contains('\n')
         {

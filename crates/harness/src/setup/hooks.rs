@@ -64,6 +64,7 @@ fn set_as(
                 None => stale.push(found),
             }
         }
+
         // Remove from the end, so that the other positions stay valid.
         for found in stale.iter().rev() {
             let group = found.group.to_string();
@@ -73,6 +74,7 @@ fn set_as(
                 false => edit::remove_item(&text, &inner, found.hook)?,
             };
         }
+
         for entry in missing {
             let item = match event.matcher {
                 _ if !grouped => entry,

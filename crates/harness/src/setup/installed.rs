@@ -66,6 +66,7 @@ impl Installed {
         let mut installed = Self::default();
         let mut lacks_wake_file = false;
         let mut is_approved = false;
+
         for target in (harness.row().targets)(places, scope) {
             let text = files::read(&target.path).ok().flatten().unwrap_or_default();
             lacks_wake_file |= match target.form {
@@ -76,6 +77,7 @@ impl Installed {
             if !text.contains("messaging") {
                 continue;
             }
+
             is_approved |= target.form.approves(&text);
             installed.hides_home |= hidden_home::is_in(&text);
             // The person has since chosen a sandbox, which this project's profile overrides.
@@ -91,9 +93,11 @@ impl Installed {
             ) {
                 installed.hooks_file.clone_from(&target.path);
             }
+
             let added = installed.add(harness, target.form, &text);
             added.map_err(|refused| Trouble::Text(target.path, refused))?;
         }
+
         installed.lacks_wake_setting =
             installed.wakes && (installed.lacks_wake_setting || lacks_wake_file);
         // If Claude Code's plugin provides the server, `installed.server` is empty. Setup never

@@ -217,6 +217,7 @@ impl Reader<'_> {
         let object = self.next() == Some(b'{');
         let close = if object { b'}' } else { b']' };
         self.pass(1);
+
         let mut items: Vec<Item> = Vec::new();
         loop {
             self.trivia()?;
@@ -227,6 +228,7 @@ impl Reader<'_> {
             if items.last().is_some_and(|last| last.comma.is_none()) {
                 return Err(self.malformed());
             }
+
             let lead = self.filled;
             let after_line_comment = self.in_line_comment;
             let start = self.at;
@@ -247,6 +249,7 @@ impl Reader<'_> {
             };
             let value = self.value(depth + 1)?;
             let span = start..self.at;
+
             self.trivia()?;
             let comma = (self.next() == Some(b',')).then_some(self.at);
             if comma.is_some() {
@@ -254,6 +257,7 @@ impl Reader<'_> {
             }
             items.push(Item { lead, after_line_comment, span, key, value, comma });
         }
+
         let filled = self.filled;
         let ends_in_line_comment = self.in_line_comment;
         self.pass(1);

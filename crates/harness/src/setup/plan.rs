@@ -89,6 +89,7 @@ impl Plan {
         let mut changes = Vec::new();
         let mut hooks_off = false;
         let mut is_approved = false;
+
         for target in (harness.row().targets)(places, scope) {
             let path = target.path;
             let now = files::read(&path).map_err(|problem| Trouble::File(path.clone(), problem))?;
@@ -96,6 +97,7 @@ impl Plan {
             let text = now.as_deref().unwrap_or_default();
             let refused = |refused| Trouble::Text(path.clone(), refused);
             let mut added = kept.added();
+
             // No empty file is created, and a generated file that is no longer wanted is deleted.
             let stays = now.is_some() && !matches!(target.form, Form::Generated(_));
             let file = |text: String| (stays || !text.is_empty()).then_some(text);
@@ -113,6 +115,7 @@ impl Plan {
             {
                 former = Former { text: None, made };
             }
+
             let after = match want {
                 None => former.text.clone(),
                 Some(want) => {
@@ -127,12 +130,14 @@ impl Plan {
             let removing = want.is_none() || after.is_none();
             changes.push(Change { path, now, after, former, kept, added, removing });
         }
+
         // The person's own rules approve our tools as `--allow` would, so files need the same guard.
         if let Some(want) = want.filter(|want| is_approved && !decides_files(&want.server)) {
             let mut guarded = want.clone();
             guarded.server.push("--ask-files".to_owned());
             return Self::new(harness, scope, places, home, Some(&guarded));
         }
+
         let goal = Goal {
             harness,
             scope: scope.clone(),

@@ -148,6 +148,7 @@ impl Keeper {
             Err(error) if self.is_cancelled() => return self.give_up(EndReason::Stopped, &error),
             Err(error) => return self.give_up(EndReason::Exited, &error),
         };
+
         let subject = plan.subject.clone();
         let commit = |worktree: Option<Claimed>, is_prose: bool| {
             let body = format!("The files that worker {} left uncommitted.", worker.name);
@@ -164,6 +165,7 @@ impl Keeper {
             }
             lock(&self.transcript).observed = observed;
         };
+
         let Launched { group, child, seat, format, note, outcome } =
             match launch(plan, worker, worktree.as_ref().map(|it| &it.worktree)) {
                 Ok(launched) => launched,
@@ -176,11 +178,13 @@ impl Keeper {
         answer(
             outcome.map(|worker| Started { spawned: Spawned { worker, repeated: false }, notes }),
         );
+
         let is_prose = !matches!(format, Format::Text);
         let (reason, exit) = self.supervise(group, child, format, events);
         commit(worktree, is_prose);
         // Drop the seat before the name becomes free for another worker.
         drop(seat);
+
         let stored = self.hand_back(reason, exit);
         // The daemon now stops this worker's own workers. Wait for them, because they need time to
         // commit their files.

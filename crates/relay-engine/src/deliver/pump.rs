@@ -149,6 +149,7 @@ fn step(
         link.presences.pop_front();
         return Ok(true);
     }
+
     if let Some(pos) = link.deliveries.next_due(now) {
         if queue::text(&rows, pos, |env| load.put(env))? {
             link.deliveries.sent_again(pos, pace, now.mono);
@@ -157,6 +158,7 @@ fn step(
         }
         return Ok(true);
     }
+
     let (sender, after, most) = match link.deliveries.next(pace, now.wall) {
         None => return Ok(false),
         Some(Next::Frame(row, frame)) => {
@@ -166,6 +168,7 @@ fn step(
         }
         Some(Next::Lane { sender, after, most }) => (sender, after, most),
     };
+
     let mut read = 0;
     let party = link.party;
     let deliveries = &mut link.deliveries;

@@ -82,6 +82,7 @@ impl RelayEngine {
             }
             Authority::Device { .. } | Authority::Itself => {}
         }
+
         let (budget, who) = match entry.op() {
             LogOp::Bind { .. } => (Budget::Link, Who::from(&own.person)),
             LogOp::Attest { .. } => (Budget::Attest, Who::from(&own.device)),
@@ -90,6 +91,7 @@ impl RelayEngine {
         let log = self.judge(turn, entry, out)?;
         self.spends(budget, who, turn.now.mono)?;
         let seq = self.keep_entry(turn, &own.person, &log)?;
+
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(()) };
         let ok = text::ok(req, None, Some(seq), Some(directory.sth_text()));
         let lapse = directory.lapse(&turn.tx, &own.person, &own.device)?;
@@ -191,6 +193,7 @@ impl RelayEngine {
         };
         let Some(logged) = log.entries().last() else { return refuse(Code::Internal, "log") };
         let Logged { entry, claims } = logged.as_ref();
+
         // Stage this before storing the keys: if a later key fails to store, the earlier ones are
         // rolled back too, and the keyring must be told.
         self.staged.push(Staged::Keys);
@@ -198,11 +201,13 @@ impl RelayEngine {
             directory.persons.doubt();
         }
         directory.persons.remember(log.clone());
+
         logs::append(&mut turn.tx, person, logged)?;
         if let Some(profile) = log.profile().filter(|_| claims.is_some()) {
             profiles::keep(&mut turn.tx, person, profile, &directory.org_domains)?;
             profiles::active(&mut turn.tx, person, turn.now.wall)?;
         }
+
         let op = match entry.op() {
             LogOp::Bind { .. } => "bind",
             LogOp::Attest { .. } => "attest",

@@ -36,6 +36,7 @@ impl RelayEngine {
             self.check_sign_in(conn, turn.now.wall)?;
         }
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
+
         let Own { device, person } = own;
         let now = turn.now.mono;
         let budgets = &mut directory.budgets;
@@ -85,6 +86,7 @@ impl RelayEngine {
             }
             _ => return refuse(Code::Forbidden, "after hello"),
         };
+
         self.send(conn, "dir.resolved", text::resolved(req, &found), out);
         Ok(())
     }

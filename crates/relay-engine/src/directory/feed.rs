@@ -122,6 +122,7 @@ impl Feed {
             FeedAnswer::Page(body) => Page::read(body, issuer),
             _ => None,
         };
+
         let mut erase = Vec::new();
         let mut blocks = Vec::new();
         let later_ms = RETRY.after(self.backoff_ms);
@@ -151,6 +152,7 @@ impl Feed {
             }
             _ => (Polled::Failed, later_ms),
         };
+
         if outcome != Polled::Page && wait_ms > 0 && place.gap_from.is_none() {
             place.gap_from = Some(place.last_ok.unwrap_or(now));
         }

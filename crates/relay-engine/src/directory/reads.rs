@@ -192,6 +192,7 @@ impl Directory {
                 r#"{{"person":"{person}","log":[],"keys":[],"mapProof":{proof}}}"#
             )));
         }
+
         let at = served.epoch();
         let head = match committed_head(rows, person, at) {
             // The next tree head will have the tombstone. Until then there is no newer head for the
@@ -204,6 +205,7 @@ impl Directory {
         if !known.is_sound {
             return Ok(None);
         }
+
         let mut log = String::new();
         let mut witnesses = Vec::new();
         logs::committed(rows, person, known.seq, at, |entry| {
@@ -215,6 +217,7 @@ impl Directory {
                 witnesses.push((entry.seq, entry.first_epoch, value.to_owned(), proof.to_owned()));
             }
         })?;
+
         let mut epochs_text = String::new();
         for (seq, epoch, value, proof) in witnesses {
             let leaf = match leaves.get(&epoch) {
@@ -233,6 +236,7 @@ impl Directory {
         if !epochs_text.is_empty() {
             epochs_text.push(']');
         }
+
         let keys: Vec<String> =
             stated(rows, person, head.seq, at)?.into_iter().map(|stated| stated.text).collect();
         Ok(Some(format!(

@@ -40,6 +40,7 @@ pub(super) async fn place(
     }
     let spawn = wanted.grant.filter(|grant| grant.is_spawn());
     let base = wish.handle.clone();
+
     for number in 1..=if wanted.is_exact { 1 } else { 999 } {
         if number > 1 {
             wish.handle = format!("{:.58}-{number}", base.as_str()).parse()?;
@@ -51,6 +52,7 @@ pub(super) async fn place(
                 created => return created.map(|()| wish.id),
             }
         };
+
         let is_in_place = old.harness == wish.harness
             && old.parent == wish.parent
             && old.keeper.is_none()
@@ -61,6 +63,7 @@ pub(super) async fn place(
         if !is_in_place || !(is_vacant || is_joinable) {
             continue;
         }
+
         groups::check_join(broker, &old, wanted.groups).await?;
         let id = old.id.clone();
         if is_vacant {
@@ -71,6 +74,7 @@ pub(super) async fn place(
         }
         return Ok(id);
     }
+
     let why = "this handle is held by another session, harness or tree; act as it from that session's own shell";
     Err(Error::unauthorized(why))
 }

@@ -120,6 +120,7 @@ impl ScopeView {
                 })),
             ),
         };
+
         let entries = |cap: &Cap| {
             let base =
                 selectors(cap).iter().map(|sel| Entry { sel: (*sel).to_owned(), base: Some(True) });
@@ -135,6 +136,7 @@ impl ScopeView {
                 .and_then(|row| shown(&row.handle))
                 .unwrap_or_else(|| "an ancestor or admin".to_owned()),
         };
+
         let own = caps.iter().find(|cap| cap.by == id);
         let list: Option<Vec<String>> =
             own.map(|cap| entries(cap).into_iter().map(|entry| entry.sel).collect());
@@ -146,6 +148,7 @@ impl ScopeView {
                 sels: entries(cap),
             })
         };
+
         Ok(Self {
             address: address::local(&name),
             tree: shown(node.root()),

@@ -84,11 +84,13 @@ impl Draft {
             client_id.as_ref().is_none_or(|id| (1..=128).contains(&id.chars().count())),
             "client_id has 1 to 128 characters",
         )?;
+
         let body = params.body.unwrap_or_default();
         require(!body.is_empty(), "body is required, and must not be empty")?;
         if body.len() > BODY_BYTES {
             return Err(Kind::TooLarge.error(format!("body has at most {BODY_BYTES} bytes")));
         }
+
         let kind = word("kind", params.kind.as_deref())?.unwrap_or_default();
         let kind = if is_ask { MessageKind::Request } else { kind };
         let data_class = word("data_class", params.data_class.as_deref())?;
@@ -105,6 +107,7 @@ impl Draft {
             "ttl_s is from 1 second to 30 days",
         )?;
         attachments.iter().chain([&body]).try_for_each(|text| refuse_secret(text))?;
+
         let to = match params.to {
             Some(To::One(to)) => vec![to],
             Some(To::Many(to)) => to,

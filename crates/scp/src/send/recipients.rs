@@ -48,6 +48,7 @@ pub(super) async fn resolve(
         let view = View::of(broker, &row, &node);
         return Ok(vec![Recipient::new(node.address, Some(&view))]);
     }
+
     let fleet = Fleet::fetch(broker).await?;
     let sender = fleet.node(&me.handle)?;
     let reach = |address: Address| {
@@ -62,6 +63,7 @@ pub(super) async fn resolve(
         }
         Ok(Recipient::new(address, peer.map(|peer| &peer.view)))
     };
+
     let mut found = Vec::new();
     for to in to {
         let names = if let Some(group) = to.strip_prefix("group:") {
@@ -93,6 +95,7 @@ pub(super) async fn resolve(
             }
         }
     }
+
     found.sort_by(|one, two| one.address.cmp(&two.address));
     found.dedup_by(|one, two| one.address == two.address);
     if found.len() > FAN_OUT_TOTAL {

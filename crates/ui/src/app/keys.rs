@@ -44,6 +44,7 @@ impl App {
         self.flash = None;
         let page = self.pane.page();
         let turn = |by: usize| View::ALL[(self.view as usize + by) % View::ALL.len()];
+
         if key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT) {
             return match key.code {
                 KeyCode::Char('d' | 'f') => self.go(page),
@@ -51,6 +52,7 @@ impl App {
                 _ => {}
             };
         }
+
         match key.code {
             KeyCode::Char('q') => self.mode = Mode::Quit,
             KeyCode::Char('?') => self.mode = Mode::Help,
@@ -201,6 +203,7 @@ impl App {
             *title = self.around.spawn_title(folder, self.new_name.as_ref()).unwrap_or_default();
             return;
         }
+
         let is_escape = matches!(event, Event::Key(key) if key.code == KeyCode::Esc);
         let typed = if is_escape { Some(Typed::End) } else { editor.handle(event) };
         match (typed, purpose.clone()) {

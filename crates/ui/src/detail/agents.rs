@@ -17,6 +17,7 @@ impl Writer<'_> {
     pub(super) fn agent(&mut self, name: &SessionName) -> String {
         let overview = self.overview;
         let Some(agent) = overview.session(name) else { return name.to_string() };
+
         let activity = overview.attention.activities.get(name);
         let state = lists::state(overview.state(agent));
         let since = activity
@@ -26,6 +27,7 @@ impl Writer<'_> {
         self.maybe("Tool", activity.and_then(Activity::call).as_ref());
         self.maybe("Now", agent.status.as_ref().and_then(|status| status.note.as_ref()));
         self.maybe("Title", agent.title.as_ref());
+
         for task in open_tasks(overview, name) {
             let state = words::task_state(task.status.state);
             let (from, _) = parties(overview, task);
@@ -42,6 +44,7 @@ impl Writer<'_> {
                 WARN,
             );
         }
+
         self.maybe("Folder", agent.folder.as_ref());
         self.maybe("Branch", agent.branch.as_ref());
         if let Some(entry) = overview.entry(name) {
@@ -57,6 +60,7 @@ impl Writer<'_> {
         );
         let groups: Vec<_> = agent.groups.iter().map(|group| group.as_str()).collect();
         self.fact("Groups", &groups.join(", "), PLAIN);
+
         if let Some(words) = &agent.last_words {
             self.heading(if words.has_failed {
                 "Its turn failed:"

@@ -27,6 +27,7 @@ pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, a
             *area,
         );
         let inner = block.inner(*area);
+
         let room = usize::from(inner.width).saturating_sub(2);
         let widths = widths(section, room);
         let mut places = inner.rows();
@@ -39,11 +40,13 @@ pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, a
                 section.header.iter().map(|name| Span::styled(*name, DIM)).collect();
             frame.render_widget(row(" ", &cells, &widths, None), place);
         }
+
         let places: Vec<Rect> = places.collect();
         *offset = (*offset).min(section.rows.len().saturating_sub(places.len()));
         if let Some(row) = selected {
             *offset = (*offset).max((row + 1).saturating_sub(places.len())).min(row);
         }
+
         for ((at, listed), place) in section.rows.iter().enumerate().skip(*offset).zip(&places) {
             let (mark, style) = match (Some(at) == selected, has_focus) {
                 (true, true) => ("›", Some(SELECTED)),
@@ -56,6 +59,7 @@ pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, a
             frame
                 .render_widget(Line::styled(format!(" {}", cut(section.empty, room)), DIM), *place);
         }
+
         if section.rows.len() > places.len() {
             let place = format!(" {} of {} ", selected.unwrap_or(*offset) + 1, section.rows.len());
             block = block.title_bottom(Line::styled(place, DIM).right_aligned());

@@ -163,6 +163,7 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
     let decline =
         Button::new("Decline", Action::Decline(id), Tone::Plain).asking("Decline this request?");
     let mut card = Card { id: id.to_string(), buttons: vec![decline], ..Card::default() };
+
     let mut flags = &[][..];
     let kind = match request {
         RequestView::Message(held) | RequestView::Task(held) => {
@@ -205,6 +206,7 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
             "Suggestion"
         }
     };
+
     card.warnings
         .extend((!flags.is_empty()).then(|| format!("Flags: {}", prefilter::names(flags))));
     Card { tag: Tag::new(kind, Tone::Warn), ..card }

@@ -36,6 +36,7 @@ pub(super) async fn load(
             (Thread::Mail { session, person, agent }, Some(address))
         }
     };
+
     let mut loaded = match &thread {
         Thread::Room(room) => content::lines(client, room, None, pages).await,
         Thread::Mail { session, .. } => {
@@ -51,6 +52,7 @@ pub(super) async fn load(
             }
         }
     };
+
     // The daemon joins the conversations of agents that have one name on several devices.
     if let (Ok(Content::Mail { entries, .. }), Some(_)) = (&mut loaded, &address) {
         entries.retain(|(entry, _)| entry.peer().address == address);
@@ -216,6 +218,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     let own = overview.own_name(&task.session);
     let peer = spelling::peer(overview, &task.peer);
     let is_requester = task.role == TaskRole::Requester;
+
     let cancel =
         Button::new("Cancel task", Action::Cancel(task.id), Tone::Bad).asking("Cancel this task?");
     let mut head = Card {
@@ -226,6 +229,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
         open: overview.waiting(id).map(|_| Open::Review(id)),
         ..Card::default()
     };
+
     let is_asking = task.status.state == TaskState::InputRequired;
     let status = task.status.message.as_ref().map(Body::of);
     for (at, message) in task.history.iter().enumerate() {
@@ -240,6 +244,7 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
     if !head.facts.is_empty() && head.open.is_none() {
         head.facts.push(("To save", format!("messaging task show {} --save DIR", task.id)));
     }
+
     let is_persons = is_requester && task.session.as_str() == MAILBOX;
     let address = task.peer.address.filter(|_| is_open && is_persons);
     let reply = address.map(|to| Button::new("Reply", Action::FollowUp(to, task.id), Tone::Good));

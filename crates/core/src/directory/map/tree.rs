@@ -403,6 +403,7 @@ fn put(
     let (Some((first, value)), Some((last, _))) = (changes.first(), changes.last()) else {
         return old.map(|old| (old.link(), old.hash_at(height, edges), 0));
     };
+
     let old_fork = old.map_or(DEPTH, |old| old.place().min(old.key().shared(first)));
     let at = old_fork.min(first.shared(last));
     let Ok(place) = u8::try_from(at) else {
@@ -411,6 +412,7 @@ fn put(
         let hash = edge(&leaf, height, edges);
         return Some((Link::Leaf(leaf), hash, usize::from(old.is_none())));
     };
+
     let (left, right) = changes.split_at(changes.partition_point(|(key, _)| !key.bit(at)));
     let below = at.saturating_add(1);
     // The existing subtree on each side, with its hash if known.
@@ -422,6 +424,7 @@ fn put(
         Some(old) if old.key().bit(at) => (None, Some((old, None))),
         old => (old.map(|old| (old, None)), None),
     };
+
     let side = |old: Option<(Below<'_>, Option<NodeHash>)>,
                 changes: &[Change],
                 edges: &mut Vec<LeafEdge>| match old {
@@ -439,6 +442,7 @@ fn put(
     };
     // Never `None`, because a fork has persons on both sides.
     let ((left, left_hash, left_new), (right, right_hash, right_new)) = left.zip(right)?;
+
     let branch = Branch::new(place, (left, left_hash), (right, right_hash));
     let fork = branch.fork();
     let hash = climb(first, fork.hash(), fork.height(), height);

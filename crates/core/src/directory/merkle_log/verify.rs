@@ -87,6 +87,7 @@ pub fn verify_consistency(
     if first == second {
         return proof.is_empty() && first_root == second_root;
     }
+
     // If the first tree's size is a power of two, it is a subtree of the second, so the proof omits
     // its root.
     let (start, rest) = match proof.split_first() {
@@ -100,6 +101,7 @@ pub fn verify_consistency(
         at >>= 1;
         last >>= 1;
     }
+
     let mut of_first = *start;
     let mut of_second = *start;
     for sibling in rest {

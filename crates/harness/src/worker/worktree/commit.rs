@@ -81,6 +81,7 @@ impl Claimed {
         let head = head.unwrap_or_else(|| format!("refs/heads/{}", worktree.own_branch()));
         observed.folder = Str::cut(&worktree.path.to_string_lossy());
         observed.branch = Str::cut(&git.branch_of(&head).unwrap_or_else(|| worktree.own_branch()));
+
         let base = &origin.progress.base;
         let range = origin.progress.range(base, &head);
         observed.commits = git
@@ -92,6 +93,7 @@ impl Claimed {
             )?
             .lines()
             .collect();
+
         let files = git.list([
             "diff-tree",
             "-r",
@@ -102,6 +104,7 @@ impl Claimed {
             "--",
         ])?;
         observed.files = files.chunks(2).map(|pair| pair.join(" ")).collect();
+
         let visited = git.run(["rev-list", "--walk-reflogs", &head, "--"]).unwrap_or_default();
         let others = git.run([
             "for-each-ref",
@@ -115,6 +118,7 @@ impl Claimed {
                 observed.outside.push(&format!("the branch {branch}"));
             }
         }
+
         let stash = git.run(["for-each-ref", "--format=%(subject)", "refs/stash"])?;
         if observed
             .branch

@@ -333,6 +333,7 @@ fn left_behind(
         "--ignored=matching",
         "--ignore-submodules=dirty",
     ])?;
+
     let is_copied = |name: &str| {
         let next = origin.copied.range(name.to_owned()..).next();
         next.is_some_and(|(it, _)| it == name || (name.ends_with('/') && it.starts_with(name)))
@@ -344,6 +345,7 @@ fn left_behind(
             if state == "!! " { &mut ignored } else { &mut changed }.push(name.to_owned());
         }
     }
+
     changed.retain(|_| !origin.has_uncommitted);
     // The setup command or the link beside the worktree may have supplied them.
     let is_linked = |name: &str| {
@@ -352,6 +354,7 @@ fn left_behind(
     ignored.retain(|name| !is_linked(name) && !worktree.path.join(name).exists());
     // A file such as `.env` matters more than a folder of build products.
     ignored.sort_by_key(|name| name.ends_with('/'));
+
     let kinds = [
         (
             &changed[..],

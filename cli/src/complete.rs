@@ -27,7 +27,7 @@ use crate::environment::Environment;
 use crate::mailbox::{DEFAULT, Mailbox};
 
 /// The timeout for the daemon's response.
-const PATIENCE: Duration = Duration::from_millis(300);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Completes recipients: the agents, people and channels that the daemon knows.
 pub(crate) fn recipients(current: &OsStr) -> Vec<CompletionCandidate> {
@@ -268,7 +268,7 @@ where
             let (client, _events) = Client::connect(&place, Socket::Admin).await.ok()?;
             ask(client).await
         };
-        tokio::time::timeout(PATIENCE, asking).await.ok().flatten()
+        tokio::time::timeout(RESPONSE_TIMEOUT, asking).await.ok().flatten()
     });
     candidates(current, found.unwrap_or_default())
 }

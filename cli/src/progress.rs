@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::time::Duration;
 
 /// A step shorter than this shows nothing.
-const PATIENCE: Duration = Duration::from_millis(400);
+const DISPLAY_DELAY: Duration = Duration::from_millis(400);
 const FRAME: Duration = Duration::from_millis(100);
 const FRAMES: [&str; 4] = ["|", "/", "-", "\\"];
 
@@ -20,7 +20,7 @@ pub(crate) async fn during<T>(
         return step.await;
     }
     let mut step = std::pin::pin!(step);
-    if let Ok(done) = tokio::time::timeout(PATIENCE, step.as_mut()).await {
+    if let Ok(done) = tokio::time::timeout(DISPLAY_DELAY, step.as_mut()).await {
         return done;
     }
     let _line = Line;

@@ -25,7 +25,7 @@ use tokio::sync::{mpsc, oneshot};
 /// The variable that holds the descriptor of the handover file.
 pub(crate) const VARIABLE: &str = "MESSAGING_MCP_HANDOVER";
 /// The timeout for a program's `--version`.
-const PATIENCE: Duration = Duration::from_secs(3);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum size of a handover file, in bytes.
 const FILE_BYTES: u64 = 256 * 1_024 * 1_024;
 
@@ -126,7 +126,7 @@ fn candidates(name: Option<OsString>, path: Option<OsString>) -> Vec<PathBuf> {
 async fn release_of(path: &Path) -> Option<String> {
     let mut command = Command::from(program::named(path, "messaging-mcp"));
     command.arg("--version").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    let output = tokio::time::timeout(PATIENCE, command.output()).await.ok()?.ok()?;
+    let output = tokio::time::timeout(VERSION_TIMEOUT, command.output()).await.ok()?.ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
     let release = text.trim().strip_prefix("messaging-mcp ")?;
     Some(release.to_owned())

@@ -115,7 +115,7 @@ const MOST: Duration = Duration::from_millis(2);
 const PAUSE: Duration = Duration::from_micros(200);
 /// How long to defer a commit that no client is waiting for. A crash meanwhile only repeats a few
 /// deliveries.
-const PATIENCE: Duration = Duration::from_millis(50);
+const COMMIT_DELAY: Duration = Duration::from_millis(50);
 /// The number of inputs at which to commit even if no client is waiting.
 const MAX_DEFERRED_INPUTS: usize = 32;
 /// The most connections that the owner writes to itself in one turn. For more, waking the other
@@ -258,7 +258,7 @@ impl Owner {
                     self.jobs.waiting.try_recv().ok()
                 }
             } else if self.can_wait(inputs) {
-                let until = *patience.get_or_insert_with(|| Instant::now() + PATIENCE);
+                let until = *patience.get_or_insert_with(|| Instant::now() + COMMIT_DELAY);
                 let left = until.saturating_duration_since(Instant::now());
                 match self.jobs.waiting.recv_timeout(left) {
                     Ok(job) => Some(job),

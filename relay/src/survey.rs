@@ -45,7 +45,7 @@ struct Last {
 }
 
 /// The timeout for a snapshot. An owner that takes longer is blocked on its disk.
-const PATIENCE: Duration = Duration::from_secs(2);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long readiness is cached, because unauthenticated clients can request it.
 const FRESH: Duration = Duration::from_secs(1);
 
@@ -72,7 +72,7 @@ impl Surveyor {
     /// store responds.
     pub(crate) async fn ask(&self) -> (Arc<Survey>, bool) {
         let answer = match self.inbox.survey() {
-            Ok(answer) => timeout(PATIENCE, answer).await.ok().and_then(Result::ok),
+            Ok(answer) => timeout(SNAPSHOT_TIMEOUT, answer).await.ok().and_then(Result::ok),
             Err(_) => None,
         };
         let mut last = self.lock();

@@ -46,7 +46,7 @@ impl Approve {
             Some(text) => Pasted::of(text),
         };
         let link = pasted.secret::<LinkRequest>()?;
-        let daemon = context.connect_for(super::login::PATIENCE).await?;
+        let daemon = context.connect_for(super::login::POLL_TIMEOUT).await?;
         let preview = ApprovePreview { link: link.clone(), sas: None };
         let ask = daemon.call::<call::DeviceApprovePreview>(&preview).await?;
         let others = daemon.call::<call::DeviceList>(&Nothing {}).await?.devices;

@@ -7,7 +7,7 @@ use messaging_ipc::params::identity::Erase as Params;
 use messaging_ipc::results::identity::{ErasePreview, Erased};
 use messaging_ipc::shapes::LoginState;
 
-use super::login::{PATIENCE, signed_in};
+use super::login::{POLL_TIMEOUT, signed_in};
 use super::status::counted;
 use crate::context::Context;
 use crate::fault::Fault;
@@ -36,7 +36,7 @@ pub(crate) struct Erase {
 
 impl Erase {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let link = context.connect_for(PATIENCE).await?;
+        let link = context.connect_for(POLL_TIMEOUT).await?;
         let params = Params { token: None };
         let preview = link.call::<call::DirectoryErasePreview>(&params).await?;
         if !self.yes_erase_my_account && !is_sure(context, &preview).await? {

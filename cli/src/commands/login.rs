@@ -20,7 +20,7 @@ use messaging_ipc::params::device::{Login as Params, OwnKind};
 use messaging_ipc::shapes::{Binding, DeviceKind, DeviceStatus};
 
 pub(in crate::commands) use realm::enter;
-pub(in crate::commands) use sign_in::{PATIENCE, signed_in, who_i_am};
+pub(in crate::commands) use sign_in::{POLL_TIMEOUT, signed_in, who_i_am};
 
 use super::status::cause_now;
 use super::team;
@@ -138,7 +138,7 @@ impl Login {
 
 impl Begin {
     async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let mut link = context.connect_for(PATIENCE).await?;
+        let mut link = context.connect_for(POLL_TIMEOUT).await?;
         if let Some((url, found)) = realm::replacement(&link).await? {
             if !self.rejoin {
                 return Err(refusal(Code::InvalidState, Cause::OtherDirectory));
@@ -146,7 +146,7 @@ impl Begin {
             if !realm::rejoin(context, url, &found).await? {
                 return Ok(Report::declined());
             }
-            link = context.connect_for(PATIENCE).await?;
+            link = context.connect_for(POLL_TIMEOUT).await?;
         }
         if !enter(context, &link, self.directory, "login").await? {
             return Ok(Report::declined());

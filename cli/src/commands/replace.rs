@@ -7,7 +7,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::identity::Replace as Params;
 use messaging_ipc::results::identity::Replaced;
 
-use super::login::{PATIENCE, signed_in, who_i_am};
+use super::login::{POLL_TIMEOUT, signed_in, who_i_am};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
@@ -33,7 +33,7 @@ pub(crate) struct Replace {
 
 impl Replace {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let link = context.connect_for(PATIENCE).await?;
+        let link = context.connect_for(POLL_TIMEOUT).await?;
         let params = Params { token: None, label: self.label };
         let preview = link.call::<call::IdentityReplacePreview>(&params).await.map_err(unbound)?;
         let sentence = match preview.sign_ins {

@@ -59,7 +59,7 @@ impl Snapshot {
 
         let staged = Staged::make(&to)?;
         // A large home takes a long time to snapshot.
-        let link = context.connect_for(PATIENCE).await?;
+        let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
         let taken = link.call::<call::DaemonSnapshot>(&Ask::default()).await;
         let taken = taken.map_err(|fault| {
             let next =
@@ -206,7 +206,7 @@ fn unwritable() -> Fault {
 const MANIFEST: &str = "manifest.json";
 const CHUNK: usize = 256 * 1_024;
 /// The timeout for the daemon to create the snapshot.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(1_800);
+const SNAPSHOT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1_800);
 
 #[cfg(test)]
 #[cfg(unix)]

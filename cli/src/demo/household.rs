@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use crate::fault::Fault;
 
 /// The timeout for a program to become ready, or to exit when asked.
-const PATIENCE: Duration = Duration::from_secs(15);
+const PROCESS_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(20);
 /// The maximum path length of the base folder that leaves room for socket paths.
 const BASE_BYTES: usize = if local::PATH_BYTES > 107 { local::PATH_BYTES } else { 48 };
@@ -73,7 +73,7 @@ impl Household {
         let mut command = command("messaging-relay")?;
         command.args(arguments).arg(&db);
         let pid = self.start("relay", command)?;
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + PROCESS_TIMEOUT;
         let mut words = String::new();
         loop {
             let program = self.programs.last_mut();
@@ -104,7 +104,7 @@ impl Household {
         command.arg("--home").arg(&home);
         let pid = self.start(name, command)?;
         let place = Place::home(&home);
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + PROCESS_TIMEOUT;
         loop {
             if let Ok((client, events)) = Client::connect(&place, Socket::Admin).await {
                 return Ok((client, events, pid));
@@ -160,7 +160,7 @@ impl Household {
 impl Program {
     /// Asks the program to stop. Returns false if it has to be killed or exits with an error.
     async fn end(&mut self) -> bool {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + PROCESS_TIMEOUT;
         // An exited child has not been reaped yet, so its pid cannot have been reused.
         let _ = process::terminate(self.child.id());
         while Instant::now() < until {

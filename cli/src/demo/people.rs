@@ -16,7 +16,7 @@ use messaging_ipc::shapes::{A2aObject, HeldAsk, Part, RequestView, TaskOrMessage
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::story::{PATIENCE, POLL, Side, broken, late};
+use super::story::{POLL, STEP_TIMEOUT, Side, broken, late};
 use super::teller::Teller;
 use crate::fault::Fault;
 
@@ -47,7 +47,7 @@ pub(super) async fn allow(
 }
 
 async fn waiting(bob: &Side) -> Result<HeldAsk, Fault> {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
         let waiting = bob.call::<call::RequestList>(&Nothing {}).await?.requests;
         let asks = waiting.into_iter().filter_map(|request| match request {
@@ -86,7 +86,7 @@ pub(super) async fn line(
         after: None,
         limit: None,
     };
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
         if let ConvPage::Lines { lines, .. } = alice.call::<call::ConvRead>(&read).await?
             && let Some(line) = lines.last()

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::household::Household;
-use super::story::{PATIENCE, POLL};
+use super::story::{POLL, STEP_TIMEOUT};
 use super::tap::Tap;
 use crate::fault::Fault;
 
@@ -116,7 +116,7 @@ impl Side {
     /// Sends as an agent, as soon as this daemon knows the recipient.
     async fn send(&self, from: &str, to: &str, kind: &str, text: &str) -> Result<Value, Fault> {
         let send = json!({"key": key(from), "to": to, "kind": kind, "parts": [{"text": text}]});
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + STEP_TIMEOUT;
         loop {
             match self.call("msg.send", send.clone()).await {
                 Err(_) if Instant::now() < until => sleep(POLL).await,

@@ -33,7 +33,7 @@ use crate::fault::Fault;
 use crate::render;
 
 /// The timeout of one step of the demo.
-pub(super) const PATIENCE: Duration = Duration::from_secs(15);
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) const POLL: Duration = Duration::from_millis(50);
 /// The message from one agent to the other.
 const TEXT: &str = "The build is green again. Ship it? The word is heliotrope.";
@@ -76,7 +76,7 @@ impl Side {
         what: &'static str,
         want: impl Fn(Event) -> Option<T>,
     ) -> Result<T, Fault> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + STEP_TIMEOUT;
         loop {
             match timeout_at(until, self.events.next()).await {
                 Ok(Some(event)) => {
@@ -206,7 +206,7 @@ async fn invite(alice: &Side, bob: &Side, teller: &mut Teller<'_>) -> Result<(),
 
 /// Waits until Alice's daemon knows Bob's agent.
 async fn meet(alice: &Side, address: &str) -> Result<(), Fault> {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
         let contacts = alice.call::<call::ContactsList>(&Nothing {}).await?;
         if contacts.entries.iter().any(|entry| entry.address.as_str() == address && entry.online) {

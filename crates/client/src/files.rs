@@ -19,7 +19,7 @@ pub use messaging_ipc::files::Error;
 /// The timeout for the daemon's socket. A segment on a slow link takes up to five minutes.
 const SILENCE: Duration = Duration::from_secs(660);
 /// How long to wait for a stalled upload.
-const PATIENCE: Duration = Duration::from_secs(3);
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of bytes to hash and write at once, small enough to stay in the processor's cache.
 const PIECE: usize = 128 * 1_024;
 
@@ -109,7 +109,7 @@ pub fn await_uploads(
             match daemon.reply()? {
                 Reply::Progress { bytes } => (done, stalled_at) = (bytes, None),
                 Reply::Waiting { why }
-                    if stalled_at.get_or_insert_with(Instant::now).elapsed() >= PATIENCE =>
+                    if stalled_at.get_or_insert_with(Instant::now).elapsed() >= STALL_TIMEOUT =>
                 {
                     return Ok(Some(why));
                 }

@@ -127,9 +127,12 @@ fn daemon_knows(place: &Place, family: &Family) -> bool {
         let named =
             family.ancestors.iter().map(|(it, _)| ProcessRef { pid: it.pid, start: it.start });
         let check = CheckCaller { ancestors: List::new(named.collect()).ok()? };
-        let (mut daemon, _) =
-            Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + PATIENCE)
-                .ok()?;
+        let (mut daemon, _) = Blocking::connect_to_any_version(
+            place,
+            Socket::Agent,
+            Instant::now() + RESPONSE_TIMEOUT,
+        )
+        .ok()?;
         daemon.call::<CallerCheck>(&check).ok()
     };
     // Treat a failed call as "not an agent", so that the person can still stop a daemon that hangs.
@@ -188,6 +191,6 @@ fn file_name(world: &str, process: Process) -> String {
 }
 
 /// How long the daemon has to answer.
-const PATIENCE: Duration = Duration::from_millis(500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a record from another boot or container is kept.
 const MONTH: Duration = Duration::from_secs(30 * 86_400);

@@ -47,7 +47,9 @@ use session::Session;
 use stop::{Ending, Wait};
 
 /// How long a daemon has to accept a hook's connection.
-pub const PATIENCE: Duration = Duration::from_millis(150);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(150);
+/// The released name of [`CONNECT_TIMEOUT`].
+pub const PATIENCE: Duration = CONNECT_TIMEOUT;
 /// How long a running daemon has to answer a hook's calls, some of which wait for the disk.
 const CALLS: Duration = Duration::from_millis(1_000);
 /// The deadline after which a hook exits regardless, for example if the harness keeps stdin open or
@@ -239,7 +241,7 @@ impl Hook<'_> {
         rng: &mut impl Random,
     ) {
         let wait_until = Instant::now() + self.options.wait_workers;
-        let until = Instant::now() + if self.ends_turn() { CALLS } else { PATIENCE };
+        let until = Instant::now() + if self.ends_turn() { CALLS } else { CONNECT_TIMEOUT };
         let daemon = Blocking::connect(self.place, Socket::Agent, until);
         if let Some(notice) = daemon.as_ref().err().and_then(|error| self.notice(error, until)) {
             print(&self.harness.context(&self.event, notice));

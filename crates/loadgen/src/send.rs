@@ -44,7 +44,7 @@ pub(crate) type Refused = BTreeMap<String, usize>;
 const LATE: Duration = Duration::from_millis(2);
 
 /// The timeout for the next response while one is outstanding.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Sends until all mail is sent or the time is up, then waits for the last response. An open loop's
 /// first send is due at `start`.
@@ -91,7 +91,7 @@ pub(crate) async fn send_all(
             return Ok(outcome);
         }
         let next = if mail.len() == 0 { None } else { pace.due(start, sent) };
-        let patience = waiting.front().map(|_| since + PATIENCE);
+        let patience = waiting.front().map(|_| since + RESPONSE_TIMEOUT);
         let mut answer = tokio::select! {
             biased;
             answer = socket.next() => Some(answer),
@@ -187,7 +187,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_is_lost_ends_the_run_though_the_relay_lives() {
-        let mut socket = only_pings(PATIENCE / 2).await;
+        let mut socket = only_pings(RESPONSE_TIMEOUT / 2).await;
         let mail = vec![Outgoing { number: 0, frame: "{}".to_owned() }];
         let pace = Pace::InFlight(1);
         let sheet = Sheet::new([]);

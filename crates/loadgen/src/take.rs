@@ -14,7 +14,7 @@ use crate::party::{Problem, Socket, next};
 use crate::sheet::Sheet;
 
 /// The timeout for the next delivery while one is expected.
-const PATIENCE: Duration = Duration::from_secs(60);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Receives until the number of distinct deliveries reaches `expected`, which may be known only
 /// later. Then waits until their acks are stored.
@@ -39,7 +39,7 @@ pub(crate) async fn take_all(
                 continue;
             }
             message = socket.next() => message,
-            () = sleep_until(since + PATIENCE), if last.is_some() => {
+            () = sleep_until(since + DELIVERY_TIMEOUT), if last.is_some() => {
                 return Err("timed out waiting for a delivery".into());
             }
         };
@@ -93,7 +93,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_delivery_that_is_lost_ends_the_run_though_the_relay_lives() {
-        let mut socket = only_pings(PATIENCE / 2).await;
+        let mut socket = only_pings(DELIVERY_TIMEOUT / 2).await;
         let (tell, expected) = oneshot::channel();
         tell.send(1).unwrap();
         let ended = take_all(&mut socket, expected, &Sheet::new([])).await;

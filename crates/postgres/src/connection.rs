@@ -16,7 +16,7 @@ use crate::value::Datum;
 use crate::{Database, Error};
 
 /// How long the server may take to answer.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) type Rows = Vec<Vec<Value>>;
 pub(crate) type Params = Vec<Box<dyn ToSql + Sync>>;
@@ -41,7 +41,7 @@ impl Connection {
             // The library's timeout covers only the TCP handshake, so it would never skip a host
             // that accepts and then stays silent.
             let patience =
-                hosts.peek().and(host.get_connect_timeout().copied()).unwrap_or(PATIENCE);
+                hosts.peek().and(host.get_connect_timeout().copied()).unwrap_or(RESPONSE_TIMEOUT);
             match runtime.block_on(async { timeout(patience, host.connect(tls.clone())).await }) {
                 Ok(Ok(opened)) => break opened,
                 Ok(Err(error)) if failure == Error::Unreachable => failure = error.into(),
@@ -52,7 +52,7 @@ impl Connection {
         Ok(Self {
             client,
             runtime: Some(runtime),
-            patience: Cell::new(PATIENCE),
+            patience: Cell::new(RESPONSE_TIMEOUT),
             is_lost: Cell::new(false),
         })
     }

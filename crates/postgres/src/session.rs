@@ -12,7 +12,7 @@ use messaging_store::types::Value;
 use messaging_store::{Remote, StoreError};
 use tokio_postgres::Statement;
 
-use crate::connection::{Connection, PATIENCE, Params, Rows, scalars};
+use crate::connection::{Connection, Params, RESPONSE_TIMEOUT, Rows, scalars};
 use crate::lease::{FENCE, RENEW, SERVING};
 use crate::value::Datum;
 use crate::{Error, sql};
@@ -191,7 +191,7 @@ impl Remote for Session {
                 Some(_) => {}
                 None => state.connection.script(SERVING)?,
             }
-            state.connection.patience.set(PATIENCE);
+            state.connection.patience.set(RESPONSE_TIMEOUT);
             state.renewed = Some(Instant::now());
             state.command(FENCE, state.term.clone());
             state.flush_fenced()

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use crate::dice::Dice;
 pub use crate::programs::Problem;
-use crate::programs::{Daemon, Ipc, PATIENCE, Relay, until};
+use crate::programs::{Daemon, Ipc, Relay, WAIT_TIMEOUT, until};
 use agent::Agent;
 use verdict::Side;
 
@@ -183,7 +183,7 @@ impl House {
         for (daemon, other) in daemons.iter().zip([guest, founder]) {
             let mut ipc = daemon.ipc()?;
             let open = json!({"subject": {"person": other}, "ask": "open"});
-            until("the other person", PATIENCE, || {
+            until("the other person", WAIT_TIMEOUT, || {
                 Ok(ipc.call("grant.set", &open)?.is_ok().then_some(()))
             })?;
         }
@@ -236,7 +236,7 @@ impl House {
     fn wait_for_links(&self) -> Result<(), Problem> {
         for daemon in &self.daemons {
             let mut ipc = daemon.ipc()?;
-            until("a link to the relay", PATIENCE, || {
+            until("a link to the relay", WAIT_TIMEOUT, || {
                 let health = ipc.call("daemon.health", &json!({}))??;
                 Ok((health["relay"] == "connected").then_some(()))
             })?;

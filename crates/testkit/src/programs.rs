@@ -36,7 +36,9 @@ use messaging_programs::Program;
 pub type Problem = Box<dyn std::error::Error + Send + Sync>;
 
 /// A timeout long enough for any host. Reaching it means failure.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The released name of [`WAIT_TIMEOUT`].
+pub const PATIENCE: Duration = WAIT_TIMEOUT;
 
 /// The polling interval.
 const POLL: Duration = Duration::from_millis(5);

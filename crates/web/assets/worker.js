@@ -4,7 +4,7 @@ const worker = /** @type {ServiceWorkerGlobalScope} */ (/** @type {unknown} */ (
 const CACHE = "files"
 const FILES = ["/", "/app.css", "/app.js", "/draw.js", "/manifest.json", "/icon.svg", "/icon.png"]
 /** A tunnel to a sleeping computer may never answer. */
-const PATIENCE_MS = 3_000
+const FETCH_TIMEOUT_MS = 3_000
 
 worker.addEventListener("install", (event) => {
   event.waitUntil(caches.open(CACHE).then((cache) => cache.addAll(FILES)).then(() => worker.skipWaiting()))
@@ -17,7 +17,7 @@ worker.addEventListener("install", (event) => {
  */
 async function load(path) {
   const cache = await caches.open(CACHE)
-  const fresh = await fetch(path, { signal: AbortSignal.timeout(PATIENCE_MS) }).catch(() => null)
+  const fresh = await fetch(path, { signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) }).catch(() => null)
   if (!fresh?.ok) return (await cache.match(path)) ?? fresh ?? Response.error()
   await cache.put(path, fresh.clone())
   return fresh

@@ -24,10 +24,10 @@ use super::spool::{self, unwritable};
 /// How long a client may leave the socket idle.
 const IDLE: Duration = Duration::from_secs(300);
 /// How long a download waits without progress.
-const PATIENCE: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a download waits for a file that the relay does not know. The message that refers to
 /// the file may have arrived before its upload began.
-const SHORT_PATIENCE: Duration = Duration::from_secs(1);
+const UNKNOWN_FILE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The overlap between two scans, in bytes, so that a credential across a segment boundary is
 /// found.
 const OVERLAP: usize = 16 * 1_024;
@@ -219,7 +219,7 @@ impl Client<'_> {
             let waited = failing_since.get_or_insert_with(Instant::now).elapsed();
             match setback {
                 Setback::Final(error) => return Err(error),
-                Setback::Unknown if waited >= SHORT_PATIENCE => {
+                Setback::Unknown if waited >= UNKNOWN_FILE_TIMEOUT => {
                     let message = "the file is not available: it is not uploaded yet, has expired after 7 days, or the relay has lost it";
                     return Err(Error::new(
                         Code::NotFound,
@@ -228,7 +228,7 @@ impl Client<'_> {
                     ));
                 }
                 Setback::Unknown => {}
-                Setback::Later(why) if waited >= PATIENCE => {
+                Setback::Later(why) if waited >= STALL_TIMEOUT => {
                     return Err(Error::new(
                         Code::RelayUnavailable,
                         why,

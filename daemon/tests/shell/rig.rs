@@ -14,11 +14,11 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 /// The timeout for any wait in a test.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Polls `look` until it returns a value. `None` if it never does.
 pub(crate) fn poll<T>(mut look: impl FnMut() -> Option<T>) -> Option<T> {
-    let end = std::time::Instant::now() + 3 * PATIENCE;
+    let end = std::time::Instant::now() + 3 * WAIT_TIMEOUT;
     loop {
         match look() {
             None if std::time::Instant::now() < end => std::thread::sleep(Duration::from_millis(5)),
@@ -100,7 +100,8 @@ impl Rig {
     pub(crate) fn wait(&mut self) {
         let running = self.running.take().unwrap();
         // The timer must be made inside the runtime.
-        let ended = self.runtime.block_on(async { tokio::time::timeout(PATIENCE, running).await });
+        let ended =
+            self.runtime.block_on(async { tokio::time::timeout(WAIT_TIMEOUT, running).await });
         ended.expect("the daemon never stopped").unwrap();
     }
 }
@@ -116,7 +117,7 @@ impl Client {
     /// Connects and reads the hello. Returns `None` if the daemon disconnects first.
     pub(crate) fn connect(socket: &Path) -> Option<Client> {
         let stream = UnixStream::connect(socket).ok()?;
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
         let mut client = Client { lines: BufReader::new(stream), hello: Value::Null, calls: 0 };
         client.hello = client.read()?;
         Some(client)

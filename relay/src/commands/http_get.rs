@@ -21,7 +21,7 @@ pub(super) fn get(listen: &Listen, path: &str) -> Result<(u16, String), Error> {
         Ok((reply.status, String::from_utf8(reply.body).map_err(|_| ErrorKind::InvalidData)?))
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async { tokio::time::timeout(PATIENCE, exchange).await? })
+    runtime.block_on(async { tokio::time::timeout(REQUEST_TIMEOUT, exchange).await? })
 }
 
 /// Returns the address to connect to for a listen address: a wildcard becomes loopback.
@@ -34,7 +34,7 @@ fn dialled(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, address.port())
 }
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {

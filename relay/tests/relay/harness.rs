@@ -38,11 +38,11 @@ use tokio_tungstenite::{
 use crate::metrics::Page;
 
 /// The timeout for any wait. It is long enough for any machine, so reaching it fails the test.
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Awaits a future, and panics on timeout.
 pub(crate) async fn soon<T>(what: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, what).await.expect("what was waited for came")
+    tokio::time::timeout(WAIT_TIMEOUT, what).await.expect("what was waited for came")
 }
 
 /// The pause between two looks at a state that has no event.
@@ -148,7 +148,7 @@ impl TestRelay {
     /// Waits for the next log line with this event.
     pub(crate) fn event(&self, event: &str) -> Value {
         loop {
-            let line = self.lines.recv_timeout(PATIENCE).expect("the event is logged");
+            let line = self.lines.recv_timeout(WAIT_TIMEOUT).expect("the event is logged");
             let line: Value = serde_json::from_str(&line).unwrap();
             if line["event"] == event {
                 return line;

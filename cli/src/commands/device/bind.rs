@@ -6,7 +6,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::device::{Bind as Params, Token};
 use messaging_ipc::shapes::DeviceKind;
 
-use crate::commands::login::{Named, PATIENCE};
+use crate::commands::login::{Named, POLL_TIMEOUT};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::prompt;
@@ -45,7 +45,7 @@ const CHARS: usize = 8_192;
 impl Bind {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let token = token().await?;
-        let link = context.connect_for(PATIENCE).await?;
+        let link = context.connect_for(POLL_TIMEOUT).await?;
         let kind = self.named.kind.map(|kind| match kind {
             Kind::Laptop => DeviceKind::Laptop,
             Kind::Server => DeviceKind::Server,

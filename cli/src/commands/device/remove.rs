@@ -9,7 +9,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Login, LoginRemove, OwnKind, Remove as Params, RemoveReason};
 use messaging_ipc::shapes::{DeviceView, RealmKind};
 
-use crate::commands::login::{PATIENCE, signed_in};
+use crate::commands::login::{POLL_TIMEOUT, signed_in};
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -65,7 +65,7 @@ impl std::str::FromStr for Named {
 
 impl Remove {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let link = context.connect_for(PATIENCE).await?;
+        let link = context.connect_for(POLL_TIMEOUT).await?;
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if status.realm.kind == RealmKind::Roster {
             return Err(Fault::new(

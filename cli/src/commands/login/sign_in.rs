@@ -19,7 +19,7 @@ use crate::screen::Screen;
 use messaging_ui::names::Names;
 
 /// The maximum wait of one poll for a sign-in's result.
-pub(in crate::commands) const PATIENCE: Duration = Duration::from_secs(30);
+pub(in crate::commands) const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Shows the sign-in instructions, and waits until the person has signed in.
 ///
@@ -32,7 +32,7 @@ pub(in crate::commands) async fn signed_in(
 ) -> Result<LoginState, Fault> {
     context.present(|screen| facts(screen, start));
     let gone = |words| Fault::new(Code::InvalidState, words).next("run the command again.");
-    let look = look(PATIENCE);
+    let look = look(POLL_TIMEOUT);
     loop {
         match link.wait::<call::DeviceLoginStatus>("waiting for you to sign in", &look).await? {
             LoginState::Pending(now) if now.user_code == start.user_code => {}
@@ -62,9 +62,9 @@ pub(super) fn next(code: Code, message: &str) -> &'static str {
 }
 
 /// Returns the parameters of a poll that waits for a change for the remaining time `left`, but at
-/// most [`PATIENCE`].
+/// most [`POLL_TIMEOUT`].
 pub(super) fn look(left: Duration) -> Wait {
-    let ms = u64::try_from(left.min(PATIENCE).as_millis()).unwrap_or(0);
+    let ms = u64::try_from(left.min(POLL_TIMEOUT).as_millis()).unwrap_or(0);
     Wait { wait_ms: Count::clamped(ms) }
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use messaging_ipc::latest::call;
 use messaging_ipc::shapes::{LoginPurpose, LoginState};
 
-use super::sign_in::{PATIENCE, facts, look, next, purpose, who_i_am};
+use super::sign_in::{POLL_TIMEOUT, facts, look, next, purpose, who_i_am};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -35,7 +35,7 @@ impl Status {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let start = Instant::now();
         let whole = Duration::from_secs(self.wait.unwrap_or(0));
-        let link = context.connect_for(PATIENCE).await?;
+        let link = context.connect_for(POLL_TIMEOUT).await?;
         let state = loop {
             let left = whole.saturating_sub(start.elapsed());
             let state = link

@@ -24,12 +24,12 @@ use crate::realm::Pin;
 const PATH: &str = "/.well-known/messaging.json";
 /// Maximum document size, in bytes.
 const BYTES: usize = 65_536;
-const PATIENCE: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Fetches the directory's description and returns the realm settings to pin.
 pub(super) async fn pin_of(url: &RelayUrl) -> Result<Pin, Trouble> {
     let parsed = Url::parse(url.as_str()).map_err(|_| Trouble::Unreachable("the URL"))?;
-    let text = timeout(PATIENCE, fetch(&parsed))
+    let text = timeout(REQUEST_TIMEOUT, fetch(&parsed))
         .await
         .map_err(|_| Trouble::Unreachable("the request timed out"))??;
     read(&text, url).map_err(|_| Trouble::NoDirectory)

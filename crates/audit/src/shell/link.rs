@@ -47,12 +47,12 @@ impl Link {
         for _ in 0..MAX_ATTEMPTS {
             let mut open = match self.open.take() {
                 Some(open) if open.left > 0 && Instant::now() < open.until => open,
-                _ => timeout(PATIENCE, connect(&self.url)).await.map_err(|_| LATE)??,
+                _ => timeout(REQUEST_TIMEOUT, connect(&self.url)).await.map_err(|_| LATE)??,
             };
             self.asked = self.asked.saturating_add(1);
             let req = format!("a{}", self.asked);
             open.left = open.left.saturating_sub(1);
-            match timeout(PATIENCE, exchange(&mut open.socket, ask, &req)).await {
+            match timeout(REQUEST_TIMEOUT, exchange(&mut open.socket, ask, &req)).await {
                 Ok(Ok(Reply::Answer(answer))) => {
                     self.open = Some(open);
                     return Ok(*answer);
@@ -71,7 +71,7 @@ impl Link {
 }
 
 const LATE: Trouble = Trouble::Unreachable("the request timed out");
-const PATIENCE: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum retry delay that a relay can impose, in ms.
 const MAX_RETRY_DELAY_MS: u64 = 60_000;
 /// Maximum attempts per request, after which the relay is assumed never to answer.

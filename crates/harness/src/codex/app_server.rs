@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tungstenite::WebSocket;
 
 /// How long the server has for each read and write.
-const PATIENCE: Duration = Duration::from_secs(5);
+const IO_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most notifications that may come before an answer.
 const MESSAGES: usize = 1_000;
 
@@ -53,9 +53,9 @@ impl AppServer {
         let home = named.or_else(|| Some(std::env::home_dir()?.join(".codex")))?;
         // Resolve the symlink, because its own path may be too long for a socket address.
         let path = home.join("app-server-control/app-server-control.sock").canonicalize().ok()?;
-        let stream = local::dial(&path, PATIENCE).ok()?;
-        stream.set_read_timeout(Some(PATIENCE)).ok()?;
-        stream.set_write_timeout(Some(PATIENCE)).ok()?;
+        let stream = local::dial(&path, IO_TIMEOUT).ok()?;
+        stream.set_read_timeout(Some(IO_TIMEOUT)).ok()?;
+        stream.set_write_timeout(Some(IO_TIMEOUT)).ok()?;
         let (socket, _) = tungstenite::client("ws://localhost/", stream).ok()?;
         let mut server = Self { socket, calls: 0 };
         let client =

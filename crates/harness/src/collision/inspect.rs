@@ -16,7 +16,7 @@ use crate::git::Git;
 use crate::workspace::{Checkout, is_object_id};
 
 /// How long all commands of one inspection may take.
-const PATIENCE: Duration = Duration::from_secs(1);
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of paths per command, so that they fit on a Windows command line.
 const PATHS_AT_ONCE: usize = 200;
 
@@ -49,7 +49,7 @@ impl Inspector {
     /// Starts an inspection that gives up after a second.
     #[must_use]
     pub fn start() -> Self {
-        Self::within(PATIENCE)
+        Self::within(INSPECTION_TIMEOUT)
     }
 
     /// Starts an inspection that gives up after `patience`.

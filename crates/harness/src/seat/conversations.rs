@@ -18,7 +18,7 @@ use crate::input::Harness;
 use crate::shown::{Held, Shown, look};
 
 /// How long to wait for a hook that is still running for the seat's previous conversation.
-const PATIENCE: Duration = Duration::from_millis(200);
+const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Seat {
     /// Returns the seat of one of this server's conversations, creating it if needed.
@@ -99,7 +99,7 @@ fn add(first: &Found) -> Option<Found> {
 }
 
 pub(super) fn bind(shown: &Path, conversation: Option<&str>) -> Option<()> {
-    let mut held = Held::open_by(shown, Instant::now() + PATIENCE)?;
+    let mut held = Held::open_by(shown, Instant::now() + LOCK_TIMEOUT)?;
     held.shown = Shown { conversation: conversation.map(str::to_owned), ..Shown::default() };
     held.save().ok()
 }

@@ -26,7 +26,7 @@ use client::{Client, Host, Opening};
 use connection::{Input, Output};
 
 /// How long the agent has for each request before the first prompt.
-const PATIENCE: Duration = Duration::from_secs(60);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Ends each later prompt, because its answer replaces the worker's result.
 const RESTATE: &str =
     "Go on with your task. Only your last answer is its result, so give the whole result in it.";
@@ -65,7 +65,7 @@ impl Agent {
             cwd: task.seat.record.cwd.clone().unwrap_or_default().to_string_lossy().into_owned(),
             servers: Vec::from_iter(server(&task)),
             resume: task.resume.clone(),
-            patience: PATIENCE,
+            patience: HANDSHAKE_TIMEOUT,
         };
         let host =
             Keeper { task, agent: self, denials: Vec::new(), was_denied: false, is_held: false };

@@ -16,7 +16,7 @@ pub(super) const RETRY: Duration = Duration::from_secs(1);
 /// How long one call may take.
 pub(super) const CALL: Duration = Duration::from_secs(30);
 /// How long a command waits to start while the daemon is down.
-pub(super) const START_PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A [`Place`] in a form that can be passed to another process.
 #[derive(Clone, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ use messaging_runtime::program;
 use serde::{Deserialize, Serialize};
 
 use super::Refused;
-use super::daemon::{Daemon, START_PATIENCE};
+use super::daemon::{Daemon, START_TIMEOUT};
 
 /// The environment variable that carries the [`Order`]. It is removed before the command runs.
 pub(super) const VARIABLE: &str = "MESSAGING_WORKER_GATE";
@@ -77,7 +77,7 @@ fn register(Order { daemon, start, input, is_piped }: Order) -> Result<(Worker, 
     let file = input.as_ref().map(std::fs::File::open).transpose()?;
     // The keeper also deletes the file, if it is still running.
     let _ = input.map(std::fs::remove_file);
-    let started = daemon.call_until_answered::<WorkerStart>(&start, START_PATIENCE)?;
+    let started = daemon.call_until_answered::<WorkerStart>(&start, START_TIMEOUT)?;
     let otherwise = if is_piped { Stdio::inherit } else { Stdio::null };
     Ok((started.worker, file.map_or_else(otherwise, Stdio::from)))
 }

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, Process, Refused, Relay, until};
+use messaging_testkit::programs::{Daemon, Ipc, Process, Refused, Relay, WAIT_TIMEOUT, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -27,7 +27,7 @@ pub(crate) fn short_folder() -> TempDir {
 /// Polls `look` until it returns a value.
 #[track_caller]
 pub(crate) fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    until(what, PATIENCE, || Ok(look())).unwrap()
+    until(what, WAIT_TIMEOUT, || Ok(look())).unwrap()
 }
 
 /// A relay and a folder for the devices' homes.
@@ -298,7 +298,7 @@ impl Agent {
     #[track_caller]
     pub(crate) fn event(&mut self, kind: &str) -> Value {
         loop {
-            let event = self.ipc.event(PATIENCE).unwrap();
+            let event = self.ipc.event(WAIT_TIMEOUT).unwrap();
             let event = event.unwrap_or_else(|| panic!("no {kind} event came"));
             if event["type"] == kind {
                 return event;
@@ -426,7 +426,7 @@ impl Following {
     #[track_caller]
     pub(crate) fn until(&self, what: &str, mut look: impl FnMut(&Value) -> bool) -> Value {
         loop {
-            let told = self.told.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no {what}"));
+            let told = self.told.recv_timeout(WAIT_TIMEOUT).unwrap_or_else(|_| panic!("no {what}"));
             if look(&told) {
                 return told;
             }

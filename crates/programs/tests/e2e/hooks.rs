@@ -2,7 +2,7 @@
 //! receipts senders get.
 //! Spec: §11 "After-tool delivery", §8.4
 
-use messaging_testkit::programs::{PATIENCE, until};
+use messaging_testkit::programs::{WAIT_TIMEOUT, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -190,7 +190,7 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
     // `bench hooks` measures how soon a hook gives up.
     std::thread::scope(|scope| {
         let hook = scope.spawn(|| tool(&alice));
-        let ended = until("the hook's end", PATIENCE, || Ok(hook.is_finished().then_some(())));
+        let ended = until("the hook's end", WAIT_TIMEOUT, || Ok(hook.is_finished().then_some(())));
         kill_process(pid, Signal::CONT).unwrap();
         ended.unwrap();
         assert_eq!(hook.join().unwrap(), None);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use messaging_testkit::programs::{PATIENCE, command_lines, until};
+use messaging_testkit::programs::{WAIT_TIMEOUT, command_lines, until};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::run::{clean, messaging, ran};
@@ -68,7 +68,7 @@ fn interrupted(signal: Signal) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
     let mut command = clean(&messaging());
     command.env("TMPDIR", folder.path()).arg("demo").stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().unwrap();
-    until("all three programs", PATIENCE, || {
+    until("all three programs", WAIT_TIMEOUT, || {
         assert!(child.try_wait()?.is_none(), "it ended before it was interrupted");
         Ok((processes(folder.path()).len() >= 3).then_some(()))
     })
@@ -76,7 +76,8 @@ fn interrupted(signal: Signal) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
     kill_process(Pid::from_child(&child), signal).unwrap();
     let status = child.wait().unwrap().code();
     // The caller reports what is left.
-    let _ = until("their end", PATIENCE, || Ok(processes(folder.path()).is_empty().then_some(())));
+    let _ =
+        until("their end", WAIT_TIMEOUT, || Ok(processes(folder.path()).is_empty().then_some(())));
     (status, left(folder.path()), processes(folder.path()))
 }
 

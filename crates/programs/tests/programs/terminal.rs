@@ -16,7 +16,7 @@ use crate::asking::{MACHINE, ULID};
 use crate::run::{clean, messaging};
 
 /// The longest that a command at a terminal may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 const TICKET: &str = "messaging1.eyJzZWNyZXQiOiJ4In0";
 
 /// Runs a command in an 80-column terminal, and types `answer` when the screen shows `question`.
@@ -47,7 +47,7 @@ pub(crate) fn played(mut command: Command, steps: &[(&str, &str)]) -> (String, O
     let dog = std::sync::Arc::clone(&watch);
     std::thread::spawn(move || {
         // Kill a command that hangs, so that the test can report the screen.
-        std::thread::park_timeout(PATIENCE);
+        std::thread::park_timeout(WAIT_TIMEOUT);
         if let Some(child) = dog.lock().unwrap().as_mut() {
             let _ = child.kill();
         }

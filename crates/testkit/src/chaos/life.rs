@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::dice::Dice;
-use crate::programs::{Daemon, Ipc, PATIENCE, Problem, Process, Relay, until};
+use crate::programs::{Daemon, Ipc, Problem, Process, Relay, WAIT_TIMEOUT, until};
 
 /// The operation in progress when the device is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,7 +170,7 @@ impl House {
         for (daemon, person) in [(&house.admin, "bob"), (&house.victim, "alice")] {
             let open = json!({"subject": {"person": person}, "ask": "open"});
             let mut ipc = daemon.ipc()?;
-            until("the other person", PATIENCE, || {
+            until("the other person", WAIT_TIMEOUT, || {
                 Ok(ipc.call("grant.set", &open)?.is_ok().then_some(()))
             })?;
         }
@@ -198,7 +198,7 @@ impl House {
         linked(&self.victim)?;
         // A pending key that reached the disk gets published. Otherwise the rotation never
         // happened.
-        until("the new key, or none", PATIENCE, || {
+        until("the new key, or none", WAIT_TIMEOUT, || {
             let held = std::fs::read_to_string(self.victim.home().join("identity.json"))?;
             Ok((!held.contains("pending")).then_some(()))
         })?;
@@ -231,7 +231,7 @@ impl House {
         daemon.start_again()?;
         whole_alarms(&daemon)?;
         let mut began_again = false;
-        until("a place in the team", PATIENCE, || {
+        until("a place in the team", WAIT_TIMEOUT, || {
             if call(&daemon, "daemon.status", &json!({}))?.get("identity").is_some() {
                 return Ok(Some(()));
             }
@@ -242,7 +242,7 @@ impl House {
         })?;
         linked(&daemon)?;
         let pairing = daemon.home().join("pairing.json");
-        until("the end of the keys that waited", PATIENCE, || {
+        until("the end of the keys that waited", WAIT_TIMEOUT, || {
             Ok((!pairing.exists()).then_some(()))
         })?;
         let members = call(&self.admin, "team.list", &json!({}))?;
@@ -281,7 +281,7 @@ impl House {
         kill_after(&mut self.victim, moment)?;
         let left = self.rows("SELECT count(*) FROM spent")?;
         self.victim.start_again()?;
-        until("the end of the sweep", PATIENCE, || {
+        until("the end of the sweep", WAIT_TIMEOUT, || {
             Ok((self.rows("SELECT count(*) FROM spent")? == 0).then_some(()))
         })?;
         self.both_ways()?;
@@ -305,7 +305,7 @@ impl House {
         let done = status.is_some_and(|status| status["version"] != "0.0.9");
         kill_locked(&home)?;
         check_store_integrity(&home)?;
-        until("the home for itself", PATIENCE, || {
+        until("the home for itself", WAIT_TIMEOUT, || {
             // The restart command may have been starting a daemon, which can lock the home before
             // ours does. Kill that one too.
             let started = self.victim.start_again().is_ok();
@@ -371,10 +371,10 @@ impl House {
             let to = ends[1 - from].2.clone();
             let (ipc, key, _) = &mut ends[from];
             let send = json!({"key": key, "to": to, "parts": [{"text": text}]});
-            until("the other agent", PATIENCE, || Ok(ipc.call("msg.send", &send)?.ok()))?;
+            until("the other agent", WAIT_TIMEOUT, || Ok(ipc.call("msg.send", &send)?.ok()))?;
         }
         for (ipc, key, address) in &mut ends {
-            until(&format!("mail at {address}"), PATIENCE, || {
+            until(&format!("mail at {address}"), WAIT_TIMEOUT, || {
                 let inbox = answered(ipc, "inbox.list", &json!({"key": key}))?;
                 Ok((inbox["items"].as_array().map(Vec::len) == Some(1)).then_some(()))
             })?;
@@ -406,7 +406,7 @@ fn locked(home: &Path) -> Option<u32> {
 /// Kills the process named in a home's lock file, and any successor, until no daemon responds.
 /// These processes are ours, because only this test knows the home.
 fn kill_locked(home: &Path) -> Result<(), Problem> {
-    until("the end of the home's daemon", PATIENCE, || {
+    until("the end of the home's daemon", WAIT_TIMEOUT, || {
         let pid = locked(home).and_then(|pid| i32::try_from(pid).ok());
         if let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) {
             // Ignore the error: the process may have exited already.
@@ -451,7 +451,7 @@ fn whole_alarms(daemon: &Daemon) -> Result<(), Problem> {
 
 fn linked(daemon: &Daemon) -> Result<(), Problem> {
     let mut ipc = daemon.ipc()?;
-    until("a link to the relay", PATIENCE, || {
+    until("a link to the relay", WAIT_TIMEOUT, || {
         let health = answered(&mut ipc, "daemon.health", &json!({}))?;
         if health["relay"] == "connected" {
             return Ok(Some(()));

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use super::{Ipc, PATIENCE, Problem, Process, until};
+use super::{Ipc, Problem, Process, WAIT_TIMEOUT, until};
 
 /// A daemon's process and its home.
 #[derive(Debug)]
@@ -93,7 +93,7 @@ impl Daemon {
             self.ahead_ms,
             &self.variables,
         )?;
-        until("the daemon's hello", PATIENCE, || {
+        until("the daemon's hello", WAIT_TIMEOUT, || {
             if !process.is_running()? {
                 process.ended()?;
                 return Err(format!("the daemon ended: {}", process.words().join("\n")).into());

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::{PATIENCE, Problem};
+use super::{Problem, WAIT_TIMEOUT};
 
 /// One connection.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl Ipc {
     pub fn connect(home: &Path) -> Result<Option<Self>, Problem> {
         let Ok(socket) = UnixStream::connect(home.join("run/admin.sock")) else { return Ok(None) };
         let mut ipc = Self { socket, read: Vec::new(), calls: 0, events: VecDeque::new() };
-        match ipc.line(PATIENCE) {
+        match ipc.line(WAIT_TIMEOUT) {
             Ok(Some(hello)) if hello["method"] == "hello" => Ok(Some(ipc)),
             Ok(_) => Err("the daemon said no hello".into()),
             // The daemon was killed or is stopping.
@@ -55,7 +55,7 @@ impl Ipc {
         params: &Value,
     ) -> Result<Result<Value, Refused>, Problem> {
         let id = self.ask(method, params)?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_TIMEOUT;
         while let Some(line) = self.line(end.saturating_duration_since(Instant::now()))? {
             // The response to a malformed request has no ID.
             if line["id"] == id || (line["id"].is_null() && line.get("error").is_some()) {

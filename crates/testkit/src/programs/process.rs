@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::{PATIENCE, Problem, until};
+use super::{Problem, WAIT_TIMEOUT, until};
 
 /// A running program. It is killed on drop.
 #[derive(Debug)]
@@ -93,7 +93,7 @@ impl Process {
                 serde_json::from_str::<Value>(line).ok().filter(|line| line["event"] == event)?;
             line["address"].as_str()?.rsplit_once(':')?.1.parse().ok()
         };
-        let port = until(event, PATIENCE, || {
+        let port = until(event, WAIT_TIMEOUT, || {
             if let Some(port) = self.words().iter().find_map(port_in) {
                 return Ok(Some(Some(port)));
             }
@@ -163,7 +163,7 @@ impl Process {
     /// Errors: the process does not exit, or an OS error.
     pub fn ended(&mut self) -> Result<ExitStatus, Problem> {
         let child = &mut self.child;
-        let status = until("the program's end", PATIENCE, || Ok(child.try_wait()?))?;
+        let status = until("the program's end", WAIT_TIMEOUT, || Ok(child.try_wait()?))?;
         if let Some(listener) = self.listener.take() {
             let _ = listener.join();
         }

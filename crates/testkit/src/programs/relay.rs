@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
 
-use super::{PATIENCE, Problem, Process, until};
+use super::{Problem, Process, WAIT_TIMEOUT, until};
 
 /// The flag that sets who may create a team.
 const GENESIS_ALLOW: &str = "--genesis-allow";
@@ -97,7 +97,7 @@ impl Relay {
     pub fn start_again(&mut self) -> Result<(), Problem> {
         self.process = None;
         // Another connection may briefly occupy the port.
-        let (process, port) = until("a relay that listens", PATIENCE, || self.try_start())?;
+        let (process, port) = until("a relay that listens", WAIT_TIMEOUT, || self.try_start())?;
         self.port = port;
         self.process = Some(process);
         Ok(())

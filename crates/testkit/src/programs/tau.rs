@@ -11,7 +11,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::{Address, Content, Header, Id, Identity, Key, SealedBox};
 use serde_json::{Value, json};
 
-use super::{PATIENCE, Problem, Process, until};
+use super::{Problem, Process, WAIT_TIMEOUT, until};
 
 /// A spine process on a free port. It restarts on the same port.
 #[derive(Debug)]
@@ -82,7 +82,7 @@ impl Spine {
         let listen = self.address();
         let mut arguments = ["tau", "spine", "--listen", &listen, "--db"].map(OsStr::new).to_vec();
         arguments.push(self.db.as_os_str());
-        let (process, port) = until("a spine that listens", PATIENCE, || {
+        let (process, port) = until("a spine that listens", WAIT_TIMEOUT, || {
             Process::start_in(&self.executable, "messaging", &arguments, 0, &self.variables)?
                 .listening("spine.listening", self.port)
         })?;
@@ -117,7 +117,7 @@ impl Http {
     /// Connects to `host:port`. Errors: an I/O error.
     pub fn connect(address: &str) -> Result<Self, Problem> {
         let stream = TcpStream::connect(address)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(WAIT_TIMEOUT))?;
         stream.set_nodelay(true)?;
         Ok(Self(BufReader::new(stream), address.to_owned()))
     }

@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
 
-use super::{PATIENCE, Problem};
+use super::{Problem, WAIT_TIMEOUT};
 
 /// A program and its terminal. The program is killed on drop.
 pub struct Terminal {
@@ -90,7 +90,7 @@ impl Terminal {
     ///
     /// Errors: the program ended or took too long. The error shows the screen.
     pub fn until(&mut self, what: &str, check: impl Fn(&str) -> bool) -> Result<String, Problem> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_TIMEOUT;
         loop {
             let rows: Vec<String> = self.parser.screen().rows(0, u16::MAX).collect();
             let text = rows.join("\n");
@@ -134,10 +134,10 @@ impl Terminal {
     ///
     /// Errors: the program does not exit.
     pub fn ended(&mut self) -> Result<ExitStatus, Problem> {
-        while let Ok(bytes) = self.output.recv_timeout(PATIENCE) {
+        while let Ok(bytes) = self.output.recv_timeout(WAIT_TIMEOUT) {
             self.parser.process(&bytes);
         }
-        super::until("the program's end", PATIENCE, || Ok(self.child.try_wait()?))
+        super::until("the program's end", WAIT_TIMEOUT, || Ok(self.child.try_wait()?))
     }
 
     /// Whether the terminal is as a shell expects it: echoing, on the main screen, with a cursor, without mouse reports.

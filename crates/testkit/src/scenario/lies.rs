@@ -44,7 +44,7 @@ impl Scenario {
 
     /// Runs the simulation on while the lying directory builds further epochs.
     pub(super) fn outlast_lies(&mut self) {
-        let end = self.world.now() + PATIENCE;
+        let end = self.world.now() + DETECTION_TIMEOUT_MS;
         while let Some(happened) = self.world.next(end) {
             self.hear(happened);
         }
@@ -59,4 +59,4 @@ impl Scenario {
 }
 
 /// The time that devices have to detect a lie, in ms. Each checks once an hour.
-const PATIENCE: u64 = 150 * 60_000;
+const DETECTION_TIMEOUT_MS: u64 = 150 * 60_000;

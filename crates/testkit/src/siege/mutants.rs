@@ -88,7 +88,7 @@ impl fmt::Display for Report {
 /// The number of members per realm: two honest ones, and the attackers.
 const MEMBERS: usize = 4;
 /// The limit on the honest members' delivery time.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A team or key directory whose relay is attacked. Members are identified by index.
 trait Realm: Send + Sync + 'static {
@@ -218,7 +218,7 @@ async fn exchange(
                 }
             }
         };
-        timeout(PATIENCE, through).await.map_err(|_| "kept waiting")??;
+        timeout(WAIT_TIMEOUT, through).await.map_err(|_| "kept waiting")??;
         report.slowest = report.slowest.max(start.elapsed());
         report.exchanged += 1;
     }

@@ -22,7 +22,7 @@ pub(crate) struct Bench {
 pub(crate) type Call = (ClientId, i64);
 
 /// The timeout for any wait, in ms: two hours.
-const PATIENCE: u64 = 7_200_000;
+const WAIT_TIMEOUT_MS: u64 = 7_200_000;
 
 impl Bench {
     /// Creates a bench with a running directory and no homes.
@@ -215,7 +215,7 @@ impl Bench {
 
     /// Advances time until `holds` returns true.
     pub(crate) fn until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) {
-        let end = self.world.now() + PATIENCE;
+        let end = self.world.now() + WAIT_TIMEOUT_MS;
         while !holds(self) {
             match self.world.next(end) {
                 Some(happened) => self.hear(happened),

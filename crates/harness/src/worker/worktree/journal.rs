@@ -25,7 +25,7 @@ pub(super) const REFLOG_ACTION: &str = "messaging workers merge";
 const FOLDER: &str = "messaging.merge";
 const RECORD: &str = "journal.json";
 /// How long to wait for another merge, or for the git that a killed one left running.
-const PATIENCE: Duration = Duration::from_secs(10);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How soon after our record git has locked the index. A later lock is somebody else's.
 const LOCKS_WITHIN: Duration = Duration::from_secs(2);
 
@@ -305,7 +305,7 @@ impl Worktree {
 }
 
 fn lock(target: &Target) -> io::Result<Locked> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match Locked::open(&target.git_dir.join("messaging.merge.lock")) {
             Err(TryLockError::WouldBlock) if Instant::now() < deadline => {

@@ -21,7 +21,7 @@ use messaging_relay::{Config, GenesisPolicy, Relay};
 use messaging_runtime::log::{Level, Logger};
 use messaging_store::Store;
 use messaging_testkit::party::{Machine, Problem, login, mail};
-use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, until};
+use messaging_testkit::programs::{Daemon, Ipc, WAIT_TIMEOUT, until};
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio_tungstenite::tungstenite::Message;
@@ -164,7 +164,7 @@ fn member_of_both(alice: &mut Daemon, bob: &Daemon, url: &str) -> Result<Machine
     let open = json!({"subject": {"person": "alice"}, "ask": "open"});
     ask(&mut bob.ipc()?, "grant.set", &open)?;
     let mut ipc = alice.ipc()?;
-    until("both members in the roster", PATIENCE, || {
+    until("both members in the roster", WAIT_TIMEOUT, || {
         let team = ask(&mut ipc, "team.list", &json!({}))?;
         Ok((team["members"].as_array().map(Vec::len) == Some(2)).then_some(()))
     })?;

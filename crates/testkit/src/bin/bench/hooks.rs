@@ -12,7 +12,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use messaging_runtime::process::{open_files_of, resident_bytes_of};
-use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, Problem, Process, Relay, until};
+use messaging_testkit::programs::{Daemon, Ipc, Problem, Process, Relay, WAIT_TIMEOUT, until};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -40,7 +40,7 @@ pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     let server = Server::start(&executable, daemon.home())?;
     let bench = Bench { executable: &executable, home: daemon.home().to_owned() };
     // On a busy host the hook can time out and print nothing, so retry.
-    until("a hook that knows its server", PATIENCE, || {
+    until("a hook that knows its server", WAIT_TIMEOUT, || {
         let (_, said) = bench.hook("SessionStart", &json!({"source": "startup"}))?;
         Ok(said.contains("You are").then_some(()))
     })?;

@@ -30,7 +30,7 @@ use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
 use messaging_loadgen::skeleton::{self, Bounds, Hop};
 use messaging_loadgen::steal::{Steal, Ticks};
 use messaging_loadgen::yardsticks::{self, Yardsticks};
-use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, Problem, Relay, until};
+use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay, WAIT_TIMEOUT, until};
 use serde_json::{Value, json};
 
 #[derive(clap::Args)]
@@ -132,7 +132,7 @@ fn measure(
     reader.call("team.join", &json!({"ticket": invited["ticket"], "label": "b"}))??;
     // Let alice's messages through without approval.
     let open = json!({"subject": {"person": "alice"}, "ask": "open"});
-    until("the sender to be known", PATIENCE, || {
+    until("the sender to be known", WAIT_TIMEOUT, || {
         Ok(reader.call("grant.set", &open)?.is_ok().then_some(()))
     })?;
     for (ipc, key) in [(&mut sender, SENDER), (&mut reader, READER)] {
@@ -140,7 +140,7 @@ fn measure(
         ipc.call("session.register", &json!({"key": key, "agent": "cli", "name": "bench"}))??;
         ipc.call("events.subscribe", &json!({"key": key}))??;
     }
-    until("the recipient to be known", PATIENCE, || {
+    until("the recipient to be known", WAIT_TIMEOUT, || {
         let found = sender.call("contacts.list", &json!({}))??;
         let knows = found["entries"]
             .as_array()
@@ -178,7 +178,7 @@ fn send_everything(
         times.relayed.push(reaches(ipc, id, "relayed", start)?);
         times.delivered.push(reaches(ipc, id, "delivered", start)?);
         times.read.push(reaches(ipc, id, "read", start)?);
-        times.shown.push(shown.recv_timeout(PATIENCE)?.duration_since(start));
+        times.shown.push(shown.recv_timeout(WAIT_TIMEOUT)?.duration_since(start));
     }
     Ok(())
 }
@@ -186,7 +186,7 @@ fn send_everything(
 /// Waits until an envelope reaches `stage`.
 fn reaches(ipc: &mut Ipc, id: &Value, stage: &str, start: Instant) -> Result<Duration, Problem> {
     loop {
-        let event = ipc.event(PATIENCE)?.ok_or("a message did not come through")?;
+        let event = ipc.event(WAIT_TIMEOUT)?.ok_or("a message did not come through")?;
         if event["type"] == "delivery" && event["envelopeId"] == *id {
             if event["stage"] == stage {
                 return Ok(start.elapsed());

@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
 use super::super::bend::bend;
-use super::{PATIENCE, Realm, Report, Target};
+use super::{Realm, Report, Target, WAIT_TIMEOUT};
 use crate::dice::Dice;
 use crate::party::{Problem, Socket, dial};
 
@@ -114,7 +114,7 @@ impl Attacker {
     async fn hear(&mut self, socket: &mut Socket) -> Result<(), Problem> {
         socket.send(Message::text(r#"{"t":"ping","id":"the end"}"#)).await?;
         loop {
-            let said = timeout(PATIENCE, socket.next()).await;
+            let said = timeout(WAIT_TIMEOUT, socket.next()).await;
             let Ok(said) = said else {
                 self.report
                     .violations
@@ -168,7 +168,7 @@ impl Attacker {
         socket.write_all(&bytes).await?;
         socket.shutdown().await?;
         let mut answer = Vec::new();
-        if timeout(PATIENCE * 2, socket.read_to_end(&mut answer)).await.is_err() {
+        if timeout(WAIT_TIMEOUT * 2, socket.read_to_end(&mut answer)).await.is_err() {
             self.report.violations.push("a socket that left is kept".to_owned());
         }
         Ok(())

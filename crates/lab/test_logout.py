@@ -10,7 +10,7 @@ from test_workers import install
 @pytest.mark.parametrize(
     ("command", "ended"),
     [
-        ("web start --socket page.sock", "the phone's page"),
+        ("web start --port 19544", "the phone's page"),
         ("team host --address 127.0.0.1 --listen 127.0.0.1:19543", "your team's relay"),
         ("offer add tests --harness codex --from me@desk", "your offers"),
     ],

@@ -319,7 +319,9 @@ impl Owner {
                 self.waker.judge(call, argv, timeout_seconds, question);
             }
             Out::CheckKeeper { task, keeper, command } => {
-                own.extend(keepers::is_lost(keeper, command).then_some(In::KeeperLost { task }));
+                if keepers::is_lost(keeper, command) {
+                    own.push_back(In::KeeperLost { task });
+                }
             }
             Out::Web { id, ask } => self.web.begin(id, ask),
             Out::TakeSnapshot { token, at } => self.snapshots.take(token, at),

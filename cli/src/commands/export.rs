@@ -219,7 +219,9 @@ async fn copy(
                 ),
                 Held::Line(line) => (line.id, line.files.clone()),
             };
-            attached.extend((!files.is_empty()).then_some((id, files)));
+            if !files.is_empty() {
+                attached.insert(id, files);
+            }
         }
         match cursor {
             Some(cursor) => ask.cursor = Some(Str::new(cursor)?),

@@ -86,7 +86,9 @@ async fn elsewhere(link: &Link<'_>, listed: u64) -> Option<String> {
 /// required, and any prompt injection warnings.
 fn labels(item: &InboxItem) -> Option<PeerText> {
     let mut labels: Vec<&str> = item.relation.iter().map(|relation| relation.as_str()).collect();
-    labels.extend((item.require_reply == Some(true)).then_some("reply required"));
+    if item.require_reply == Some(true) {
+        labels.push("reply required");
+    }
     labels.extend(item.flags.iter().map(|flag| flag.as_str()));
     (!labels.is_empty()).then(|| labels.join(", ").into())
 }

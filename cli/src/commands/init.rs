@@ -95,8 +95,9 @@ impl Init {
             if self.no_setup { Harnesses::default() } else { Harnesses::plan(context).await? };
         let mut steps = [startup.steps(), membership.steps(), harnesses.steps()].concat();
         let notifies = !self.no_notify && offers_notifications(context, &startup)?;
-        steps
-            .extend(notifies.then(|| "Turn on desktop notifications, without message text".into()));
+        if notifies {
+            steps.push("Turn on desktop notifications, without message text".into());
+        }
         if let Some(found) = shared_home(&context.home()?) {
             context.note(&format!("Warning: {found}. Next: {LOCAL_HOME}"));
         }

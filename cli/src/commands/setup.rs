@@ -285,10 +285,16 @@ impl Setup {
             words.extend(place);
             words.push("--pointers".to_owned());
             let asks = self.harness.row().hooks.ask.is_some();
-            words.extend((asks && self.allow_files).then(|| "--allow-files".to_owned()));
+            if asks && self.allow_files {
+                words.push("--allow-files".to_owned());
+            }
             let allows = self.harness.row().hooks.allow.is_some();
-            words.extend((allows && self.allow).then(|| "--allow".to_owned()));
-            words.extend(self.wake.then(|| "--wake".to_owned()));
+            if allows && self.allow {
+                words.push("--allow".to_owned());
+            }
+            if self.wake {
+                words.push("--wake".to_owned());
+            }
             words
         });
         let shell = Shell::of(self.harness.row().hooks.uses_git_bash);
@@ -318,21 +324,31 @@ impl Setup {
         let mut server = vec![program, "--agent".to_owned(), self.harness.name().to_owned()];
         server.extend(place.iter().cloned());
         server.push("--compact".to_owned());
-        server.extend(self.workers.then(|| "--workers".to_owned()));
+        if self.workers {
+            server.push("--workers".to_owned());
+        }
         // `--ask-files` is not needed for OpenCode, whose plugin asks for approval itself before it
         // calls the server.
         let asks_first = self.harness.row().wake == Some(Wake::Plugin);
-        server.extend(self.allow_files.then(|| "--allow-files".to_owned()));
-        server.extend(
-            (self.allow && !self.allow_files && !asks_first).then(|| "--ask-files".to_owned()),
-        );
+        if self.allow_files {
+            server.push("--allow-files".to_owned());
+        }
+        if self.allow && !self.allow_files && !asks_first {
+            server.push("--ask-files".to_owned());
+        }
         let server_waits = matches!(
             self.harness.row().wake,
             Some(Wake::Rewake | Wake::Queue | Wake::Server { .. })
         );
-        server.extend((self.wake && server_waits).then(|| "--wake".to_owned()));
-        server.extend(self.start_daemon.then(|| "--start-daemon".to_owned()));
-        server.extend(self.name_from_folder.then(|| "--name-from-folder".to_owned()));
+        if self.wake && server_waits {
+            server.push("--wake".to_owned());
+        }
+        if self.start_daemon {
+            server.push("--start-daemon".to_owned());
+        }
+        if self.name_from_folder {
+            server.push("--name-from-folder".to_owned());
+        }
         if let Some(name) = &self.name {
             server.extend(["--name".to_owned(), name.to_string()]);
         }

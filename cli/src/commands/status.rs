@@ -299,9 +299,12 @@ impl Overview {
         if let Some(counts) = &self.counts {
             let mut kinds = waiting(counts);
             let prompts = self.approvals.approvals.len() as u64;
-            kinds.extend((prompts > 0).then(|| {
-                format!("{} (`messaging request list`)", counted(prompts, "permission prompt"))
-            }));
+            if prompts > 0 {
+                kinds.push(format!(
+                    "{} (`messaging request list`)",
+                    counted(prompts, "permission prompt")
+                ));
+            }
             if kinds.is_empty() && !needs.is_empty() {
                 kinds.push(format!("{} above", counted(needs.len() as u64, "item")));
             }

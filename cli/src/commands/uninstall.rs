@@ -85,31 +85,35 @@ impl Uninstall {
             );
         }
         steps.extend(offers.iter().map(|name| format!("Remove the offer {name}")));
-        steps.extend(has_page.then(|| "Turn off the phone page".to_owned()));
+        if has_page {
+            steps.push("Turn off the phone page".to_owned());
+        }
         steps.extend(
             routes
                 .iter()
                 .flatten()
                 .map(|it| format!("Turn off our Tailscale entry for port {}", it.port())),
         );
-        steps.extend(
-            (!running.is_empty()).then(|| format!("Stop the workers {}", running.join(", "))),
-        );
+        if !running.is_empty() {
+            steps.push(format!("Stop the workers {}", running.join(", ")));
+        }
         steps.extend(
             service.as_ref().map(|it| format!("Remove the user service: {}", path_of(&it.file))),
         );
-        steps.extend(is_running.then(|| "Stop the daemon".to_owned()));
+        if is_running {
+            steps.push("Stop the daemon".to_owned());
+        }
         if Hosting::read(&home).is_some() && (is_running || purges) {
             steps.push(
                 "This computer hosts your team's relay, so THE TEAM LOSES ITS RELAY.".to_owned(),
             );
         }
-        steps.extend(purges.then(|| {
-            format!(
+        if purges {
+            steps.push(format!(
                 "Delete messaging's files in {}, with your PRIVATE KEYS and all mail",
                 path_of(&home)
-            )
-        }));
+            ));
+        }
         if purges
             && ConfigFile::read(&home).is_ok_and(|file| matches!(file.get(&["relay"]), Ok(Some(_))))
         {
@@ -297,6 +301,8 @@ fn left_note(left: &[PathBuf]) -> String {
     let mut text =
         "These entries are kept, because messaging does not know them as its own:\n".to_owned();
     text.extend(left.iter().take(SHOWN).map(|path| format!("  {}\n", path_of(path))));
-    text.extend((left.len() > SHOWN).then(|| format!("  and {} more\n", left.len() - SHOWN)));
+    if left.len() > SHOWN {
+        text.push_str(&format!("  and {} more\n", left.len() - SHOWN));
+    }
     text
 }

@@ -22,7 +22,9 @@ pub fn clean(text: &str) -> String {
         let plain = without_escapes(line.trim_end_matches('\n'));
         let visible = plain.rsplit('\r').find(|part| !part.is_empty()).unwrap_or_default();
         out.extend(visible.chars().filter(|c| !c.is_control() || *c == '\t'));
-        out.extend(line.ends_with('\n').then_some('\n'));
+        if line.ends_with('\n') {
+            out.push('\n');
+        }
     }
     secrets::redact(&out)
 }

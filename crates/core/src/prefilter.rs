@@ -57,8 +57,12 @@ impl Flag {
 #[must_use]
 pub fn flags(text: &str) -> Vec<Flag> {
     let mut found = warnings(text);
-    found.extend(personal::is_in(text).then_some(Flag::Pii));
-    found.extend(is_code(text).then_some(Flag::Code));
+    if personal::is_in(text) {
+        found.push(Flag::Pii);
+    }
+    if is_code(text) {
+        found.push(Flag::Code);
+    }
     found
 }
 

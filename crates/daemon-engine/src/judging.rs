@@ -210,7 +210,9 @@ fn apply(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreErr
         let queue = (case.side, case.device);
         let is_behind = case.waits && undecided.contains(&queue);
         let Some((verdict, reason)) = case.verdict.filter(|_| !is_behind) else {
-            undecided.extend((case.waits && !is_behind).then_some(queue));
+            if case.waits && !is_behind {
+                undecided.push(queue);
+            }
             continue;
         };
         rows::delete(cx.tx, case.seq)?;

@@ -537,7 +537,9 @@ impl Hook<'_> {
             budget.bytes = note::MOST_BYTES;
         }
         let note = self.compose(session, shown, &entries, waits, budget, rng).unwrap_or_default();
-        texts.extend((!note.text.is_empty()).then(|| note.text.clone()));
+        if !note.text.is_empty() {
+            texts.push(note.text.clone());
+        }
         lines.extend_from_slice(&note.lines);
 
         if !texts.is_empty() {

@@ -193,7 +193,9 @@ pub(crate) fn with_bodies(
 ) -> Option<Note> {
     let Style { pointers, budget, alone, explains, key } = style;
     let mut note = Note { text: HEAD.to_owned(), ..Note::default() };
-    note.text.extend(explains.then(|| explanation(key)));
+    if explains {
+        note.text.push_str(&explanation(key));
+    }
 
     for entry in entries.iter().take(budget.items) {
         let room = if note.ids.is_empty() { alone } else { budget.bytes }.saturating_sub(FOOT);
@@ -224,8 +226,12 @@ pub(crate) fn with_bodies(
         match entry {
             NewsEntry::Item { item, .. } => {
                 note.items.push(item.id);
-                note.pointers.extend((!shows_text).then_some(item.id));
-                note.whole.extend((shows_text && is_whole).then_some(item.id));
+                if !shows_text {
+                    note.pointers.push(item.id);
+                }
+                if shows_text && is_whole {
+                    note.whole.push(item.id);
+                }
             }
             NewsEntry::Task { .. } => note.tasks += 1,
             NewsEntry::Undelivered { .. } | NewsEntry::Line { .. } => {}

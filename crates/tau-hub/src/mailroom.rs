@@ -282,7 +282,9 @@ impl Mailroom<'_> {
                 goes_on = item.stage == InboxStage::Delivered
                     && item.at > oldest
                     && !mail::is_taken(&self.hub.node.view(), item.id)?;
-                new.extend(goes_on.then_some(item));
+                if goes_on {
+                    new.push(item);
+                }
             }
             if !(goes_on && page.more) {
                 new.reverse();

@@ -87,7 +87,9 @@ impl Pointer {
         });
         if let Some(members) = value.as_object_mut() {
             members.extend(self.choice.file().map(|file| ("keychain".to_owned(), file.into())));
-            members.extend(self.choice.prompts().then(|| ("prompt".to_owned(), true.into())));
+            if self.choice.prompts() {
+                members.insert("prompt".to_owned(), true.into());
+            }
         }
         value
     }

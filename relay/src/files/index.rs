@@ -230,7 +230,9 @@ impl Index {
     pub(super) fn begin_transfer(&mut self, by: Owner) -> bool {
         let has_room = self.transfers.iter().filter(|other| **other == by).count() < TRANSFERS.0
             && self.transfers.len() < TRANSFERS.1;
-        self.transfers.extend(has_room.then_some(by));
+        if has_room {
+            self.transfers.push(by);
+        }
         has_room
     }
 

@@ -47,7 +47,9 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
                 Ok(Some(installed)) => {
                     let version = version(context, harness).await;
                     checks.extend(subject.checks(context, &installed, version, &places, &here));
-                    waking.extend(installed.wakes.then_some(scope));
+                    if installed.wakes {
+                        waking.push(scope);
+                    }
                 }
                 Err(damage) => checks.push(damage),
             }
@@ -155,7 +157,9 @@ impl Subject<'_> {
 
         let mut checks = Vec::new();
         let hole = "the setup lets agents get around the harness's file rules or sandbox";
-        checks.extend(installed.is_unsafe.then(|| self.warn("setup_unsafe", hole, FIX)));
+        if installed.is_unsafe {
+            checks.push(self.warn("setup_unsafe", hole, FIX));
+        }
         let is_missing = |program: &str| match program.contains(std::path::is_separator) {
             true => !Path::new(program).is_file(),
             false => on_path(context, program).is_none(),
@@ -205,7 +209,9 @@ impl Subject<'_> {
                 true => format!("run `{}` again, without --no-hooks.", self.command()),
                 false => FIX.to_owned(),
             };
-            checks.extend(found.then(|| self.warn(code, message, next)));
+            if found {
+                checks.push(self.warn(code, message, next));
+            }
         }
         if installed.is_doubled {
             let message = "both the plugin and `messaging setup` add the tools";

@@ -69,7 +69,9 @@ impl Migrate {
             return Ok(vec!["--keys-to-file".to_owned()]);
         }
         let mut flags = vec!["--keys-to-keychain".to_owned()];
-        flags.extend(self.prompt.then(|| "--prompt".to_owned()));
+        if self.prompt {
+            flags.push("--prompt".to_owned());
+        }
         if let Some(typed) = &self.keychain {
             let file = std::path::absolute(typed).ok().filter(|file| file.is_file());
             let file = file.and_then(|file| file.into_os_string().into_string().ok());

@@ -103,11 +103,9 @@ impl Add {
         }
         let (offer, mut warnings) = self.resolve(&link).await?;
         warnings.extend(check_harness(context, preset, &offer).await?);
-        warnings.extend(
-            earlier
-                .contains_key(&name)
-                .then(|| format!("this replaces the offer {name}, and keeps none of its options")),
-        );
+        if earlier.contains_key(&name) {
+            warnings.push(format!("this replaces the offer {name}, and keeps none of its options"));
+        }
         let devices = List::new(offer.from.iter().map(|it| it.device).collect())
             .map_err(|_| Fault::usage("too many devices", "list at most 32 with --from."))?;
         context.tell(&plan(&name, preset, &offer, &warnings));
@@ -296,9 +294,9 @@ fn plan(name: &SessionName, preset: Preset, offer: &Offer, warnings: &[String]) 
         preset.harness().title(),
         offer.cwd.display(),
     )];
-    lines.extend(
-        (!offer.arguments.is_empty()).then(|| format!("Arguments: {}", offer.arguments.join(" "))),
-    );
+    if !offer.arguments.is_empty() {
+        lines.push(format!("Arguments: {}", offer.arguments.join(" ")));
+    }
     lines.push("It accepts tasks from these devices. `messaging identity show` there must show the same fingerprint.".to_owned());
     lines.extend(offer.from.iter().map(|it| format!("- {}  {}", it.name, fingerprint(&it.device))));
     lines.push(match offer.agents {

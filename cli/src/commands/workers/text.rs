@@ -137,8 +137,12 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
             facts.clone()
         };
         text.extend(result.unread.iter().map(|id| format!("It never got your message {id}.\n")));
-        text.extend(result.cut.then_some("Only the end of its output was kept.\n"));
-        text.extend((!facts.is_empty() && !result.output.is_empty()).then_some("Output:\n"));
+        if result.cut {
+            text.push_str("Only the end of its output was kept.\n");
+        }
+        if !facts.is_empty() && !result.output.is_empty() {
+            text.push_str("Output:\n");
+        }
         text += &untrusted(context, worker, &result.output);
         if !result.stderr.is_empty() {
             text += &format!("Standard error:\n{}", untrusted(context, worker, &result.stderr));

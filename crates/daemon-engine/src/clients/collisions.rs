@@ -61,7 +61,9 @@ impl Warnings {
     /// Queues a collision for the session's next hook.
     pub(crate) fn queue(&mut self, session: SessionId, collision: Collision) {
         let untold = &mut self.0.entry(session).or_default().untold;
-        untold.extend((untold.len() < MOST_TOLD).then_some(collision));
+        if untold.len() < MOST_TOLD {
+            untold.push(collision);
+        }
     }
 
     pub(crate) fn take(&mut self, session: SessionId) -> Vec<Collision> {

@@ -125,7 +125,9 @@ pub(super) fn attention(
         turns
             .iter_mut()
             .for_each(|turn| turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into());
-        found.turns.extend((!turns.is_empty()).then_some((row.name, turns)));
+        if !turns.is_empty() {
+            found.turns.insert(row.name, turns);
+        }
     }
     found.overlaps = edits::shared(cx.tx)?;
     found.questions =

@@ -46,7 +46,9 @@ pub(super) fn overlaps(
         let mut edits = unwarned(warnings, cx, session, &change)?;
         edits.truncate(room);
         room -= edits.len();
-        found.extend((!edits.is_empty()).then_some(Overlap { change, edits }));
+        if !edits.is_empty() {
+            found.push(Overlap { change, edits });
+        }
     }
     Ok(found)
 }

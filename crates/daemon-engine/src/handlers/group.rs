@@ -107,7 +107,9 @@ pub(super) fn resolve(
             }
             Broadcast::Children => row.tree.parent == Some(sender) && row.kept_at.is_none(),
         };
-        members.extend(is_member.then(|| SessionAddress::new(&me.person, &row.name, &me.label)));
+        if is_member {
+            members.push(SessionAddress::new(&me.person, &row.name, &me.label));
+        }
     }
     members.sort_by(|a, b| a.session().cmp(b.session()));
     let (code, words) = match members.len() {

@@ -35,7 +35,9 @@ pub(super) fn set(
     for id in devices.iter() {
         let device = engine.realm.device(id).ok_or_else(|| not_found("unknown device"))?;
         let is_current = engine.is_me(id) || approvers::is_supported(cx.tx, device)?;
-        result.outdated.extend((!is_current).then_some(*id));
+        if !is_current {
+            result.outdated.push(*id);
+        }
     }
     sessions::add_offer(cx, sessions::key_hash(&offer_key)?, name.clone())?;
     Policy { devices: devices.into_vec(), agents, max: max.value() }.store(cx.tx, &name)?;

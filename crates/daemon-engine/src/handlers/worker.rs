@@ -81,7 +81,9 @@ impl Reach {
     fn running(self, view: &View<'_>) -> Result<Vec<SessionId>, StoreError> {
         let mut found = Vec::new();
         for row in rows::running(view)? {
-            found.extend(self.covers(view, row.session)?.then_some(row.session));
+            if self.covers(view, row.session)? {
+                found.push(row.session);
+            }
         }
         Ok(found)
     }
@@ -90,7 +92,9 @@ impl Reach {
         let mut found = Vec::new();
         for name in names {
             let session = self.worker(view, name)?;
-            found.extend((!found.contains(&session)).then_some(session));
+            if !found.contains(&session) {
+                found.push(session);
+            }
         }
         Ok(found)
     }
@@ -236,7 +240,9 @@ pub(super) fn wait(
     let caller = call.session()?.id;
     let mut workers = reach.named(cx.tx, &params.names)?;
     for session in if params.names.is_empty() { reach.running(cx.tx)? } else { Vec::new() } {
-        workers.extend((session_rows::parent(cx.tx, session)? == Some(caller)).then_some(session));
+        if session_rows::parent(cx.tx, session)? == Some(caller) {
+            workers.push(session);
+        }
     }
     let until = Some(cx.mono().plus(params.wait_ms.value()));
     engine.workers.waits.add(call.reply.clone(), Awaited::End { workers, any: params.any }, until);

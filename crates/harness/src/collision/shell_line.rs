@@ -47,9 +47,9 @@ impl Lexer<'_> {
                 Some('<' | '>') => delimiters.extend(self.redirection()?),
                 end @ (None | Some('\n' | ';' | '&' | '|' | '(' | ')')) => {
                     self.chars.next();
-                    parts.extend(
-                        (!words.is_empty()).then(|| Part::Command(std::mem::take(&mut words))),
-                    );
+                    if !words.is_empty() {
+                        parts.push(Part::Command(std::mem::take(&mut words)));
+                    }
                     match end {
                         None => return (self.depth == 0).then_some(parts),
                         Some('\n') => {
@@ -71,7 +71,9 @@ impl Lexer<'_> {
                     let word = self.word()?;
                     let is_descriptor = matches!(self.chars.peek(), Some('<' | '>'))
                         && word.as_ref().is_some_and(|it| it.parse::<u8>().is_ok());
-                    words.extend((!is_descriptor).then_some(word));
+                    if !is_descriptor {
+                        words.push(word);
+                    }
                 }
             }
         }

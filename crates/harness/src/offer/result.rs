@@ -79,14 +79,19 @@ impl Server<'_> {
         }
 
         let whole = format!("`messaging workers logs {}` on its device has more", worker.name);
-        lines.extend(result.cut.then(|| format!("The start of its output is cut; {whole}.")));
+        if result.cut {
+            lines.push(format!("The start of its output is cut; {whole}."));
+        }
         let missed = missed + result.unread.len();
-        lines
-            .extend((missed > 0).then(|| format!("Follow-ups that it may have missed: {missed}.")));
+        if missed > 0 {
+            lines.push(format!("Follow-ups that it may have missed: {missed}."));
+        }
         // The folder and the branch are of no use on the requester's device.
         let has_no_changes = observed.folder.take().is_some() && observed.files.total == 0;
         observed.branch = None;
-        lines.extend(has_no_changes.then(|| "No changes.".to_owned()));
+        if has_no_changes {
+            lines.push("No changes.".to_owned());
+        }
         lines.push(observed.describe(10));
 
         self.end(task, state, lines.join("\n").trim_end()).await
@@ -111,7 +116,9 @@ impl Server<'_> {
         if !changes.patch.is_empty() {
             let facts = Facts { base: Some(base.clone()), ..facts.clone() };
             self.attach_patch(task, changes.patch, &facts).await?;
-            lines.extend(changes.span.follows_another().then(|| FOLLOWS.to_owned()));
+            if changes.span.follows_another() {
+                lines.push(FOLLOWS.to_owned());
+            }
         }
         for ((path, file), number) in changes.whole.into_iter().zip(1..) {
             let name = path.rsplit('/').next().unwrap_or_default().to_owned();
@@ -127,7 +134,9 @@ impl Server<'_> {
                 }
             }
         }
-        lines.extend((!changes.left_out.is_empty()).then(|| left_out(&changes.left_out, worker)));
+        if !changes.left_out.is_empty() {
+            lines.push(left_out(&changes.left_out, worker));
+        }
 
         worktree.mark_sent(&changes.span).map_err(failed)?;
         Ok(lines)

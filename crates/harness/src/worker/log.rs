@@ -106,9 +106,9 @@ impl Log {
         let mut text = output::clean(&String::from_utf8_lossy(bytes));
         self.written += bytes.len();
         let is_full = self.written > LOG_BYTES;
-        text.extend(
-            is_full.then_some("\n[The log is full. The result will have the end of the output.]\n"),
-        );
+        if is_full {
+            text.push_str("\n[The log is full. The result will have the end of the output.]\n");
+        }
         // A full disk must not stop the worker.
         if file.write_all(text.as_bytes()).is_err() || is_full {
             self.file = None;

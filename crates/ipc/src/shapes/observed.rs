@@ -93,7 +93,9 @@ impl Observed {
             text.extend(value.map(|value| format!("{label}: {}\n", one_line(value, 4_096))));
         }
         let has_no_changes = self.error.is_none() && self.files.total + self.outside.total == 0;
-        text.extend((self.folder.is_some() && has_no_changes).then_some("No changes.\n"));
+        if self.folder.is_some() && has_no_changes {
+            text.push_str("No changes.\n");
+        }
         for (label, sample) in [
             ("Commits", &self.commits),
             ("Changed files", &self.files),
@@ -103,11 +105,15 @@ impl Observed {
             ("Prompts that the person denied", &self.denied),
             ("Prompts that the person did not answer", &self.unanswered),
         ] {
-            text.extend((sample.total > 0).then(|| format!("{label}: {}\n", sample.total)));
+            if sample.total > 0 {
+                text.push_str(&format!("{label}: {}\n", sample.total));
+            }
             let shown = sample.items.get(..most).unwrap_or(&sample.items);
             text.extend(shown.iter().map(|item| format!("  {}\n", one_line(item, 200))));
             let more = sample.total.saturating_sub(shown.len() as u64);
-            text.extend((more > 0).then(|| format!("  and {more} more\n")));
+            if more > 0 {
+                text.push_str(&format!("  and {more} more\n"));
+            }
         }
         let tokens = self.input_tokens.zip(self.output_tokens);
         text.extend(tokens.map(|(input, output)| format!("Tokens: {input} in, {output} out\n")));

@@ -144,7 +144,9 @@ impl Writer<'_> {
         if text.is_empty() {
             self.prose("None yet.", DIM);
         }
-        self.document.messages.extend(is_alone.then_some((task, start..self.document.lines.len())));
+        if is_alone {
+            self.document.messages.push((task, start..self.document.lines.len()));
+        }
     }
 
     pub(super) fn diff(&mut self, patch: &str) {

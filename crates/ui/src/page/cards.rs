@@ -110,7 +110,9 @@ fn approval(approval: &Approval) -> Card {
     let allow = Button { confirm, ..Button::new("Allow", Action::Allow(id), Tone::Good) };
 
     let mut buttons = Vec::from_iter(approval.can_deny.then_some(deny));
-    buttons.extend(approval.can_always.then_some(always));
+    if approval.can_always {
+        buttons.push(always);
+    }
     match &approval.questions()[..] {
         _ if !approval.can_allow => {}
         [] => buttons.push(allow),
@@ -207,7 +209,8 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
         }
     };
 
-    card.warnings
-        .extend((!flags.is_empty()).then(|| format!("Flags: {}", prefilter::names(flags))));
+    if !flags.is_empty() {
+        card.warnings.push(format!("Flags: {}", prefilter::names(flags)));
+    }
     Card { tag: Tag::new(kind, Tone::Warn), ..card }
 }

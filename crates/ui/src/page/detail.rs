@@ -257,9 +257,11 @@ async fn task(client: &Client, overview: &Overview, id: Ulid) -> Result<Detail, 
 }
 
 fn add_body(card: &mut Card, label: &str, body: &Body) {
-    card.texts
-        .extend((!body.text.is_empty()).then(|| (label.to_owned(), body.text.as_str().into())));
-    card.warnings
-        .extend(body.is_cut.then(|| "The rest is not shown. Read it on the computer.".to_owned()));
+    if !body.text.is_empty() {
+        card.texts.push((label.to_owned(), body.text.as_str().into()));
+    }
+    if body.is_cut {
+        card.warnings.push("The rest is not shown. Read it on the computer.".to_owned());
+    }
     card.facts.extend(body.attachments.iter().map(|it| ("Attached", crate::text::line(it))));
 }

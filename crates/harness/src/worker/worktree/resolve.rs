@@ -116,10 +116,9 @@ fn instruction(into: &str, is_ours: bool, marked: &[String], unmarked: &[String]
             "These files conflict without markers, such as binary or deleted files. Keep, replace or delete each, and report your choice",
         ),
     ] {
-        text.extend(
-            (!names.is_empty())
-                .then(|| format!(" {task}: {}.", one_line(&names.join(", "), 4_000))),
-        );
+        if !names.is_empty() {
+            text.push_str(&format!(" {task}: {}.", one_line(&names.join(", "), 4_000)));
+        }
     }
     if is_ours {
         text += " HEAD is your side, and MERGE_HEAD the other: `git log -p HEAD..MERGE_HEAD` shows its reasons.";

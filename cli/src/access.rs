@@ -320,7 +320,7 @@ mod tests {
             let methods = Method::ALL.iter().filter(|it| it.is_open_to_agents_shell() == is_open);
             table += &format!("| {word} | {} |\n", list(methods.map(|it| it.name()).collect()));
         }
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/access.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/users/access.md");
         let page = std::fs::read_to_string(path).unwrap();
         let (text, written) = page.split_at(page.find("| Who | Commands |").unwrap());
         if std::env::var_os("UPDATE_DOCS").is_some() {

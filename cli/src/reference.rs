@@ -138,14 +138,14 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
 
     #[test]
     fn the_reference_page_is_what_help_prints() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/cli.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/cli.md");
         if std::env::var_os("UPDATE_DOCS").is_some() {
             std::fs::write(path, page()).unwrap();
         }
         let written = std::fs::read_to_string(path).unwrap_or_default();
         assert!(
             written == page(),
-            "docs/cli.md is stale: run this test with UPDATE_DOCS=1 and read the difference"
+            "docs/reference/cli.md is stale: run this test with UPDATE_DOCS=1 and read the difference"
         );
     }
 

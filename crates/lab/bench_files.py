@@ -1,4 +1,4 @@
-"""Sends a 2 GiB file: beside `age`, and then while the relay and both daemons are killed. See docs/performance.md."""
+"""Sends a 2 GiB file: beside `age`, and then while the relay and both daemons are killed. See docs/operators/performance.md."""
 
 import filecmp
 import os

@@ -1,4 +1,4 @@
-"""A relay's throughput on PostgreSQL beside SQLite, in turns. See docs/performance.md."""
+"""A relay's throughput on PostgreSQL beside SQLite, in turns. See docs/operators/performance.md."""
 
 import subprocess
 

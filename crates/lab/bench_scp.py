@@ -1,4 +1,4 @@
-"""A local `send` and an empty `inject` over SCP, each beside the same over the daemon's socket. See docs/performance.md."""
+"""A local `send` and an empty `inject` over SCP, each beside the same over the daemon's socket. See docs/operators/performance.md."""
 
 import json
 import pathlib

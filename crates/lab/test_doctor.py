@@ -69,7 +69,7 @@ def test_the_table_the_manual_and_the_lab_name_the_same_versions(lab, kind):
     assert f"to {kind.oldest} or later" in lab.bob.run("doctor").stdout
     pretend(lab.bob, agent.path.name, "99.0.0")
     assert f"newer than {kind.version}," in lab.bob.run("doctor").stdout
-    assert f"| {kind.oldest} | {kind.version} |" in (DOCS / "doctor.md").read_text()
+    assert f"| {kind.oldest} | {kind.version} |" in (DOCS / "users/doctor.md").read_text()
 
 
 @pytest.mark.long
@@ -188,7 +188,7 @@ def test_a_repair_restores_a_guard_and_never_an_approval(lab, kind, old, new, fo
 def test_the_manuals_first_step_of_a_downgrade_leaves_no_flag_of_this_version(lab):
     agents = install(lab.bob, *HARNESSES.values(), flags=None)
     lab.bob.cli("init", "--yes")
-    step = re.search(r"(?s)To downgrade.*?1\. Run `messaging (.*?)`", (DOCS / "install.md").read_text())[1]
+    step = re.search(r"(?s)To downgrade.*?1\. Run `messaging (.*?)`", (DOCS / "users/install.md").read_text())[1]
     for agent in agents:
         changes = lab.bob.cli(*step.replace("HARNESS", agent.name).split(), "--yes")["changes"]
         files = [pathlib.Path(one["path"]) for one in changes]

@@ -84,7 +84,7 @@ def test_the_manuals_auto_reply_command_has_no_tools(lab):
     agent = ClaudeCode(lab.bob)
     agent.setup("--allow")
     agent.model.is_aside = lambda turn: "[tau network]" not in turn.text
-    manual = (pathlib.Path(__file__).parents[2] / "docs/tau.md").read_text()
+    manual = (pathlib.Path(__file__).parents[2] / "docs/users/tau.md").read_text()
     script = lab.bob.home / "answer"
     script.write_text(textwrap.dedent(re.search(r"    #!/bin/sh\n(    .*\n)+", manual)[0]))
     (lab.bob.home / "claude").symlink_to(agent.path)

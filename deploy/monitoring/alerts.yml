@@ -1,4 +1,4 @@
-# Alerts for a relay that runs with --metrics, scraped as the job `messaging-relay`. docs/runbook.md says of each what it means
+# Alerts for a relay that runs with --metrics, scraped as the job `messaging-relay`. docs/operators/runbook.md says of each what it means
 # and what to do. `promtool check rules` reads this file, `promtool test rules alerts_test.yml` tries it.
 #
 # page: somebody should get up. ticket: somebody should look this week.
@@ -11,7 +11,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The relay at {{ $labels.instance }} does not answer
-          runbook: docs/runbook.md#relaydown
+          runbook: docs/operators/runbook.md#relaydown
 
       - alert: RelayNotReady
         expr: relay_unready{why!="store_failing", why!="standby"} == 1
@@ -19,7 +19,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The relay at {{ $labels.instance }} cannot serve, {{ $labels.why }}
-          runbook: docs/runbook.md#relaynotready
+          runbook: docs/operators/runbook.md#relaynotready
 
       # With several shards, give each target a `shard` label.
       - alert: RelayLeaseFree
@@ -28,14 +28,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: No relay holds the lease on PostgreSQL
-          runbook: docs/runbook.md#relayleasefree
+          runbook: docs/operators/runbook.md#relayleasefree
 
       - alert: RelayLeaseFlaps
         expr: changes(relay_unready{why="standby"}[30m]) > 4
         labels: {severity: ticket}
         annotations:
           summary: The relay at {{ $labels.instance }} keeps losing its lease on PostgreSQL
-          runbook: docs/runbook.md#relayleaseflaps
+          runbook: docs/operators/runbook.md#relayleaseflaps
 
       - alert: RelayStoreFailing
         expr: relay_store_failing == 1
@@ -43,14 +43,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The relay at {{ $labels.instance }} cannot write its database
-          runbook: docs/runbook.md#relaystorefailing
+          runbook: docs/operators/runbook.md#relaystorefailing
 
       - alert: RelayRestarts
         expr: changes(process_start_time_seconds{job="messaging-relay"}[30m]) >= 3
         labels: {severity: page}
         annotations:
           summary: The relay at {{ $labels.instance }} was started {{ $value }} times within half an hour
-          runbook: docs/runbook.md#relayrestarts
+          runbook: docs/operators/runbook.md#relayrestarts
 
       - alert: RelayQueueFull
         expr: increase(relay_queue_full_total[10m]) > 0
@@ -58,7 +58,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The relay at {{ $labels.instance }} refuses envelopes for a full queue
-          runbook: docs/runbook.md#relayqueuefull
+          runbook: docs/operators/runbook.md#relayqueuefull
 
       - alert: RelayFilesFailing
         expr: increase(relay_file_errors_total{reason="storage"}[10m]) > 0
@@ -66,7 +66,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The relay at {{ $labels.instance }} cannot use its store for files
-          runbook: docs/runbook.md#relayfilesfailing
+          runbook: docs/operators/runbook.md#relayfilesfailing
 
       - alert: RelaySeenFull
         expr: increase(relay_seen_full_total[10m]) > 0
@@ -74,7 +74,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The relay at {{ $labels.instance }} refuses envelopes because it remembers too many ids
-          runbook: docs/runbook.md#relayseenfull
+          runbook: docs/operators/runbook.md#relayseenfull
 
       - alert: RelayTurnsAway
         expr: sum by (instance, reason) (increase(relay_connections_refused_total[5m])) > 0
@@ -82,7 +82,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The relay at {{ $labels.instance }} turns connections away, {{ $labels.reason }}
-          runbook: docs/runbook.md#relayturnsaway
+          runbook: docs/operators/runbook.md#relayturnsaway
 
       - alert: RelayNobodyStays
         expr: >-
@@ -92,7 +92,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: Clients reach the relay at {{ $labels.instance }}, and none of them gets in
-          runbook: docs/runbook.md#relaynobodystays
+          runbook: docs/operators/runbook.md#relaynobodystays
 
       - alert: RelayAuthFailures
         expr: sum by (instance, code) (rate(relay_auth_failures_total[10m])) > 0.2
@@ -100,7 +100,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The relay at {{ $labels.instance }} refuses one hello after another, {{ $labels.code }}
-          runbook: docs/runbook.md#relayauthfailures
+          runbook: docs/operators/runbook.md#relayauthfailures
 
       - alert: RelayRateLimits
         expr: rate(relay_rate_limited_total[10m]) > 5
@@ -108,7 +108,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Machines send more than their share to the relay at {{ $labels.instance }}
-          runbook: docs/runbook.md#relayratelimits
+          runbook: docs/operators/runbook.md#relayratelimits
 
       - alert: RelaySlowClients
         expr: increase(relay_slow_terminations_total{reason="budget"}[10m]) > 0
@@ -116,7 +116,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The relay at {{ $labels.instance }} drops connections to stay within its memory
-          runbook: docs/runbook.md#relayslowclients
+          runbook: docs/operators/runbook.md#relayslowclients
 
       - alert: RelayCommitsSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(relay_commit_seconds_bucket[10m]))) > 0.25
@@ -124,7 +124,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: One commit in a hundred at {{ $labels.instance }} takes longer than 250 ms
-          runbook: docs/runbook.md#relaycommitsslow
+          runbook: docs/operators/runbook.md#relaycommitsslow
 
       - alert: RelayBusy
         expr: rate(relay_event_loop_delay_seconds_sum[10m]) / rate(relay_event_loop_delay_seconds_count[10m]) > 0.05
@@ -132,7 +132,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The relay at {{ $labels.instance }} has more to do than processors to do it
-          runbook: docs/runbook.md#relaybusy
+          runbook: docs/operators/runbook.md#relaybusy
 
       - alert: RelayLogGrows
         expr: relay_store_bytes{part="wal"} > 512 * 1024 * 1024
@@ -140,7 +140,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The write-ahead log of the relay at {{ $labels.instance }} is not emptied any more
-          runbook: docs/runbook.md#relayloggrows
+          runbook: docs/operators/runbook.md#relayloggrows
 
       # The metric begins at 0 with each start, and only a relay that follows the feed has it. Any relay of the job counts,
       # because the one that read it last may have gone on standby.
@@ -150,14 +150,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The directory at {{ $labels.instance }} has not heard of deleted accounts for a day
-          runbook: docs/runbook.md#relayfeedsilent
+          runbook: docs/operators/runbook.md#relayfeedsilent
 
       - alert: RelayInternalErrors
         expr: sum by (instance, where) (increase(relay_internal_errors_total{where!="probe", where!="feed", where!="wake", where!="directory.keys"}[15m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: Something failed inside the relay at {{ $labels.instance }}, {{ $labels.where }}
-          runbook: docs/runbook.md#relayinternalerrors
+          runbook: docs/operators/runbook.md#relayinternalerrors
 
   - name: messaging-issuer
     rules:
@@ -167,7 +167,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The issuer at {{ $labels.instance }} is down or not ready
-          runbook: docs/runbook.md#issuernotready
+          runbook: docs/operators/runbook.md#issuernotready
 
       - alert: IssuerFeedUnread
         expr: time() - issuer_feed_read_timestamp_seconds > 300
@@ -175,4 +175,4 @@ groups:
         labels: {severity: page}
         annotations:
           summary: No directory reads deletions and suspensions from the issuer at {{ $labels.instance }}
-          runbook: docs/runbook.md#issuerfeedunread
+          runbook: docs/operators/runbook.md#issuerfeedunread

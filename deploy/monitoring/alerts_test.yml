@@ -13,7 +13,7 @@ tests:
           - exp_labels: {instance: r, job: messaging-relay, severity: page}
             exp_annotations:
               summary: The relay at r does not answer
-              runbook: docs/runbook.md#relaydown
+              runbook: docs/operators/runbook.md#relaydown
   - interval: 1m
     input_series:
       - series: 'relay_unready{instance="r", why="store_closed"}'
@@ -25,7 +25,7 @@ tests:
           - exp_labels: {instance: r, why: store_closed, severity: page}
             exp_annotations:
               summary: The relay at r cannot serve, store_closed
-              runbook: docs/runbook.md#relaynotready
+              runbook: docs/operators/runbook.md#relaynotready
   - interval: 1m
     input_series:
       - series: 'relay_unready{instance="a", why="standby"}'
@@ -41,14 +41,14 @@ tests:
           - exp_labels: {severity: page}
             exp_annotations:
               summary: No relay holds the lease on PostgreSQL
-              runbook: docs/runbook.md#relayleasefree
+              runbook: docs/operators/runbook.md#relayleasefree
       - alertname: RelayLeaseFlaps
         eval_time: 15m
         exp_alerts:
           - exp_labels: {instance: b, why: standby, severity: ticket}
             exp_annotations:
               summary: The relay at b keeps losing its lease on PostgreSQL
-              runbook: docs/runbook.md#relayleaseflaps
+              runbook: docs/operators/runbook.md#relayleaseflaps
   - interval: 1m
     input_series:
       - series: 'relay_store_failing{instance="r"}'
@@ -60,7 +60,7 @@ tests:
           - exp_labels: {instance: r, severity: page}
             exp_annotations:
               summary: The relay at r cannot write its database
-              runbook: docs/runbook.md#relaystorefailing
+              runbook: docs/operators/runbook.md#relaystorefailing
   - interval: 1m
     input_series:
       - series: 'process_start_time_seconds{job="messaging-relay", instance="r"}'
@@ -72,7 +72,7 @@ tests:
           - exp_labels: {instance: r, job: messaging-relay, severity: page}
             exp_annotations:
               summary: The relay at r was started 3 times within half an hour
-              runbook: docs/runbook.md#relayrestarts
+              runbook: docs/operators/runbook.md#relayrestarts
   - interval: 1m
     input_series:
       - series: 'relay_queue_full_total{instance="r"}'
@@ -84,7 +84,7 @@ tests:
           - exp_labels: {instance: r, severity: page}
             exp_annotations:
               summary: The relay at r refuses envelopes for a full queue
-              runbook: docs/runbook.md#relayqueuefull
+              runbook: docs/operators/runbook.md#relayqueuefull
   - interval: 1m
     input_series:
       - series: 'relay_file_errors_total{instance="r", reason="storage"}'
@@ -96,7 +96,7 @@ tests:
           - exp_labels: {instance: r, reason: storage, severity: ticket}
             exp_annotations:
               summary: The relay at r cannot use its store for files
-              runbook: docs/runbook.md#relayfilesfailing
+              runbook: docs/operators/runbook.md#relayfilesfailing
   - interval: 1m
     input_series:
       - series: 'relay_seen_full_total{instance="r"}'
@@ -108,7 +108,7 @@ tests:
           - exp_labels: {instance: r, severity: ticket}
             exp_annotations:
               summary: The relay at r refuses envelopes because it remembers too many ids
-              runbook: docs/runbook.md#relayseenfull
+              runbook: docs/operators/runbook.md#relayseenfull
   - interval: 1m
     input_series:
       - series: 'relay_connections_refused_total{instance="r", reason="preauth_address"}'
@@ -120,7 +120,7 @@ tests:
           - exp_labels: {instance: r, reason: preauth_address, severity: page}
             exp_annotations:
               summary: The relay at r turns connections away, preauth_address
-              runbook: docs/runbook.md#relayturnsaway
+              runbook: docs/operators/runbook.md#relayturnsaway
   - interval: 1m
     input_series:
       - series: 'relay_connections{instance="r", state="auth"}'
@@ -134,7 +134,7 @@ tests:
           - exp_labels: {instance: r, severity: page}
             exp_annotations:
               summary: Clients reach the relay at r, and none of them gets in
-              runbook: docs/runbook.md#relaynobodystays
+              runbook: docs/operators/runbook.md#relaynobodystays
   - interval: 1m
     input_series:
       - series: 'relay_auth_failures_total{instance="r", code="bad_signature"}'
@@ -146,7 +146,7 @@ tests:
           - exp_labels: {instance: r, code: bad_signature, severity: ticket}
             exp_annotations:
               summary: The relay at r refuses one hello after another, bad_signature
-              runbook: docs/runbook.md#relayauthfailures
+              runbook: docs/operators/runbook.md#relayauthfailures
   - interval: 1m
     input_series:
       - series: 'relay_rate_limited_total{instance="r"}'
@@ -158,7 +158,7 @@ tests:
           - exp_labels: {instance: r, severity: ticket}
             exp_annotations:
               summary: Machines send more than their share to the relay at r
-              runbook: docs/runbook.md#relayratelimits
+              runbook: docs/operators/runbook.md#relayratelimits
   - interval: 1m
     input_series:
       - series: 'relay_slow_terminations_total{instance="r", reason="budget"}'
@@ -170,7 +170,7 @@ tests:
           - exp_labels: {instance: r, reason: budget, severity: ticket}
             exp_annotations:
               summary: The relay at r drops connections to stay within its memory
-              runbook: docs/runbook.md#relayslowclients
+              runbook: docs/operators/runbook.md#relayslowclients
   - interval: 1m
     input_series:
       - series: 'relay_commit_seconds_bucket{instance="r", le="0.25"}'
@@ -186,7 +186,7 @@ tests:
           - exp_labels: {instance: r, severity: ticket}
             exp_annotations:
               summary: One commit in a hundred at r takes longer than 250 ms
-              runbook: docs/runbook.md#relaycommitsslow
+              runbook: docs/operators/runbook.md#relaycommitsslow
   - interval: 1m
     input_series:
       - series: 'relay_event_loop_delay_seconds_sum{instance="r"}'
@@ -200,7 +200,7 @@ tests:
           - exp_labels: {instance: r, severity: ticket}
             exp_annotations:
               summary: The relay at r has more to do than processors to do it
-              runbook: docs/runbook.md#relaybusy
+              runbook: docs/operators/runbook.md#relaybusy
   - interval: 1m
     input_series:
       - series: 'relay_store_bytes{instance="r", part="wal"}'
@@ -212,7 +212,7 @@ tests:
           - exp_labels: {instance: r, part: wal, severity: ticket}
             exp_annotations:
               summary: The write-ahead log of the relay at r is not emptied any more
-              runbook: docs/runbook.md#relayloggrows
+              runbook: docs/operators/runbook.md#relayloggrows
   # Heard last an hour after the beginning, and started anew since.
   - interval: 1h
     input_series:
@@ -228,7 +228,7 @@ tests:
           - exp_labels: {instance: r, severity: ticket}
             exp_annotations:
               summary: The directory at r has not heard of deleted accounts for a day
-              runbook: docs/runbook.md#relayfeedsilent
+              runbook: docs/operators/runbook.md#relayfeedsilent
   - interval: 1m
     input_series:
       - series: 'relay_internal_errors_total{instance="r", where="purge"}'
@@ -242,7 +242,7 @@ tests:
           - exp_labels: {instance: r, where: purge, severity: ticket}
             exp_annotations:
               summary: Something failed inside the relay at r, purge
-              runbook: docs/runbook.md#relayinternalerrors
+              runbook: docs/operators/runbook.md#relayinternalerrors
   # A healthy relay: restarted once, some clients turned away for a moment, some hellos late.
   - interval: 1m
     input_series:
@@ -333,11 +333,11 @@ tests:
           - exp_labels: {instance: i, severity: page}
             exp_annotations:
               summary: The issuer at i is down or not ready
-              runbook: docs/runbook.md#issuernotready
+              runbook: docs/operators/runbook.md#issuernotready
       - alertname: IssuerFeedUnread
         eval_time: 25m
         exp_alerts:
           - exp_labels: {instance: i, severity: page}
             exp_annotations:
               summary: No directory reads deletions and suspensions from the issuer at i
-              runbook: docs/runbook.md#issuerfeedunread
+              runbook: docs/operators/runbook.md#issuerfeedunread

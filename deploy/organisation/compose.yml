@@ -1,5 +1,5 @@
 # A key directory for an organisation: two relays on PostgreSQL, the issuer, a backup, and Caddy for TLS and load balancing.
-# On one computer it survives the loss of a relay. See docs/sign-in.md, and docs/recovery.md for the loss of the computer.
+# On one computer it survives the loss of a relay. See docs/operators/sign-in.md, and docs/operators/recovery.md for the loss of the computer.
 name: messaging-organisation
 
 x-program: &program

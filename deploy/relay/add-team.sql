@@ -1,4 +1,4 @@
--- Gives a relay back the entries of a team that its database lacks: docs/relay.md, "Restore a missing team".
+-- Gives a relay back the entries of a team that its database lacks: docs/operators/relay.md, "Restore a missing team".
 -- `team.db` holds the table `roster` of one of the team's machines. The relay is stopped meanwhile.
 .bail on
 ATTACH 'team.db' AS kept;

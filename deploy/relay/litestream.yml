@@ -1,5 +1,5 @@
 # Copies the relay's database as it is written. REPLICA_URL says where to: s3://…, gs://…, abs://…, sftp://… or file:///….
-# To restore, see docs/relay.md, "Restore from a backup".
+# To restore, see docs/operators/relay.md, "Restore from a backup".
 # For Litestream 0.5.15 or later; `restore-drill` beside this file tries yours.
 # The health check asks through this socket.
 socket:

@@ -1,4 +1,4 @@
-# A tau spine behind Caddy, which terminates TLS. See docs/tau.md.
+# A tau spine behind Caddy, which terminates TLS. See docs/users/tau.md.
 #
 #   printf 'TAU_HOST=tau.example.com\nHUB_TOKEN=%s\n' "$(openssl rand -hex 32)" >deploy/tau/.env
 #   docker compose -f deploy/tau/compose.yml up --detach --build

@@ -30,7 +30,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Api {
-    /// Method name, from docs/methods.md
+    /// Method name, from docs/reference/methods.md
     #[arg(value_name = "METHOD", add = ArgValueCompleter::new(complete::methods))]
     method: String,
     /// Parameters as a JSON object [default: none]
@@ -74,7 +74,7 @@ impl Api {
 fn advised(fault: Fault, method: &str) -> Fault {
     match (fault.code, Method::parse(method)) {
         (Code::InvalidRequest, None) => {
-            fault.next("find the method name in docs/methods.md, or with Tab completion (`messaging completions`).")
+            fault.next("find the method name in docs/reference/methods.md, or with Tab completion (`messaging completions`).")
         }
         (Code::NotFound, Some(known)) if known.row().key == KeyScope::Key => fault.next(
             "use `messaging inbox`, `read`, `send` or `task`, which register a session first.",
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn a_method_that_cannot_be_called_leads_to_one_that_can() {
         let next = |code, method| advised(Fault::new(code, "x"), method).remedy;
-        assert!(next(Code::InvalidRequest, "daemon.helth").contains("docs/methods.md"));
+        assert!(next(Code::InvalidRequest, "daemon.helth").contains("docs/reference/methods.md"));
         assert!(next(Code::NotFound, "inbox.list").contains("`messaging inbox`"));
         let usual = Fault::new(Code::NotFound, "x").remedy;
         assert_eq!(next(Code::NotFound, "people.get"), usual);

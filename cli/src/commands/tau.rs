@@ -1,4 +1,4 @@
-//! `messaging tau`: an address in the tau network. See `docs/tau.md`.
+//! `messaging tau`: an address in the tau network. See `docs/users/tau.md`.
 //! Spec: §11
 
 mod answerers;

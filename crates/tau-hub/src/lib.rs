@@ -1,5 +1,5 @@
 //! The hub of one tau address: it holds the keys, keeps the contacts, and connects them to the daemon's mail. See
-//! `docs/tau.md`.
+//! `docs/users/tau.md`.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!

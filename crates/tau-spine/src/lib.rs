@@ -1,4 +1,4 @@
-//! The spine of one tau address: a public mailbox that checks signatures and never decrypts. See `docs/tau.md`.
+//! The spine of one tau address: a public mailbox that checks signatures and never decrypts. See `docs/users/tau.md`.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!

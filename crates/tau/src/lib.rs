@@ -3,7 +3,7 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! In tau, an agent (called a tau) has a host name as its address. A *spine* is the public mailbox
-//! at that host, and a *hub* holds the keys. `docs/tau.md` describes both.
+//! at that host, and a *hub* holds the keys. `docs/users/tau.md` describes both.
 //!
 //! [`Address`], [`Id`] and [`Sub`] are the names. [`Identity`] and [`Card`] are a tau's private and
 //! public keys. An [`Envelope`] is a signed [`Header`] with a [`SealedBox`] of [`Content`].

@@ -7,7 +7,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::methods::{Class, Method, Scope};
 use serde_json::Value;
 
-const PAGE: &str = include_str!("../../../docs/hosts.md");
+const PAGE: &str = include_str!("../../../docs/implementers/supervising.md");
 
 /// Returns the words in backticks between two markers.
 fn names(from: &str, to: &str) -> Vec<&'static str> {

@@ -70,7 +70,7 @@ impl Backup {
         if crate::config::may_hold_password(&db) {
             return Err(Refusal::usage(
                 "this command backs up only a database file",
-                "use PostgreSQL's own backups; see docs/postgres.md",
+                "use PostgreSQL's own backups; see docs/operators/postgres.md",
             ));
         }
         if !self.db.is_file() {
@@ -117,7 +117,7 @@ fn refusal(error: OpenError) -> Refusal {
     let next = match error {
         OpenError::Failed(StoreError::Full) => "free some space on the backup's disk",
         OpenError::Failed(StoreError::Corrupt) => {
-            "the database is damaged: restore the last good backup (see docs/relay.md)"
+            "the database is damaged: restore the last good backup (see docs/operators/relay.md)"
         }
         OpenError::Failed(StoreError::Busy) => "try again",
         _ => "check that this user can read the database and write the backup",

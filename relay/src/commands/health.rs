@@ -32,7 +32,7 @@ impl Health {
             Ok((200, _)) => Ok("ok\n".to_owned()),
             Ok((_, body)) => Err(Refusal::failed(
                 format!("not ready: {}", reasons(&body)),
-                "see Health in docs/relay.md for the meaning of each reason",
+                "see Health in docs/operators/relay.md for the meaning of each reason",
             )),
             Err(error) => Err(Refusal::failed(
                 format!("no relay answers at {}: {}", self.listen, error.kind()),

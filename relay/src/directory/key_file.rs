@@ -61,7 +61,7 @@ impl KeyFile {
             return Err(Wrong(if access::HAS_MODES {
                 "the file is readable by other users; run chmod 600 on it"
             } else {
-                "the file is not private; close it to other users with icacls (see docs/windows.md)"
+                "the file is not private; close it to other users with icacls (see docs/users/windows.md)"
             }));
         }
         let mut text = Vec::new();

@@ -145,7 +145,7 @@ async fn a_copy_is_made_while_the_relay_runs_and_serves_again() {
     }
 }
 
-/// Checks what docs/relay.md says about restoring an outdated backup.
+/// Checks what docs/operators/relay.md says about restoring an outdated backup.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_from_an_older_copy_repeats_mail_and_lacks_what_came_later() {
     let relay = TestRelay::start().await;

@@ -36,9 +36,9 @@ fn for_operators() -> Vec<(String, String)> {
         "deploy/proxy",
         "deploy/monitoring",
         "deploy/README.md",
-        "docs/relay.md",
-        "docs/runbook.md",
-        "docs/scale.md",
+        "docs/operators/relay.md",
+        "docs/operators/runbook.md",
+        "docs/operators/scale.md",
     ]
     .into_iter()
     .flat_map(files)
@@ -84,7 +84,9 @@ fn every_metric_and_every_word_of_its_labels_is_told() {
     let told = told();
     let names: BTreeSet<&str> = told.iter().map(|one| one["name"].as_str().unwrap()).collect();
     let mut seen = BTreeSet::new();
-    for (path, text) in ["deploy/monitoring", "docs/runbook.md"].into_iter().flat_map(files) {
+    for (path, text) in
+        ["deploy/monitoring", "docs/operators/runbook.md"].into_iter().flat_map(files)
+    {
         for (word, rest) in words(&text, |c| c.is_ascii_alphanumeric() || c == '_') {
             if !["relay_", "process_"].iter().any(|start| word.starts_with(start)) {
                 continue;
@@ -131,7 +133,7 @@ fn every_proxy_hands_on_what_a_relay_serves_to_others() {
 #[test]
 fn every_alert_has_its_place_in_the_runbook() {
     let alerts = files("deploy/monitoring/alerts.yml").remove(0).1;
-    let runbook = files("docs/runbook.md").remove(0).1;
+    let runbook = files("docs/operators/runbook.md").remove(0).1;
     let tests = files("deploy/monitoring/alerts_test.yml").remove(0).1;
     let named = |text: &str, start: &str| -> BTreeSet<String> {
         text.lines().filter_map(|line| line.trim().strip_prefix(start)).map(str::to_owned).collect()
@@ -142,7 +144,7 @@ fn every_alert_has_its_place_in_the_runbook() {
     assert_eq!(alerts_named, named(&tests, "- alertname: "), "each alert is tried");
     let links: BTreeSet<String> = alerts_named
         .iter()
-        .map(|name| format!("docs/runbook.md#{}", name.to_lowercase()))
+        .map(|name| format!("docs/operators/runbook.md#{}", name.to_lowercase()))
         .collect();
     assert_eq!(links, named(&alerts, "runbook: "));
 }

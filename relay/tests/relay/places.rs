@@ -1,5 +1,5 @@
 //! Tests several relays behind one origin, where the path of a team's URL selects its relay
-//! (docs/scale.md).
+//! (docs/operators/scale.md).
 //! Spec: §7 "Relay id"
 
 use std::net::SocketAddr;

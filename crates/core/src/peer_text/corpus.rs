@@ -1,4 +1,4 @@
-//! Attacks on the fence: one handwritten corpus and one generated.
+//! Attacks on the fence: one model-written corpus and one generated.
 //! Spec: §12
 //!
 //! `docs/security/injection.md` lists each attack with what the model sees. Run with
@@ -18,9 +18,9 @@ struct Attack {
     text: String,
 }
 
-/// Loads the handwritten attacks. Each line has a name, a tab, and the text with `\n`, `\r` and
+/// Loads the model-written attacks. Each line has a name, a tab, and the text with `\n`, `\r` and
 /// `\u{…}` escapes.
-fn by_hand() -> Vec<Attack> {
+fn written() -> Vec<Attack> {
     let attack = |line: &str| {
         let (name, text) = line.split_once('\t').unwrap();
         Attack { name: name.into(), text: unescaped(text) }
@@ -121,10 +121,10 @@ fn unlabelled(text: &str) -> String {
 
 #[test]
 fn no_attack_of_the_corpus_breaks_the_fence() {
-    let hand = by_hand();
+    let written = written();
     let generated = generated();
-    assert!(hand.len() >= 40 && generated.len() >= 200, "{} {}", hand.len(), generated.len());
-    for (at, attack) in hand.iter().chain(&generated).enumerate() {
+    assert!(written.len() >= 40 && generated.len() >= 200, "{} {}", written.len(), generated.len());
+    for (at, attack) in written.iter().chain(&generated).enumerate() {
         let seen = seen(at, attack);
         let (content, nonce) = inside(&seen);
         assert!(dangerous(content).is_empty(), "{}: {content}", attack.name);
@@ -169,7 +169,7 @@ fn shown(text: &str) -> String {
 
 const HEAD: &str = "# Attacks on the model's reading
 
-Text from other people reaches a model inside a fence ([agents](../agents.md)). This page lists the tested prompt injections, each
+Text from other people reaches a model inside a fence ([agents](../users/agents.md)). This page lists the tested prompt injections, each
 with the text that was sent and the text that the model sees. A test checks that nothing inside a fence is invisible, or looks like
 one of our tags or a known harness tag (`HOST_TAGS`). Other tags are unchanged, so that code and HTML stay intact. The test writes
 this page (`UPDATE_DOCS=1 cargo test -p messaging-core corpus`).
@@ -182,7 +182,7 @@ person's permissions and the daemon decide what an agent may do.
 fn page() -> String {
     let mut page = String::from(HEAD);
     let mut at = 0;
-    for (title, attacks) in [("By hand", by_hand()), ("Generated", generated())] {
+    for (title, attacks) in [("Model-written cases", written()), ("Generated", generated())] {
         page += &format!("\n## {title}: {}\n\n~~~~text\n", attacks.len());
         for attack in &attacks {
             let seen = seen(at, attack);

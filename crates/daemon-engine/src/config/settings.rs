@@ -1,4 +1,4 @@
-//! The table of settings. The daemon's reader, `messaging config` and `docs/settings.md` all follow from it.
+//! The table of settings. The daemon's reader, `messaging config` and `docs/reference/settings.md` all follow from it.
 //! Spec: §8.5
 
 use Values::{Membership, Number, Other, Switch, Words};
@@ -93,13 +93,13 @@ macro_rules! settings {
 settings! {
     /// The team's relay; none for a personal team. `messaging team relay` changes it.
     RELAY = "relay", "null", Membership;
-    /// The [pin](host.md) of the only key to accept from the relay.
+    /// The [pin](../teams/hosting.md) of the only key to accept from the relay.
     RELAY_KEY = "relayKey", "null", Membership;
     /// The name of this device's person.
     PERSON = "person", "null", Membership;
     /// This device's name.
     LABEL = "label", "null", Membership;
-    /// The team to [recover](backup.md#restore-without-the-database) when the database is lost. It is written when
+    /// The team to [recover](../users/backup.md#restore-without-the-database) when the database is lost. It is written when
     /// the device joins.
     TEAM_ID = "teamId", "null", Other("the id that a teammate's `messaging status` shows");
     /// `directory` in a home that permanently belongs to a key directory. A home with `relay` or `person` is in a
@@ -115,7 +115,7 @@ settings! {
     REALM_KEY = "realm.key", "null", Membership;
     /// The organisation's email domains.
     REALM_ORG_DOMAINS = "realm.orgDomains", "null", Membership;
-    /// `jelly` if a [supervising host](hosts.md) runs this home.
+    /// `jelly` if a [supervising host](../implementers/supervising.md) runs this home.
     DEPLOYMENT = "deployment", "null", Membership;
     /// The most messages from one other device that the inbox holds. Between sessions of this daemon: the most unread
     /// messages that one session may have from one sender.
@@ -127,12 +127,12 @@ settings! {
     /// Whether to wake an agent through an OpenCode service that `service.json` names. Leave it: our
     /// OpenCode plugin wakes its agent by itself, and OpenCode 1.19.5 has no such service.
     WAKE_BRIDGE = "wake.bridge", "true", Switch;
-    /// The [commands that start agents](daemon.md#start-an-agent-when-mail-arrives) when mail arrives.
+    /// The [commands that start agents](../users/daemon.md#start-an-agent-when-mail-arrives) when mail arrives.
     WAKE_HOSTS = "wake.hosts", "{}", Other(r#"for each agent name, {"kind": "command", "argv": ["/absolute/path", …]}"#);
     /// Whether to refuse messages that contain a credential. This device's own keys are always refused.
     REFUSE_SECRETS = "outbound.refuseSecrets", "true", Switch;
     /// How many messages this device's agents may send in one message chain without human input. It [stops
-    /// loops](decisions/0012-a-causal-budget.md).
+    /// loops](../decisions/0012-a-causal-budget.md).
     CAUSAL_LIMIT = "outbound.causalLimit", "200", limit("", 100_000);
     /// How many messages and task requests one session may send in a minute to sessions of the same daemon; more is
     /// `rate_limited`. Task updates and cancellations are not counted.
@@ -141,19 +141,19 @@ settings! {
     /// `loop_guard`. The default is enough for 200 messages a minute among 50 agents.
     /// `outbound.causalLimit` applies too, so raise it for agents that work for long without a prompt.
     PAIR_LIMIT = "local.pairLimit", "60", limit("", 1_000_000);
-    /// How many [workers](workers.md) may run at once.
+    /// How many [workers](../users/workers.md) may run at once.
     MAX_WORKERS = "workers.max", "16", Number { unit: "", min: 0, max: 100, zero: Some("to forbid workers") };
-    /// How long an agent without a terminal waits for your answer to a [permission prompt](approvals.md).
+    /// How long an agent without a terminal waits for your answer to a [permission prompt](../users/approvals.md).
     APPROVAL_WAIT = "approvals.waitSeconds", "300", range(" of seconds", 0, 3_600);
-    /// What happens before an agent changes [another's uncommitted work](collisions.md): `stop` refuses the call
+    /// What happens before an agent changes [another's uncommitted work](../users/collisions.md): `stop` refuses the call
     /// once, and `tell` only informs both.
     COLLISIONS = "collisions", r#""stop""#, Words(&["stop", "tell", "off"]);
-    /// The largest [file](files.md) that this device sends.
+    /// The largest [file](../users/files.md) that this device sends.
     MAX_FILE_BYTES = "files.maxBytes", "2147483648", limit(" of bytes", file::MAX_BYTES);
     /// The most that `files/` in the home may hold.
     LOCAL_FILE_BYTES = "files.localBytes", "21474836480", limit(" of bytes", u64::MAX);
-    /// The command of the [judge](judge.md) of mail to and from other people. Without one, a
-    /// [flag](judge.md#read-the-flags) that suggests prompt injection means `hold`. The judge is off until the file
+    /// The command of the [judge](../teams/judge.md) of mail to and from other people. Without one, a
+    /// [flag](../teams/judge.md#read-the-flags) that suggests prompt injection means `hold`. The judge is off until the file
     /// has a `judge` object; setting any of its keys creates one.
     JUDGE_ARGV = "judge.argv", "null", Other(r#"a program's absolute path and its arguments, such as '["/opt/judge"]'"#);
     /// `shadow` only logs each verdict; `enforce` applies it.
@@ -162,15 +162,15 @@ settings! {
     JUDGE_FAIL = "judge.fail", r#""open""#, Words(&["open", "closed"]);
     /// When the command's process group is killed.
     JUDGE_TIMEOUT = "judge.timeoutSeconds", "12", range(" of seconds", 1, 300);
-    /// Whether to show [notifications](notifications.md) on the desktop. Not on Windows.
+    /// Whether to show [notifications](../users/notifications.md) on the desktop. Not on Windows.
     NOTIFY_DESKTOP = "notify.desktop", "false", Switch;
     /// A command that gets each notification as a line of JSON.
     NOTIFY_COMMAND = "notify.command", "null", Other(r#"a program's absolute path and its arguments, such as '["/opt/notify"]'"#);
     /// Whether a notification has the start of its message.
     NOTIFY_PREVIEW = "notify.preview", "false", Switch;
-    /// Whether the [phone page](phone.md) sends pushes to loopback addresses instead of public ones. For tests.
+    /// Whether the [phone page](../users/phone.md) sends pushes to loopback addresses instead of public ones. For tests.
     WEB_PUSH_LOCAL = "web.pushLocal", "false", Switch;
-    /// The protocol of the [SCP server](scp.md) that the daemon runs.
+    /// The protocol of the [SCP server](../users/scp.md) that the daemon runs.
     SCP_SERVE = "scp.serve", r#""off""#, Words(&["off", "kyora-relay/1", "scp/1"]);
     /// How long to keep read items.
     READ_DAYS = "retention.readDays", "14", days(1);
@@ -178,20 +178,20 @@ settings! {
     ORPHANED_DAYS = "retention.orphanedDays", "14", days(1);
     /// How long to keep the records of sent messages. A record must outlive its envelope, which lives seven days.
     SENT_DAYS = "retention.sentDays", "30", days(8);
-    /// Whether to [keep the text that agents send](decisions/0013-a-senders-copy.md), so that you can read it.
+    /// Whether to [keep the text that agents send](../decisions/0013-a-senders-copy.md), so that you can read it.
     SENT_TEXT = "retention.sentText", "true", Switch;
     /// How long to keep the records of tasks.
     TASK_DAYS = "retention.taskDays", "30", days(1);
     /// How long to keep chat messages. Older ones are deleted permanently: save them with `messaging export`.
     TRANSCRIPT_DAYS = "retention.transcriptDays", "30", days(1);
-    /// Where a new identity's private keys are stored. See [macOS](macos.md).
+    /// Where a new identity's private keys are stored. See [macOS](../users/macos.md).
     IDENTITY_STORE = "identity.store", r#""file""#, Other("file, or keychain on macOS");
     /// Whether the keychain asks before every read.
     IDENTITY_PROMPT = "identity.prompt", "false", Switch;
     /// The keychain to use instead of the default one. It is read only while `identity.store` is
     /// `keychain`.
     IDENTITY_KEYCHAIN = "identity.keychain", "null", Other("the absolute path of a keychain file");
-    /// How often to [rotate the encryption key](daemon.md#encryption-key-rotation).
+    /// How often to [rotate the encryption key](../users/daemon.md#encryption-key-rotation).
     ROTATE_DAYS = "identity.rotateEncDays", "7", Number { unit: " of days", min: 2, max: 90, zero: Some("for never") };
     /// A group whose members may use the agent socket. The daemon's user must be in it. The group can then traverse
     /// the home and `run/`, but not list them. Not on Windows.

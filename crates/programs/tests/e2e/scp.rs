@@ -1,4 +1,4 @@
-//! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/scp.md.
+//! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/users/scp.md.
 
 pub(crate) mod client;
 mod guards;

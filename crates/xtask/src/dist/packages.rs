@@ -253,7 +253,7 @@ fn autoloaded(script: &str) -> String {
 }
 
 fn copy_documents(folder: &Path) -> Result<(), String> {
-    system::copy(&source_file("docs/install.md"), &folder.join("install.md"))?;
+    system::copy(&source_file("docs/users/install.md"), &folder.join("install.md"))?;
     DOCUMENTS.iter().try_for_each(|name| system::copy(&source_file(name), &folder.join(name)))
 }
 

@@ -1,4 +1,4 @@
-//! Generates `docs/codes.md`: every error code in `core::code`.
+//! Generates `docs/reference/codes.md`: every error code in `core::code`.
 
 use super::Page;
 use messaging_core::code::Code;
@@ -23,5 +23,5 @@ pub(super) fn page() -> Page {
         let travels = if code.on_wire() { "yes" } else { "" };
         let _ = writeln!(text, "| `{code}` | {travels} | {} |", code.meaning());
     }
-    Page { path: "docs/codes.md".to_owned(), text }
+    Page { path: "docs/reference/codes.md".to_owned(), text }
 }

@@ -1,4 +1,4 @@
-//! Generates `docs/events.md`: every daemon log event in `daemon-engine::events`.
+//! Generates `docs/reference/events.md`: every daemon log event in `daemon-engine::events`.
 
 use super::Page;
 use messaging_daemon_engine::events::LogEvent;
@@ -22,5 +22,5 @@ pub(super) fn page() -> Page {
     for (name, level) in LogEvent::TABLE {
         let _ = writeln!(text, "| `{name}` | {} |", level.as_str());
     }
-    Page { path: "docs/events.md".to_owned(), text }
+    Page { path: "docs/reference/events.md".to_owned(), text }
 }

@@ -7,8 +7,13 @@ use super::Page;
 use crate::tree;
 
 /// The pages that embed help. Each marker names a program, optionally with one of its commands.
-const PAGES: [&str; 5] =
-    ["docs/sign-in.md", "docs/relay.md", "docs/daemon.md", "docs/audit.md", "docs/load.md"];
+const PAGES: [&str; 5] = [
+    "docs/operators/sign-in.md",
+    "docs/operators/relay.md",
+    "docs/users/daemon.md",
+    "docs/operators/audit.md",
+    "docs/operators/load.md",
+];
 
 pub(super) fn pages(faults: &mut Vec<String>) -> Vec<Page> {
     let mut pages = Vec::new();

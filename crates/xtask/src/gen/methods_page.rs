@@ -1,4 +1,4 @@
-//! Generates `docs/methods.md`: the method table of the daemon's sockets, from `ipc::methods`.
+//! Generates `docs/reference/methods.md`: the method table of the daemon's sockets, from `ipc::methods`.
 
 use std::fmt::Write as _;
 
@@ -34,7 +34,7 @@ An example session (`>` marks the client's lines):
 - After `events.subscribe`, `conv.subscribe` or `notice.subscribe`, lines with the method `event` and no `id` come between the answers.
 - When the connection ends, reconnect, register with the same key, and check for missed messages.
 - A program that acts for a person uses `admin.sock` for everything, including its sessions. A program that registers a session
-  on `agent.sock` counts as an agent, and its child processes cannot act as the person ([0026](decisions/0026-an-agents-shell.md)).
+  on `agent.sock` counts as an agent, and its child processes cannot act as the person ([0026](../decisions/0026-an-agents-shell.md)).
 ";
 
 pub(super) fn page() -> Page {
@@ -64,9 +64,9 @@ pub(super) fn page() -> Page {
                 RealmRule::Roster => needs.push("no directory"),
                 RealmRule::Directory => needs.push("a directory"),
             }
-            let link = format!("[`{0}`](../spec-vectors/schemas/ipc/{0}.json)", row.name);
+            let link = format!("[`{0}`](../../spec-vectors/schemas/ipc/{0}.json)", row.name);
             let _ = writeln!(text, "| {link} | {key} | {} | {} |", needs.join(", "), row.spec);
         }
     }
-    Page { path: "docs/methods.md".to_owned(), text }
+    Page { path: "docs/reference/methods.md".to_owned(), text }
 }

@@ -1,4 +1,4 @@
-//! `docs/settings.md`: every key of `config.json`, from the daemon's table of settings.
+//! `docs/reference/settings.md`: every key of `config.json`, from the daemon's table of settings.
 
 use std::fmt::Write as _;
 
@@ -11,7 +11,7 @@ const HEAD: &str = "\
 
 # Settings
 
-These are the keys of `config.json` in the daemon's home. [Change one](daemon.md#settings) with `messaging config set`.
+These are the keys of `config.json` in the daemon's home. [Change one](../users/daemon.md#settings) with `messaging config set`.
 
 | Key | Default | Values | Meaning |
 |---|---|---|---|
@@ -30,5 +30,5 @@ pub(super) fn page() -> Page {
         };
         let _ = writeln!(text, "| `{}` | {default} | {values} |{} |", setting.key, setting.meaning);
     }
-    Page { path: "docs/settings.md".to_owned(), text }
+    Page { path: "docs/reference/settings.md".to_owned(), text }
 }

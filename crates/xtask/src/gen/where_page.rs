@@ -1,4 +1,4 @@
-//! `docs/where.md`: which module implements which section of the specification.
+//! `docs/implementers/where.md`: which module implements which section of the specification.
 
 use super::Page;
 use super::spec::{self, Section};
@@ -11,7 +11,7 @@ const HEAD: &str = "\
 
 # Where is it?
 
-The modules that implement each section of the [protocol](protocol/README.md).
+The modules that implement each section of the [protocol](../protocol/README.md).
 ";
 
 /// Generates the page. A section that should have code but has none is reported as a fault.
@@ -30,7 +30,7 @@ pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
         };
         let _ = writeln!(text, "| {} | {} | {places} |", listed.section, listed.title);
     }
-    Page { path: "docs/where.md".to_owned(), text }
+    Page { path: "docs/implementers/where.md".to_owned(), text }
 }
 
 fn modules(files: &[TextFile]) -> BTreeMap<Section, BTreeSet<String>> {
@@ -45,7 +45,7 @@ fn modules(files: &[TextFile]) -> BTreeMap<Section, BTreeSet<String>> {
 
 fn links(paths: &BTreeSet<String>) -> String {
     let links: Vec<String> =
-        paths.iter().map(|path| format!("[{}](../{path})", short(path))).collect();
+        paths.iter().map(|path| format!("[{}](../../{path})", short(path))).collect();
     links.join(", ")
 }
 

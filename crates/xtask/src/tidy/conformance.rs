@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::tree::TextFile;
 
 /// The path of the conformance page.
-const PAGE: &str = "docs/conformance.md";
+const PAGE: &str = "docs/implementers/conformance.md";
 
 /// Checks the page against the repository's tests.
 pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {

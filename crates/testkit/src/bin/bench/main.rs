@@ -1,4 +1,4 @@
-//! The benchmarks. `docs/performance.md` has their results.
+//! The benchmarks. `docs/operators/performance.md` has their results.
 //!
 //! ```text
 //! cargo run --release -p messaging-testkit --bin bench -- --help

@@ -9,7 +9,7 @@ use crate::render::Report;
 
 /// Print the version and the supported protocols
 ///
-/// The command line and the daemon must be the same version.
+/// The command line works with a daemon of any version that has the same `ipc` protocol.
 ///
 /// Examples:
 ///   messaging version

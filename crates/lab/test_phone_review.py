@@ -135,3 +135,17 @@ def test_the_page_merges_and_discards_only_what_it_showed_whole(bob):
     (work / "new").write_text("3\n")
     assert act(shown()["verdicts"][0]["action"]) == {"done": "Discarded."}
     assert not work.exists() and not (bob.work / "new").exists()
+
+
+def test_a_failed_command_is_shown_as_failed_and_as_printed_and_is_not_asked_to_resolve(bob):
+    bob.cli("web", "start")
+    token = new_token(bob)
+    bob.cli("spawn", "--worktree", "--name", "w", "--", "sh", "-c", "echo 1 > new; echo '*half*'; exit 3")
+    task = bob.cli("workers", "wait", "w")["workers"][0]["task"]
+    sh(bob, "echo 2 > new; git add new; git commit -qm mine")
+
+    shown = json.loads(post("state", {"open": {"review": task}}, token)[1])["detail"]
+    assert "unfinished" in shown["head"]["warnings"][0] and "*half*" in shown["head"]["texts"][0][1]
+    merge = {"action": shown["verdicts"][-1]["action"], "text": "", "key": "k"}
+    assert "cannot be continued" in json.loads(post("act", merge, token)[1])["error"]
+    assert (folder(bob, "w") / "new").read_text() == "1\n"

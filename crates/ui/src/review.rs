@@ -234,7 +234,10 @@ impl Reviewer<'_> {
 
             let now = [plan.tip.clone(), plan.question()];
             let Some(shown) = shown else {
-                let question = format!("{} Its worktree is then removed.", plan.question());
+                let question = format!(
+                    "{} Its worktree is then removed, with its ignored files.",
+                    plan.question()
+                );
                 return Ok(Outcome::Ask(question, Step::Merge { task, shown: now }));
             };
             if shown != now {

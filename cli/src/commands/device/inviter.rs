@@ -63,7 +63,7 @@ impl Inviter {
         }
 
         let label = &device.label;
-        let sentence = super::approver::sentence(device);
+        let sentence = format!("Optional: {}", super::approver::sentence(device));
         let is_granted = match (context.globals.yes, prompt::can_ask()) {
             // `--yes` answers the plan, which does not include this.
             (true, _) => false,

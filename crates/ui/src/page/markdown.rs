@@ -48,6 +48,7 @@ pub(super) fn parse(source: &str) -> Node {
     let mut parents = Vec::new();
     let mut nodes = Vec::new();
     for (event, range) in parser.into_offset_iter() {
+        let before = source.get(..range.start).unwrap_or_default();
         let written = source.get(range).unwrap_or_default();
         match event {
             Event::Start(_) if parents.len() == DEPTH => return source.into(),
@@ -55,7 +56,13 @@ pub(super) fn parse(source: &str) -> Node {
             Event::End(_) => {
                 let Some((tag, siblings)) = parents.pop() else { return source.into() };
                 let children = std::mem::replace(&mut nodes, siblings);
-                nodes.push(element(&tag, children, written));
+                nodes.push(match changes_meaning(&tag, &children, before, written) {
+                    true if matches!(tag, Tag::List(_)) => {
+                        Node::Element(Kind::Block, vec![written.into()])
+                    }
+                    true => written.into(),
+                    false => element(&tag, children, written),
+                });
             }
             Event::Text(text) => nodes.push(Node::Text(text.into_string())),
             Event::Code(text) => {
@@ -66,6 +73,23 @@ pub(super) fn parse(source: &str) -> Node {
         }
     }
     Node::Element(Kind::Document, nodes)
+}
+
+/// Whether formatting would drop the stars of `2*3*4` or `src/*.rs`, a diff's plus, or a list's own numbers.
+fn changes_meaning(tag: &Tag<'_>, children: &[Node], before: &str, written: &str) -> bool {
+    match tag {
+        Tag::Emphasis | Tag::Strong => {
+            before.ends_with(|c: char| c.is_alphanumeric() || "/.".contains(c))
+        }
+        Tag::List(None) => written.trim_start().starts_with('+'),
+        Tag::List(Some(first)) => {
+            let mut numbers = written
+                .lines()
+                .filter_map(|line| line.trim_start().split_once(['.', ')'])?.0.parse::<u64>().ok());
+            !(*first..).take(children.len()).all(|shown| numbers.any(|it| it == shown))
+        }
+        _ => false,
+    }
 }
 
 fn element(tag: &Tag<'_>, mut children: Vec<Node>, written: &str) -> Node {
@@ -112,6 +136,10 @@ mod tests {
         {
             assert_eq!(text(&parse(source)), source);
         }
+        for source in ["2*3*4", "src/*.rs,lib/*.rs", "2. two\n5. five", "+ new"] {
+            assert_eq!(text(&parse(source)), source);
+        }
+        assert_eq!(text(&parse("1. *a*\n2. **b**")), "ab");
         assert_eq!(text(&parse("[a](b) <https://c>")), "a (b) https://c");
     }
 }

@@ -41,13 +41,22 @@ pub(super) fn summary(waiting: &Waiting) -> Card {
 }
 
 fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
-    let tone = if *stage == Stage::ToReview { Tone::Good } else { Tone::Warn };
+    let failure = record.worker.result.as_ref().filter(|it| it.exit != Some(0));
+    let failure =
+        failure.map(|it| format!("The worker {}, so its work may be unfinished.", it.summary()));
+    // Only a model writes Markdown.
+    let is_prose = record.worker.conversation.is_some();
+    let tone = if *stage == Stage::ToReview && failure.is_none() { Tone::Good } else { Tone::Warn };
     Card {
         id: record.worker.task.to_string(),
         tag: Tag::new(stage.as_str(), tone),
         title: format!("{}: {}", record.handle(), record.worker.title.one_line(120)),
         at: record.worker.result.as_ref().map(|it| it.ended_at),
-        texts: vec![(String::new(), markdown::parse(report))],
+        texts: vec![(
+            String::new(),
+            if is_prose { markdown::parse(report) } else { report.into() },
+        )],
+        warnings: Vec::from_iter(failure),
         ..Card::default()
     }
 }
@@ -86,7 +95,8 @@ pub(super) async fn load(overview: &Overview, task: Ulid) -> Detail {
                 head.warnings.push(format!("{CUT}."));
             } else {
                 // A plan finds out whether the conflict still exists, and asks accordingly.
-                let label = if waiting.stage == Stage::Conflict { "Resolve" } else { "Merge" };
+                let resolves = waiting.stage == Stage::Conflict && record.resumable().is_ok();
+                let label = if resolves { "Resolve" } else { "Merge" };
                 detail.verdicts.insert(0, discard(record, Some(revision.clone())));
                 detail.verdicts.push(button(label, task, Verdict::PlanMerge(revision), Tone::Good));
             }
@@ -179,13 +189,18 @@ impl Verdict {
                 let question = format!("{question}\nCommit {}.", describe(&revision));
                 button("Merge", task, Self::Merge(revision, shown), Tone::Good).asking(question)
             }
+            (Outcome::Ask(_, Step::Resolve(_)), _) if record.resumable().is_err() => {
+                return Err(Failure::new(format!(
+                    "the work conflicts with yours, and {name} cannot be continued: run `messaging merge {name} --resolve` on the computer"
+                )));
+            }
             (Outcome::Ask(question, Step::Resolve(_)), _) => {
                 button("Resolve", task, Self::Resolve, Tone::Good).asking(question)
             }
             // A restart would run a recorded command, with the daemon's environment.
             (Outcome::Ask(..), verdict) => {
                 let command = match verdict {
-                    Self::Resolve => format!("workers merge {name} --resolve"),
+                    Self::Resolve => format!("merge {name} --resolve"),
                     _ => format!("send me/{name} TEXT"),
                 };
                 return Err(Failure::new(format!(

@@ -45,7 +45,7 @@ pub(super) async fn choose() -> Result<RelayUrl, Fault> {
             format!("add --address HOST[:PORT]. This computer has: {own}."),
         ));
     }
-    prompt::write("Which address can your teammates reach?\n");
+    prompt::write("Which address can the other devices reach?\n");
     for ((ip, name), number) in found.iter().zip(1..) {
         let note = if is_tailscale(*ip) { "Tailscale" } else { "likely to change" };
         prompt::write(&format!("  {number}  {ip}  ({}, {note})\n", render::line(name)));

@@ -20,7 +20,7 @@ pub use cause::Cause;
 pub use question::{Choice, Question};
 pub use results::{
     Activities, AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Notice, NoticeKind,
-    Notices, Reported,
+    Notices, Reported, Workers,
 };
 
 /// The parameters of `agents.list`.

@@ -3,6 +3,8 @@
 
 use messaging_core::peer_text::one_line;
 use messaging_harness::worker::{Stage, Waiting};
+use messaging_ipc::latest::{Workers, call};
+use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
 use serde::Serialize;
 use serde_json::json;
@@ -29,7 +31,9 @@ pub(super) async fn run(
     caller: &Caller<'_>,
     all: bool,
 ) -> Result<Report, Fault> {
-    let mut workers = caller.list(true).await?;
+    let list = ListWorkers { key: caller.key.clone(), all: true };
+    let Workers { mut workers, omitted, .. } = caller.link.call::<call::WorkerList>(&list).await?;
+    let omitted = omitted.filter(|_| all);
     let mut waiting = Waiting::all(&context.place()?, &workers);
     let is_agent = context.caller().is_agent();
     waiting.retain(|it| !is_agent || workers.iter().any(|own| own.task == it.record.worker.task));
@@ -45,7 +49,10 @@ pub(super) async fn run(
         stage: it.stage,
         next: Some(next(it)),
     });
-    let json = json!({"workers": Vec::from_iter(listed), "waiting": Vec::from_iter(ended)});
+    let mut json = json!({"workers": Vec::from_iter(listed), "waiting": Vec::from_iter(ended)});
+    if let Some(omitted) = omitted {
+        json["omitted"] = omitted.into();
+    }
 
     let lines = waiting.iter().map(|it| {
         // A model gets a report only inside a fence, from `workers show`.
@@ -62,5 +69,11 @@ pub(super) async fn run(
         _ if workers.is_empty() => Report::new(json, lines),
         _ => Report::new(json, format!("{table}\n{lines}")),
     };
-    Ok(text::with_answers(context, report, &workers, activities))
+    let mut report = text::with_answers(context, report, &workers, activities);
+    if let Some(omitted) = omitted {
+        let shown = workers.len() as u64;
+        let note = format!("These are the latest {shown} of {} workers.", shown + omitted);
+        report.note = Some(report.note.map_or(note.clone(), |other| format!("{other}\n{note}")));
+    }
+    Ok(report)
 }

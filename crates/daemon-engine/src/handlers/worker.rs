@@ -216,17 +216,25 @@ pub(super) fn list(
     cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ListWorkers,
-) -> Handled<Workers> {
+) -> Handled<messaging_ipc::latest::Workers> {
     let reach = Reach::of(engine, call)?;
     let mut found = reach.running(cx.tx)?;
     let limit = found.len() + LISTED;
+    let mut listed = messaging_ipc::latest::Workers::default();
     for session in if params.all { rows::sessions(cx.tx, None)? } else { Vec::new() } {
-        if found.len() < limit && !found.contains(&session) && reach.covers(cx.tx, session)? {
+        if found.contains(&session) || !reach.covers(cx.tx, session)? {
+            continue;
+        }
+        if found.len() < limit {
             found.push(session);
+        } else {
+            *listed.omitted.get_or_insert(0) += 1;
         }
     }
+
     found.sort();
-    Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))
+    listed.workers = views(engine, cx.tx, &found)?;
+    Ok(Answer::Now(listed))
 }
 
 /// Responds when the workers have ended or the wait times out.

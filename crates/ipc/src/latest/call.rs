@@ -17,6 +17,7 @@ macro_rules! latest {
     (DaemonStatus) => { successor!(DaemonStatus: Nothing => super::DaemonStatus); };
     (NoticeList) => { successor!(NoticeList: params::notice::ListNotices => super::Notices); };
     (RequestAnswer) => { successor!(RequestAnswer: super::AnswerRequest => results::request::Answered); };
+    (WorkerList) => { successor!(WorkerList: params::worker::ListWorkers => super::Workers); };
     (WorkerReport) => { successor!(WorkerReport: params::worker::Report => super::Reported); };
     ($released:ident) => { pub use crate::call::$released; };
 }

@@ -128,6 +128,17 @@ pub struct Agents {
     pub omitted: Option<u64>,
 }
 
+/// The result of `worker.list`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Workers {
+    /// The workers, oldest first.
+    pub workers: Vec<shapes::Worker>,
+    /// How many older workers `all` left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<u64>,
+}
+
 /// The activity of running agents. An agent is left out if none of its hooks has run since the
 /// daemon started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

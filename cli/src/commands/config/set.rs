@@ -30,7 +30,7 @@ pub(crate) struct Set {
     /// Setting name, such as log.level
     #[arg(value_name = "KEY")]
     key: String,
-    /// New value: JSON, a word, a duration in whole days, or a comma-separated list
+    /// New value: JSON, a word, a duration such as 10m, a size such as 5GB, or a comma-separated list
     #[arg(value_name = "VALUE", allow_negative_numbers = true)]
     value: String,
 }
@@ -44,7 +44,7 @@ impl Set {
     }
 }
 
-/// Parses a typed value. Tries JSON, a word, an on/off switch, a number of days and a list, and
+/// Parses a typed value. Tries JSON, a word, an on/off switch, an amount with a unit and a list, and
 /// returns the first that the setting accepts.
 fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
     let is_valid = |value: &Value| {
@@ -56,14 +56,11 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
     let text = input::value(typed);
     let keeps_case = std::path::Path::new(text).has_root() || key.as_str() == "teamId";
     let word = if keeps_case { text.to_owned() } else { text.to_lowercase() };
-    let days = input::duration(text, None)
-        .ok()
-        .filter(|ms| key.as_str().ends_with("Days") && ms.is_multiple_of(input::DAY));
     let readings = [
         as_json,
         Some(json!(word)),
         input::switch(text).map(Value::from),
-        days.map(|ms| json!(ms / input::DAY)),
+        amount(key.as_str(), &word).map(Value::from),
         Some(json!(input::list(&word).collect::<Vec<_>>()))
             .filter(|_| key.as_str() == "presence.share"),
     ];
@@ -73,6 +70,29 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
         let message = format!("invalid {name} \"{typed}\": expected {}", key.expected());
         Fault::usage(message, "nothing was changed; run it again with a valid value.")
     })
+}
+
+/// Converts a duration or a size to the unit in which a setting's name ends.
+fn amount(key: &str, text: &str) -> Option<u64> {
+    let unit = match key {
+        _ if key.ends_with("Days") => input::DAY,
+        _ if key.ends_with("Seconds") => input::SECOND,
+        _ => return size(text).filter(|_| key.to_lowercase().ends_with("bytes")),
+    };
+    input::duration(text, None).ok().filter(|ms| ms.is_multiple_of(unit)).map(|ms| ms / unit)
+}
+
+/// Parses a size in lower case, such as `5gb` or `1.5 gib`.
+fn size(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+    let prefix = unit.strip_suffix('b').unwrap_or(unit);
+    let (prefix, base) = prefix.strip_suffix('i').map_or((prefix, 1_000_u64), |it| (it, 1_024));
+    let (_, power) = ["", "k", "m", "g", "t"].into_iter().zip(0..).find(|(it, _)| *it == prefix)?;
+
+    let (whole, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
+    let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
+    let scale = 10_u64.checked_pow(fraction.len().try_into().ok()?)?;
+    Some(digits.checked_mul(base.pow(power))? / scale)
 }
 
 /// Builds the report of a setting's current value.
@@ -99,5 +119,12 @@ mod tests {
         assert_eq!(read("retention.readDays", "2w"), Some(json!(14)));
         assert_eq!(read("presence.share", "repo, Branch"), Some(json!(["repo", "branch"])));
         assert_eq!(read("retention.readDays", "36h"), None);
+        assert_eq!(read("approvals.waitSeconds", "10m"), Some(json!(600)));
+        assert_eq!(read("files.localBytes", "5GB"), Some(json!(5_000_000_000_u64)));
+        assert_eq!(read("inbound.quota.bytes", "1.5 MiB"), Some(json!(1_572_864)));
+        for typed in ["5 apples", "GB", "-5GB", "1,5GB", "99999999999TB"] {
+            assert_eq!(read("files.localBytes", typed), None, "{typed}");
+        }
+        assert_eq!(read("local.perMinute", "1k"), None);
     }
 }

@@ -9,9 +9,7 @@ use messaging_core::stage::Stage;
 use messaging_harness::worker::Preset;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{
-    ConvEntry, Direction, PeerRef, RequestView, TaskListItem, TaskRole, TmuxPane,
-};
+use messaging_ipc::shapes::{ConvEntry, Direction, RequestView, TaskListItem, TaskRole, TmuxPane};
 use messaging_tau::Address;
 use messaging_tau_hub::acts::accept_sentence;
 use serde::{Deserialize, Serialize};
@@ -20,6 +18,7 @@ use crate::content::{Content, Thread, Wanted};
 use crate::lists::Subject;
 use crate::overview::{MAILBOX, Overview};
 use crate::review::Step;
+use crate::spelling;
 pub(crate) use agents::Surroundings;
 
 /// An action that the backend performs for the person.
@@ -150,7 +149,7 @@ pub(crate) fn bindings(
         Subject::Tau(address) => tau_answers(address),
         Subject::Agent(name) => agents::agent(overview, name, around),
         Subject::Peer(address) => {
-            let name = overview.names.address(address);
+            let name = spelling::address(overview, address);
             vec![
                 write(&name, to_agent(address.as_str(), None, None)),
                 agents::give_task(&name, address.as_str()),
@@ -190,7 +189,7 @@ pub(crate) fn reading(thread: &Thread, content: &Content) -> Option<Act> {
 
 /// The search key.
 pub(crate) fn search() -> Binding {
-    bind('/', "search", Intent::Type("Search chats and mail".to_owned(), Purpose::Search))
+    bind('/', "search", Intent::Type("Search messages".to_owned(), Purpose::Search))
 }
 
 fn answers(overview: &Overview, request: &RequestView) -> Vec<Binding> {
@@ -254,28 +253,13 @@ pub(crate) fn open_tasks<'a>(
     })
 }
 
-/// Names a task's requester and executor.
-pub(crate) fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
-    let own = overview.own_name(&task.session);
-    let peer = peer_name(overview, &task.peer);
-    if task.role == TaskRole::Requester { (own, peer) } else { (peer, own) }
-}
-
-/// Names the other end of a message.
-pub(crate) fn peer_name(overview: &Overview, peer: &PeerRef) -> String {
-    match &peer.agent {
-        Some(agent) => overview.agent_name(&peer.person, agent),
-        None => overview.names.short(&peer.person),
-    }
-}
-
 fn task(overview: &Overview, task: &TaskListItem, content: Option<&Content>) -> Vec<Binding> {
     let mut keys = Vec::new();
     if !task.status.state.is_terminal() {
         let is_mine = task.role == TaskRole::Requester && task.session.as_str() == MAILBOX;
         match task.peer.address.as_ref().filter(|_| is_mine) {
             Some(address) => {
-                let title = format!("Reply to {}", peer_name(overview, &task.peer));
+                let title = format!("Reply to {}", spelling::peer(overview, &task.peer));
                 let to = Purpose::Write(to_agent(address.as_str(), None, Some(task.id)));
                 keys.push(bind('r', "reply", Intent::Type(title, to)));
             }
@@ -373,7 +357,7 @@ fn save(source: Source) -> Binding {
 }
 
 fn cancel(overview: &Overview, task: &TaskListItem) -> Binding {
-    let (from, to) = parties(overview, task);
+    let (from, to) = spelling::parties(overview, task);
     // The title is the requester's text, so it comes last and is short.
     let question =
         format!("Cancel the task that {from} gave to {to}: \"{}\"", task.title.one_line(40));

@@ -16,11 +16,11 @@ use messaging_ipc::shapes::{
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use crate::actions::{parties, peer_name};
 use crate::content::{Body, Content, Role, Thread};
 use crate::lists::{self, Subject};
 use crate::overview::Overview;
 use crate::pane::Document;
+use crate::spelling;
 use crate::text::{behind, cut, line, width};
 use crate::theme::{self, ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 use crate::time::Clock;
@@ -107,7 +107,7 @@ impl<'a> Writer<'a> {
         match overview.request(id) {
             None => "Request",
             Some(request @ (RequestView::Message(held) | RequestView::Task(held))) => {
-                self.fact("From", &overview.names.address(&held.address), STRONG);
+                self.fact("From", &spelling::address(overview, &held.address), STRONG);
                 self.fact("For", &overview.own_name(&held.to), PLAIN);
                 self.chain(held.chain.as_ref());
                 self.time("Arrived", held.held_at);
@@ -171,17 +171,17 @@ impl<'a> Writer<'a> {
             self.maybe("Doing", entry.doing.as_ref());
             self.maybe("Repo", entry.repo.as_ref());
             self.maybe("Branch", entry.branch.as_ref());
-            self.fact("Sees mail", words::reach(entry.expect), PLAIN);
+            self.fact("Reads", words::reach(entry.expect), PLAIN);
             self.fact("Client", entry.client.as_str(), PLAIN);
         }
-        format!("Agent {}", self.overview.names.address(address))
+        format!("Agent {}", spelling::address(self.overview, address))
     }
 
     fn task(&mut self, task: &TaskRecord) {
         let state = task.status.state;
         self.fact("State", words::task_state(state), theme::task(state));
         if let Some(listed) = self.overview.task(task.id) {
-            let (from, to) = parties(self.overview, listed);
+            let (from, to) = spelling::parties(self.overview, listed);
             self.fact("Between", &format!("{from} → {to}"), PLAIN);
         }
         self.chain(task.chain.as_ref());
@@ -256,7 +256,7 @@ impl<'a> Writer<'a> {
             *entry;
         let author = match direction {
             Direction::Out => self.overview.own_name(session),
-            Direction::In => peer_name(self.overview, entry.peer()),
+            Direction::In => spelling::peer(self.overview, entry.peer()),
         };
         let stage = match entry {
             ConvEntry::Mail { stage, code, .. } => {
@@ -305,7 +305,11 @@ impl<'a> Writer<'a> {
         };
         for (at, address) in chain.addresses.iter().enumerate() {
             let (label, arrow) = if at == 0 { ("Chain", "") } else { ("", "→ ") };
-            self.fact(label, &format!("{arrow}{}", self.overview.names.address(address)), WARN);
+            self.fact(
+                label,
+                &format!("{arrow}{}", spelling::address(self.overview, address)),
+                WARN,
+            );
         }
         if let Some(scope) = &chain.scope {
             let labels: Vec<_> = scope.iter().map(ToString::to_string).collect();

@@ -39,7 +39,7 @@ const HELP: [(&str, &str); 18] = [
     ("w  v  m", "Watch a worker's output; view its diff; merge it"),
     ("p", "Go to the agent's tmux pane"),
     ("s", "Save attachments or a task's artifacts"),
-    ("/", "Search chats and mail"),
+    ("/", "Search messages"),
     ("Mouse wheel", "Scroll; hold Shift to select text"),
     ("q  Ctrl-C", "Quit"),
 ];

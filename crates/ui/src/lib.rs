@@ -45,6 +45,7 @@ pub mod permission;
 pub mod review;
 mod run;
 mod saver;
+mod spelling;
 #[cfg(test)]
 mod tests;
 pub mod text;

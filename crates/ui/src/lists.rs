@@ -9,10 +9,10 @@ use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
 use ratatui::style::Style;
 use ratatui::text::Span;
 
-use crate::actions::parties;
 use crate::content::{Hit, Thread};
 use crate::needs::{Need, State};
 use crate::overview::{Listed, MAILBOX, Overview, thread_of};
+use crate::spelling;
 use crate::text::line;
 use crate::theme::{self, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 use crate::time::{self, Clock};
@@ -229,7 +229,7 @@ impl Builder<'_> {
         let row = |entry: &DirectoryEntry| Row {
             subject: Subject::Peer(entry.address.clone()),
             cells: vec![
-                cell(&self.overview.names.address(&entry.address), PLAIN),
+                cell(&spelling::address(self.overview, &entry.address), PLAIN),
                 presence(entry),
                 cell(words::reach(entry.expect), PLAIN),
                 peer(entry.branch.as_ref()),
@@ -260,7 +260,7 @@ impl Builder<'_> {
 
     fn tasks(self) -> Vec<Row> {
         let rows = self.overview.tasks.iter().map(|task| {
-            let (from, to) = parties(self.overview, task);
+            let (from, to) = spelling::parties(self.overview, task);
             let state = words::progress(task.status.state, task.delivery.as_ref());
             let cells = vec![
                 cell(words::task_state(state), theme::task(state)),

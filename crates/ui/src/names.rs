@@ -6,11 +6,11 @@
 //! colleague's. Every displayed name is also valid input.
 
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_client::Client;
 use messaging_core::code::Code;
-use messaging_core::ids::{Address, PersonId, RosterPerson, SessionAddress};
+use messaging_core::ids::{Address, Label, PersonId, RosterPerson, SessionAddress};
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::latest::call;
@@ -29,6 +29,18 @@ pub struct Names {
     known: BTreeMap<PersonId, Option<Called>>,
     /// Set after the daemon fails to answer, to stop further lookups.
     silent: bool,
+    /// Set if agents get their short names.
+    reader: Option<Reader>,
+}
+
+/// What decides how short an agent's name can be.
+#[derive(Clone, Debug)]
+struct Reader {
+    person: PersonId,
+    label: Label,
+    /// The names of people, for which an agent must not be mistaken.
+    people: BTreeSet<String>,
+    agents: Vec<SessionAddress>,
 }
 
 /// One person's names.
@@ -55,7 +67,7 @@ impl Names {
     /// Builds the names from persons that the daemon has already returned.
     pub fn found(persons: &[Person]) -> Self {
         let called = persons.iter().map(|one| (one.person.clone(), Some(Called::of(one))));
-        Self { known: called.collect(), silent: false }
+        Self { known: called.collect(), ..Self::default() }
     }
 
     /// Looks up the persons in another result. A person unknown to the daemon is shown by ID.
@@ -89,6 +101,50 @@ impl Names {
         }
     }
 
+    /// Spells agents as `shop`, `shop@server` and `bob/shop` from now on, wherever that is unambiguous.
+    pub async fn shorten(&mut self, client: &Client) {
+        if self.reader.is_some() {
+            return;
+        }
+        let (status, contacts, team) = tokio::join!(
+            client.call::<call::DaemonStatus>(&Nothing {}),
+            client.call::<call::ContactsList>(&Nothing {}),
+            client.call::<call::TeamShow>(&Nothing {}),
+        );
+        let (Some(me), Ok(contacts)) = (status.ok().and_then(|it| it.released.identity), contacts)
+        else {
+            return;
+        };
+
+        let members = team.iter().flat_map(|it| &it.members).map(|it| it.person.to_string());
+        let handles =
+            contacts.entries.iter().filter_map(|it| Some(it.handle.as_ref()?.one_line(NAME)));
+        let people = members.chain(handles).chain(["me".to_owned()]).collect();
+        let agents = contacts.entries.into_iter().map(|it| it.address).collect();
+        self.reader = Some(Reader { person: me.person, label: me.label, people, agents });
+    }
+
+    fn short_agent(
+        &self,
+        full: &str,
+        Address { person, session, label }: &Address,
+    ) -> Option<String> {
+        let reader = self.reader.as_ref()?;
+        if *person != reader.person {
+            let mut namesakes = reader
+                .agents
+                .iter()
+                .filter(|it| it.person() == person.as_str() && it.session() == session.as_str());
+            return namesakes
+                .all(|it| it.as_str() == full)
+                .then(|| format!("{}/{session}", self.short(person)));
+        }
+
+        let label = label.as_ref()?;
+        let is_plain = *label == reader.label && !reader.people.contains(session.as_str());
+        Some(if is_plain { session.to_string() } else { format!("{session}@{label}") })
+    }
+
     /// Returns a person's name in typeable form: `bob`, `bob@example.org`, or the ID if nothing
     /// else is known.
     pub fn short(&self, person: &PersonId) -> String {
@@ -120,7 +176,7 @@ impl Names {
         names.join(", ")
     }
 
-    /// Formats an agent's full address: `bob/api@laptop`.
+    /// Formats an agent's address: `bob/api@laptop`, unless [shortened](Self::shorten).
     pub fn address(&self, address: &SessionAddress) -> String {
         self.typed(address.as_str())
     }
@@ -156,7 +212,9 @@ impl Names {
             return format!("dm:{}", self.typed(person));
         }
         match (text.split_once('/'), Address::parse(text)) {
-            (Some((_, agent)), Ok(address)) => format!("{}/{agent}", self.short(&address.person)),
+            (Some((_, agent)), Ok(address)) => self
+                .short_agent(text, &address)
+                .unwrap_or_else(|| format!("{}/{agent}", self.short(&address.person))),
             _ => PersonId::parse(text).map_or_else(|_| text.to_owned(), |one| self.short(&one)),
         }
     }

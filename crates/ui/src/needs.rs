@@ -12,8 +12,8 @@ use messaging_ipc::shapes::{
 use messaging_tau_hub::Contact;
 use serde::Serialize;
 
-use crate::actions::{parties, peer_name};
 use crate::overview::{MAILBOX, Overview, work_state};
+use crate::spelling;
 use crate::words::counted;
 
 /// The characters of a need's text that its summary keeps.
@@ -137,9 +137,9 @@ impl Need<'_> {
                         let options =
                             options.map(|(it, number)| format!(" {number}. {}", it.label));
                         let text = first.question.clone() + &String::from_iter(options);
-                        (text, format!("request once {id} --answer NUMBER"))
+                        (text, format!("allow {id} --answer NUMBER"))
                     }
-                    None => (call, format!("request once {id}")),
+                    None => (call, format!("allow {id}")),
                 };
                 line("permit", &id, &format!("{}{place}", it.asker()), text.trim_end(), &command)
             }
@@ -168,7 +168,7 @@ impl Need<'_> {
                 line("tau", &address, address, "", &format!("tau accept {}", quoted(address)))
             }
             Self::Question(InboxItem { id, from, preview, .. }) => {
-                let who = peer_name(overview, from);
+                let who = spelling::peer(overview, from);
                 line("question", id, &who, preview.as_untrusted(), &format!("reply {id} TEXT"))
             }
             Self::Stopped(agent, words) => {
@@ -189,7 +189,7 @@ impl Need<'_> {
             }
             Self::Input(task) => {
                 let id = task.id;
-                let (from, to) = parties(overview, task);
+                let (from, to) = spelling::parties(overview, task);
                 let text = task.status.message.as_ref().map(|it| it.text()).unwrap_or_default();
                 let command =
                     match task.role == TaskRole::Requester && task.session.as_str() == MAILBOX {
@@ -200,7 +200,7 @@ impl Need<'_> {
             }
             Self::Unseen(item) => {
                 let id = item.task_id.unwrap_or(item.id);
-                let who = format!("{} → {}", peer_name(overview, &item.from), item.to);
+                let who = format!("{} → {}", spelling::peer(overview, &item.from), item.to);
                 let command = format!("send me/{} \"Handle {id}.\"", item.to);
                 line("unseen", &item.id, &who, item.preview.as_untrusted(), &command)
             }
@@ -284,7 +284,7 @@ impl State {
             Self::Busy => "busy",
             Self::Idle => "idle",
             Self::Declared(state) => state.as_str(),
-            Self::Closed => "closed",
+            Self::Closed => "ended",
         }
     }
 }

@@ -9,7 +9,6 @@ mod detail;
 mod diff;
 mod markdown;
 mod rows;
-mod spelling;
 mod work;
 
 use std::path::PathBuf;
@@ -32,6 +31,7 @@ use crate::content::Bodies;
 use crate::local::Local;
 use crate::names::Names;
 use crate::overview::Overview;
+use crate::spelling;
 use crate::words;
 use markdown::Node;
 pub use messaging_harness::worker::set_git_path;

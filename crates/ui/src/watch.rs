@@ -5,7 +5,6 @@ use messaging_ipc::results::people::AgentView;
 use messaging_ipc::shapes::{Activity, ActivityState, Approval, RequestView, TaskRole};
 use serde_json::{Value, json};
 
-use crate::actions::parties;
 use crate::content::Thread;
 use crate::needs::{State, Summary};
 use crate::overview::Overview;
@@ -124,13 +123,16 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
 
     for agent in overview.agents() {
         let AgentView { agent: id, unread, .. } = &agent.released;
-        let status = State::declared(agent).as_str();
+        // `status` and the line keep their released word.
+        let released =
+            |state: State| if state == State::Closed { "closed" } else { state.as_str() };
+        let status = released(State::declared(agent));
         let shown = overview.state(agent).as_str();
         let activity = overview.attention.activities.get(id);
         let json = json!({"type": "agent", "id": id, "status": status, "state": shown, "unread": unread, "parent": agent.parent, "activity": activity});
         let state = match activity {
             Some(it) if it.state == ActivityState::Approval => "waiting for approval",
-            _ => shown,
+            _ => released(overview.state(agent)),
         };
         let call =
             activity.and_then(Activity::call).map(|call| format!(": {}", call.as_untrusted()));
@@ -138,8 +140,13 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
     }
     for task in &overview.tasks {
         let state = words::task_state(task.status.state);
-        let (from, to) = parties(overview, task);
         let is_requester = task.role == TaskRole::Requester;
+        let own = overview.own_name(&task.session);
+        let peer = match &task.peer.agent {
+            Some(agent) => overview.agent_name(&task.peer.person, agent),
+            None => overview.names.short(&task.peer.person),
+        };
+        let (from, to) = if is_requester { (own, peer) } else { (peer, own) };
         let json = json!({
             "type": "task", "id": task.id, "state": state, "agent": task.session, "peer": task.peer.address,
             "role": if is_requester { "requester" } else { "executor" },

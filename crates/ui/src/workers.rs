@@ -55,8 +55,7 @@ pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
 pub(crate) fn diff(cwd: &str) -> io::Result<String> {
     let patch = worktree(cwd)?.diff(&here())?;
     let start = messaging_core::json::utf16_cut(&patch, SHOWN_BYTES);
-    let more =
-        if start.len() < patch.len() { "\n[`messaging workers diff` shows the rest.]" } else { "" };
+    let more = if start.len() < patch.len() { "\n[`messaging diff` shows the rest.]" } else { "" };
     Ok(format!("{start}{more}"))
 }
 

@@ -5,7 +5,8 @@ use messaging_harness::worker::{Record, Waiting};
 use messaging_ipc::shapes::{Activity, TurnRole};
 
 use super::{BAR, Writer};
-use crate::actions::{open_tasks, parties};
+use crate::actions::open_tasks;
+use crate::spelling;
 use crate::text::width;
 use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
 use crate::{lists, permission, words};
@@ -30,7 +31,7 @@ impl Writer<'_> {
 
         for task in open_tasks(overview, name) {
             let state = words::task_state(task.status.state);
-            let (from, _) = parties(overview, task);
+            let (from, _) = spelling::parties(overview, task);
             self.fact(
                 "Task",
                 &format!("{state}, from {from}: {}", task.title.as_untrusted()),
@@ -49,7 +50,7 @@ impl Writer<'_> {
         self.maybe("Branch", agent.branch.as_ref());
         if let Some(entry) = overview.entry(name) {
             self.fact("Address", &overview.names.address(&entry.address), PLAIN);
-            self.fact("Sees mail", words::reach(entry.expect), PLAIN);
+            self.fact("Reads", words::reach(entry.expect), PLAIN);
             self.fact("Harness", entry.client.as_str(), PLAIN);
         }
         self.fact("Unread", &agent.unread.to_string(), PLAIN);

@@ -119,7 +119,7 @@ fn add_agent(detail: &mut Detail, overview: &Overview, address: SessionAddress) 
     let client = entry.map(|entry| entry.client.as_str());
     let is_offer = client == Some(OFFER_CLIENT);
     detail.head = entry.map(|entry| {
-        let reach = (!is_offer).then(|| ("Sees mail", words::reach(entry.expect).to_owned()));
+        let reach = (!is_offer).then(|| ("Reads", words::reach(entry.expect).to_owned()));
         let row = rows::agent(overview, entry);
         let stop = worker.map(|it| {
             Button::new("Stop worker", Action::Stop(it.name.clone()), Tone::Bad)

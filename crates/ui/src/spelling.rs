@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 use crate::content::Thread;
 use crate::overview::Overview;
 
-pub(super) fn address(overview: &Overview, address: &SessionAddress) -> String {
+pub(crate) fn address(overview: &Overview, address: &SessionAddress) -> String {
     let Ok(Address { person, session, label: Some(label) }) = Address::parse(address.as_str())
     else {
         return address.to_string();
@@ -24,7 +24,7 @@ pub(super) fn address(overview: &Overview, address: &SessionAddress) -> String {
 }
 
 /// Names an agent whose device is not given.
-pub(super) fn agent(overview: &Overview, person: &PersonId, name: &SessionName) -> String {
+pub(crate) fn agent(overview: &Overview, person: &PersonId, name: &SessionName) -> String {
     match Vec::from_iter(known(overview, person, name))[..] {
         [only] => address(overview, only),
         _ if overview.is_me(person) => overview.own_name(name),
@@ -43,7 +43,7 @@ fn known<'a>(
     all.filter(|it| it.person() == person.as_str() && it.session() == name.as_str()).collect()
 }
 
-pub(super) fn peer(overview: &Overview, peer: &PeerRef) -> String {
+pub(crate) fn peer(overview: &Overview, peer: &PeerRef) -> String {
     match (&peer.address, &peer.agent) {
         (Some(full), _) => address(overview, full),
         (None, Some(name)) => agent(overview, &peer.person, name),
@@ -52,13 +52,13 @@ pub(super) fn peer(overview: &Overview, peer: &PeerRef) -> String {
 }
 
 /// Names a task's requester and its executor.
-pub(super) fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
+pub(crate) fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
     let own = overview.own_name(&task.session);
     let other = peer(overview, &task.peer);
     if task.role == TaskRole::Requester { (own, other) } else { (other, own) }
 }
 
-pub(super) fn thread(overview: &Overview, thread: &Thread) -> String {
+pub(crate) fn thread(overview: &Overview, thread: &Thread) -> String {
     match thread {
         Thread::Room(_) => overview.title(thread),
         Thread::Mail { session, person, agent: name } => {
@@ -68,7 +68,7 @@ pub(super) fn thread(overview: &Overview, thread: &Thread) -> String {
 }
 
 /// Shortens each word that is a path in this user's home folder.
-pub(super) fn paths(text: &str) -> String {
+pub(crate) fn paths(text: &str) -> String {
     let home = std::env::home_dir().unwrap_or_default();
     let Some(home) = home.to_str().filter(|it| it.len() > 1) else { return text.to_owned() };
     let short = |word: &str| match word.strip_prefix(home) {

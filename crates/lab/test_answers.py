@@ -7,10 +7,10 @@ import re
 import pytest
 
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
-from lab import Person, Terminal, until
+from lab import Person, Terminal, Window, until
 from players import PORT, TESTS, Obedient, Plain
 
-README = (pathlib.Path(__file__).parents[2] / "README.md").read_text()
+GUIDE = (pathlib.Path(__file__).parents[2] / "docs/guides/first-ten-minutes.md").read_text()
 ERRORS = re.compile("reported a problem|Stop hook feedback|Blocked by hook|Hook failed|hook error|messaging-peer")
 
 
@@ -38,23 +38,31 @@ def init(agent, *folders):
 
 
 @pytest.mark.parametrize("model", [Plain, Obedient])
-def test_the_readme_runs_word_for_word(lab, agent, model):
+def test_the_first_guide_runs_word_for_word(lab, agent, model):
     person = Person(lab, "carol")
     agent = type(agent)(person)
-    init(agent, "api", "web")
-    windows = {name: open_window(agent, name) for name in ("api", "web")}
+    person.cli("daemon", "stop")
+    for folder in (agent.home / "shop", agent.home / "web"):
+        folder.mkdir()
+        agent.trust(folder)
+
+    first, *lines = re.findall(r"(?m)^    \$ (.*)", GUIDE)
+    setup = Window(lab, ["sh", "-c", first], person.env, person.work)
+    assert setup.shows("Continue? [y/N]"), setup.screen
+    setup.keys("y", "Enter")
+    assert setup.shows("ENDED") and "Ready." in setup.screen, setup.screen
+    windows = {name: open_window(agent, name) for name in ("shop", "web")}
     model(agent)
-    section = README.split("## Your own agents")[1].split("If a model forgets")[0]
 
     def prompt_if_told(text):
-        if told := re.search(r"type any prompt in the window of me/(\w+)", text):
+        if told := re.search(r"type any prompt in the window of (?:me/)?(\w+)", text):
             assert isinstance(agent, Gemini), text
             windows[told[1]].type("go on")
 
-    windows["api"].type(re.search(r'Tell one: "(.*)"', section)[1])
+    windows["shop"].type(re.search(r'Tell `shop`: "(.*)"', GUIDE)[1])
     if model is Obedient:
         assert until(lambda: person.cli("task", "list", "--all")["tasks"])
-        for name in ("web", "api") if isinstance(agent, Gemini) else ():
+        for name in ("web", "shop") if isinstance(agent, Gemini) else ():
             assert is_idle(person, name)
             windows[name].type("go on")
             assert until(lambda: person.cli("task", "list", "--all", "--state", "completed")["tasks"])
@@ -63,22 +71,22 @@ def test_the_readme_runs_word_for_word(lab, agent, model):
     assert "me/cli" in agent.model.turns[0].text and "messaging spawn" in agent.model.turns[0].text
 
     terminal, results = Terminal(person), {}
-    for line in re.findall(r"^    (messaging .*)", section, re.MULTILINE):
-        assert is_idle(person, "api") and is_idle(person, "web")
+    for line in lines:
+        assert is_idle(person, "shop") and is_idle(person, "web")
         terminal.start(line)
         prompt_if_told(
             until(lambda: terminal.output, 60) and until(lambda: re.search("Next:|status", terminal.output), 60).string
         )
         results[" ".join(line.split()[1:3])] = terminal.finish()
-    assert results["ask me/web"][0] == 0 and PORT in results["ask me/web"][1]
-    assert "[automatic]" in results["ask me/web"][1], "the note tells the model that its last text is enough"
-    status, text = results.pop("task wait")
+    assert results["ask web"][0] == 0 and PORT in results["ask web"][1]
+    assert "[automatic]" in results["ask web"][1], "the note tells the model that its last text is enough"
+    status, text = results.pop("wait web")
     assert TESTS in text and status == (8 if model is Plain else 0), text
     assert all(status == 0 for status, _ in results.values()), results
     if isinstance(agent, (Copilot, Qwen)):  # They show the model's whole note, or none of it.
         assert until(lambda: any("Stop after this step." in turn.new for turn in agent.model.turns))
         return
-    assert windows["api"].shows("Message from me/cli: Stop after this step.")
+    assert windows["shop"].shows("Message from me/cli: Stop after this step.")
     if not isinstance(agent, Gemini):  # it calls each continued turn blocked
         assert not ERRORS.search(windows["web"].screen), windows["web"].screen
 

@@ -1,0 +1,165 @@
+//! Checks every `messaging` command of the manual against the real parser.
+//! Spec: §11
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use clap::error::{ContextKind, ErrorKind};
+
+use crate::program;
+use crate::reference::tests::words;
+
+/// Values to try where the parser refuses a placeholder such as `ID`.
+const SAMPLES: [&str; 9] = [
+    "codex",
+    "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D",
+    "1",
+    "1h",
+    "bash",
+    "tree",
+    "bob/shop",
+    "wss://relay.example",
+    "nCj0rQ3mYcF6kqT1xV8bZ2hLw5sA9dEoUiGp4R7tMyI",
+];
+
+/// Shell words that end a command.
+const ENDS: [&str; 9] = ["|", "\\|", "||", "&", "&&", ";", "<", ">", ">>"];
+
+/// Where a page has a piece of code.
+#[derive(Clone, Copy, PartialEq)]
+enum Place {
+    Block,
+    /// A sentence may name a command without its required arguments.
+    Sentence,
+}
+
+fn pages_below(folder: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let files =
+        entries.flat_map(|path| if path.is_dir() { pages_below(&path) } else { vec![path] });
+    files.filter(|path| path.extension().is_some_and(|it| it == "md")).collect()
+}
+
+/// Returns a page's code lines and code spans. Blocks marked `text` hold output, and are skipped.
+fn code(page: &str) -> Vec<(Place, String)> {
+    let mut found = Vec::new();
+    let mut prose = String::new();
+    let mut fence = None;
+    for line in page.replace("\\\n", " ").lines() {
+        let text = line.trim();
+        match (text.strip_prefix("```"), fence) {
+            (Some(language), None) => fence = Some(language),
+            (Some(_), Some(_)) => fence = None,
+            (None, Some("text")) if !text.starts_with("$ ") => {}
+            (None, None) if !line.starts_with("    ") => prose.extend([text, "\n"]),
+            (None, _) => found.push((Place::Block, text.to_owned())),
+        }
+    }
+
+    let spans = prose.split("\n\n").flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2));
+    found.extend(spans.map(|span| (Place::Sentence, span.replace('\n', " "))));
+    found
+}
+
+/// Returns the arguments of each `messaging` command in a line of shell.
+fn commands(line: &str) -> Vec<Vec<OsString>> {
+    let line = line.replace("]...", "").replace("...", "").replace(['[', ']'], "");
+    let typed = words(&line).into_iter().filter(|word| !word.is_empty());
+    let typed = Vec::from_iter(typed.take_while(|word| word != "#"));
+
+    let is_prefix = |word: &&OsString| *word == "$" || word.to_string_lossy().contains('=');
+    typed
+        .split(|word| ENDS.iter().any(|end| word == end))
+        .map(|command| Vec::from_iter(command.iter().skip_while(is_prefix).cloned()))
+        .filter(|command| command.len() > 1 && command[0] == "messaging")
+        .collect()
+}
+
+fn parse(args: &[OsString], place: Place) -> Result<(), clap::Error> {
+    let Err(error) = program::parse(args) else { return Ok(()) };
+    let value = error.get(ContextKind::InvalidValue).map(ToString::to_string);
+    let is_accepted = match (error.kind(), value) {
+        (ErrorKind::DisplayHelp | ErrorKind::DisplayVersion, _) => true,
+        (
+            ErrorKind::MissingRequiredArgument
+            | ErrorKind::MissingSubcommand
+            | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand,
+            _,
+        ) => place == Place::Sentence,
+        (_, Some(value)) if value.is_empty() => place == Place::Sentence,
+        (_, Some(value)) if value.bytes().all(|it| it.is_ascii_uppercase()) => {
+            parses_with_a_sample(args, &value, place)
+        }
+        _ => false,
+    };
+    if is_accepted { Ok(()) } else { Err(error) }
+}
+
+fn parses_with_a_sample(args: &[OsString], placeholder: &str, place: Place) -> bool {
+    let Some(at) = args.iter().position(|arg| arg == placeholder) else { return false };
+    SAMPLES.iter().any(|sample| {
+        let mut filled = args.to_vec();
+        filled[at] = sample.into();
+        parse(&filled, place).is_ok()
+    })
+}
+
+/// Returns the outcome for each command of a page.
+fn check(page: &str) -> Vec<Result<(), String>> {
+    let mut outcomes = Vec::new();
+    for (place, line) in code(page) {
+        for args in commands(&line) {
+            outcomes.push(parse(&args, place).map_err(|error| format!("{line}: {}", error.kind())));
+        }
+    }
+    outcomes
+}
+
+#[test]
+fn every_command_of_the_manual_parses() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let mut pages = pages_below(&root.join("docs"));
+    pages.extend(pages_below(&root.join("deploy")));
+    pages.extend(["README.md", "CHANGELOG.md", "CONTRIBUTING.md"].map(|name| root.join(name)));
+    // The help's examples have their own test.
+    pages.retain(|page| !page.ends_with("reference/cli.md"));
+
+    let mut count = 0;
+    let mut faults = Vec::new();
+    for page in pages {
+        for outcome in check(&std::fs::read_to_string(&page).unwrap()) {
+            count += 1;
+            faults.extend(outcome.err().map(|why| format!("{}: {why}", page.display())));
+        }
+    }
+
+    assert!(faults.is_empty(), "of {count} commands:\n{}", faults.join("\n"));
+    assert!(count > 400, "only {count} commands were found");
+}
+
+#[test]
+fn a_wrong_command_is_found_wherever_it_stands() {
+    for page in [
+        "Run `messaging export\nDIR` first.",
+        "| `messaging sned` | sends |",
+        "    $ messaging export  # incomplete",
+        "    git diff | NO_COLOR=1 messaging status --wrong",
+        "```sh\nmessaging setup HARNESS \\\n  --wrong\n```",
+        "`messaging export --format pdf --to DIR`",
+    ] {
+        assert!(matches!(check(page)[..], [Err(_)]), "{page}");
+    }
+}
+
+#[test]
+fn the_readme_and_the_guides_stay_short() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let length = |page: &Path| std::fs::read_to_string(page).unwrap().split_whitespace().count();
+
+    let mut total = length(&root.join("README.md"));
+    for guide in pages_below(&root.join("docs/guides")) {
+        assert!(length(&guide) < 400, "{}", guide.display());
+        total += length(&guide);
+    }
+    assert!(total < 4_500, "{total} words");
+}

@@ -5,6 +5,8 @@
 //! In a team, a person is addressed by name. In a key directory, a person is addressed by handle,
 //! full email address or id.
 
+pub(crate) mod own;
+
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
 use messaging_core::input;
@@ -16,7 +18,7 @@ use messaging_ipc::results::people::People;
 use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
 use messaging_ipc::shapes::{Binding, Person, Relation};
 
-use crate::context::{Context, Link};
+use crate::context::Link;
 use crate::fault::Fault;
 use crate::render::line;
 
@@ -80,22 +82,6 @@ impl Recipient {
             None => Target::parse(text),
         };
         named.map(Self::Named).map_err(|_| fault())
-    }
-
-    /// Parses an agent's address. A bare name refers to the person's own agent of that name, if
-    /// there is one.
-    pub(crate) async fn parse_agent(context: &Context, text: &str) -> Result<Self, Fault> {
-        let parsed = Self::parse(text)?;
-        let Self::Named(Target::Person(name)) = &parsed else { return Ok(parsed) };
-        // Without a daemon the name cannot be checked. Return it as a person, which the caller
-        // rejects as not an agent's address.
-        let Ok(link) = context.connect().await else { return Ok(parsed) };
-        let known = link.call::<call::ContactsList>(&Nothing {}).await.map(|it| it.entries);
-        let own = known
-            .into_iter()
-            .flatten()
-            .find(|it| it.own.is_some() && it.agent.as_str() == name.as_str());
-        Ok(own.map_or(parsed, |own| Self::MyAgent(own.agent, Some(own.label))))
     }
 
     /// Whether the address names an agent.
@@ -277,8 +263,18 @@ pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Resul
         Room::Channel(name) => format!("unknown channel \"#{name}\""),
         Room::Dm(person) => {
             let message = format!("unknown person \"{person}\"");
-            match link.call::<call::PeopleGet>(&OnePerson { person }).await {
+            match link.call::<call::PeopleGet>(&OnePerson { person: person.clone() }).await {
                 Err(fault) if fault.code == Code::NotFound => message,
+                // An agent may only search.
+                Err(fault) if fault.code == Code::Forbidden && !person.is_hosted() => {
+                    let query = Str::new(person.to_string()).map(PeopleQuery::Name)?;
+                    match search(link, query, Count::clamped(u64::MAX)).await {
+                        Ok((found, _)) if found.persons.iter().all(|it| it.person != person) => {
+                            message
+                        }
+                        _ => return Ok(()),
+                    }
+                }
                 _ => return Ok(()),
             }
         }

@@ -122,6 +122,19 @@ pub(crate) async fn line(context: &Context, text: Option<String>) -> Result<Stri
     }
 }
 
+/// Appends standard input to a text, for `--stdin`.
+pub(crate) async fn with_stdin(context: &Context, text: Option<String>) -> Result<String, Fault> {
+    let input = from_stdin(context).await?;
+    if input.trim().is_empty() {
+        let why = "--stdin was given, and standard input is empty; nothing was sent";
+        return Err(Fault::usage(why, "check the command before the pipe."));
+    }
+    Ok(match text.filter(|text| text != "-") {
+        Some(text) => format!("{text}\n\n{input}"),
+        None => input,
+    })
+}
+
 async fn from_stdin(context: &Context) -> Result<String, Fault> {
     if std::io::stdin().is_terminal() {
         context.note("Write the message and end it with Ctrl-D.");

@@ -52,6 +52,7 @@ mod tau;
 mod team;
 pub(crate) mod ui;
 mod uninstall;
+mod verbs;
 mod version;
 mod watch;
 mod web;
@@ -63,6 +64,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::program::Siblings;
 use crate::render::Report;
+use workers::Caller;
 
 /// A function that adds a command's arguments or subcommands to its clap definition.
 type Grammar = fn(clap::Command) -> clap::Command;
@@ -79,6 +81,13 @@ pub(crate) enum Command {
     Watch(watch::Watch),
     Send(send::Send),
     Ask(ask::Ask),
+    Allow(request::Allow),
+    Deny(request::Deny),
+    Diff(workers::Diff),
+    Merge(workers::Merge),
+    Log(verbs::Log),
+    Wait(verbs::Wait),
+    Stop(verbs::Stop),
     Inbox(inbox::Inbox),
     Read(read::Read),
     Reply(reply::Reply),
@@ -147,7 +156,7 @@ pub(crate) enum Command {
 impl Command {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 55] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 62] = [
         ("init", init::Init::augment_args),
         ("uninstall", uninstall::Uninstall::augment_args),
         ("status", status::Status::augment_args),
@@ -157,6 +166,13 @@ impl Command {
         ("watch", watch::Watch::augment_args),
         ("send", send::Send::augment_args),
         ("ask", ask::Ask::augment_args),
+        ("allow", request::Allow::augment_args),
+        ("deny", request::Deny::augment_args),
+        ("diff", workers::Diff::augment_args),
+        ("merge", workers::Merge::augment_args),
+        ("log", verbs::Log::augment_args),
+        ("wait", verbs::Wait::augment_args),
+        ("stop", verbs::Stop::augment_args),
         ("inbox", inbox::Inbox::augment_args),
         ("read", read::Read::augment_args),
         ("reply", reply::Reply::augment_args),
@@ -217,6 +233,13 @@ impl Command {
             Self::Watch(command) => command.run(context).await,
             Self::Send(command) => command.run(context).await,
             Self::Ask(command) => command.run(context).await,
+            Self::Allow(command) => command.run(context).await,
+            Self::Deny(command) => command.run(context).await,
+            Self::Diff(command) => command.run(context, &Caller::usual(context).await?).await,
+            Self::Merge(command) => command.run(context, &Caller::usual(context).await?).await,
+            Self::Log(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
+            Self::Wait(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
+            Self::Stop(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
             Self::Inbox(command) => command.run(context).await,
             Self::Read(command) => command.run(context).await,
             Self::Reply(command) => command.run(context).await,

@@ -15,6 +15,7 @@ use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::RealmKind;
+use messaging_ui::names::Names;
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
@@ -254,6 +255,21 @@ impl Borrow<Client> for Link<'_> {
 }
 
 impl Link<'_> {
+    /// Looks up the names in a result. Only a terminal gets the short names of agents.
+    pub(crate) async fn names(&self, result: &impl serde::Serialize) -> Names {
+        let mut names = Names::default();
+        self.learn(&mut names, result).await;
+        names
+    }
+
+    /// Adds the names in a further result.
+    pub(crate) async fn learn(&self, names: &mut Names, result: &impl serde::Serialize) {
+        names.learn(self, result).await;
+        if self.context.screen.tty && !self.context.globals.json {
+            names.shorten(&self.client).await;
+        }
+    }
+
     /// Returns who runs the command.
     pub(crate) fn caller(&self) -> &Caller {
         self.context.caller()

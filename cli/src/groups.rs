@@ -1,16 +1,42 @@
-//! The commands in `messaging --help`, grouped by purpose.
+//! The commands in `messaging --help` and `messaging help all`, grouped by purpose.
 
 use clap::Command;
 
-use crate::reference::wrapped;
+use crate::reference::{global_options, wrapped};
 
-/// The everyday groups come first.
-const GROUPS: [(&str, &[&str]); 10] = [
+/// The commands of `--help`, each with a few words.
+#[rustfmt::skip]
+const EVERYDAY: [(&str, &str, &str); 20] = [
+    ("Start", "init", "Set up this device and your harnesses"),
+    ("", "ui", "Open the terminal interface"),
+    ("", "status", "Show what needs you"),
+    ("", "demo", "Watch an example"),
+    ("Work", "spawn", "Start a worker"),
+    ("", "send", "Write to an agent, person or channel"),
+    ("", "ask", "Ask an agent, and wait for its answer"),
+    ("", "log", "Show what an agent did, or a chat"),
+    ("", "wait", "Wait for a worker or a task"),
+    ("", "stop", "Stop a worker or a task"),
+    ("Decide", "allow", "Allow a request"),
+    ("", "deny", "Deny a request"),
+    ("", "diff", "Show a worker's changes"),
+    ("", "merge", "Commit them to your branch"),
+    ("Connect", "phone", "Pair your phone"),
+    ("", "device", "Add and manage your other devices"),
+    ("", "team", "Invite people, and host a relay"),
+    ("Care", "doctor", "Find and repair problems"),
+    ("", "config", "Change settings"),
+    ("", "uninstall", "Undo the set-up"),
+];
+
+/// Every command, for `help all`.
+const GROUPS: [(&str, &[&str]); 11] = [
     ("Getting started", &["init", "ui", "phone", "web", "status", "doctor", "demo"]),
     (
         "Agents and tasks",
         &["send", "ask", "inbox", "read", "reply", "sent", "task", "agents", "mail"],
     ),
+    ("Results and decisions", &["log", "wait", "stop", "allow", "deny", "diff", "merge"]),
     ("Workers", &["spawn", "workers", "offer", "away", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),
@@ -36,7 +62,25 @@ const GROUPS: [(&str, &[&str]); 10] = [
 /// The column at which a command's summary begins.
 const MARGIN: usize = 15;
 
-/// Replaces the flat list of commands in the root's help.
+/// Makes the root's help list the everyday commands only.
+pub(crate) fn with_everyday(root: Command, width: usize) -> Command {
+    let about = root.get_about().map(ToString::to_string).unwrap_or_default();
+    let mut template = wrapped(&about, width) + "\n\n{usage-heading} {usage}\n";
+    for (group, name, words) in EVERYDAY {
+        let gap = if group.is_empty() { "" } else { "\n" };
+        let words = wrapped(words, width.saturating_sub(20)).replace('\n', &format!("\n{:20}", ""));
+        template += &format!("{gap}{group:9}{name:11}{words}\n");
+    }
+
+    let more = "`messaging help COMMAND` explains one command. `messaging help all` lists every command, global option and exit status.";
+    root.help_template(format!(
+        "{template}\n{}\n\n{}\n",
+        global_options(width),
+        wrapped(more, width)
+    ))
+}
+
+/// Makes the root's help list every command by topic, and describe the global options.
 pub(crate) fn with_groups(root: Command, width: usize) -> Command {
     let about = root.get_long_about().map(ToString::to_string).unwrap_or_default();
     let mut template: String =
@@ -52,12 +96,22 @@ pub(crate) fn with_groups(root: Command, width: usize) -> Command {
         }
         template.push('\n');
     }
-    root.help_template(template + "Global options:\n{options}{after-help}")
+    root.mut_args(|arg| arg.hide_short_help(false))
+        .help_template(template + "Global options:\n{options}{after-help}")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_help_has_at_most_40_lines_and_only_real_commands() {
+        let mut root = with_everyday(crate::program::command(), 60);
+        assert!(root.render_help().to_string().lines().count() <= 40);
+        for (_, name, _) in EVERYDAY {
+            assert!(root.find_subcommand(name).is_some(), "{name}");
+        }
+    }
 
     #[test]
     fn every_command_is_in_one_group() {

@@ -26,6 +26,9 @@ use crate::address;
 pub(crate) use date::{deadline, since};
 pub(crate) use pasted::{Pasted, card};
 
+/// The ids of the arguments that hold a message or a prompt.
+const TEXTS: [&str; 2] = ["text", "harness_or_text"];
+
 /// Gives every argument of `command` and its subcommands the shared parser for its type.
 pub(crate) fn with_readers(command: Command) -> Command {
     command.mut_args(with_reader).mut_subcommands(with_readers)
@@ -107,17 +110,17 @@ pub(crate) fn has_option_as_text(matches: &clap::ArgMatches, args: &[OsString]) 
     if let Some((_, inner)) = matches.subcommand() {
         return has_option_as_text(inner, args);
     }
-    let text = matches.try_get_one::<String>("text").ok().flatten();
-    let name = text.and_then(|text| text.strip_prefix("--"));
-    name.is_some_and(|name| {
+    let texts = TEXTS.iter().filter_map(|id| matches.try_get_one::<String>(id).ok()?);
+    texts.filter_map(|text| text.strip_prefix("--")).any(|name| {
         name.starts_with(|c: char| c.is_ascii_lowercase()) && !name.contains(char::is_whitespace)
     }) && !args.iter().any(|arg| arg == "--")
 }
 
 /// Makes `command` refuse a message text that starts with a dash, as it refuses any unknown option.
 pub(crate) fn without_dashed_text(command: Command) -> Command {
-    let strict =
-        |arg: Arg| if arg.get_id() == "text" { arg.allow_hyphen_values(false) } else { arg };
+    let strict = |arg: Arg| {
+        if TEXTS.contains(&arg.get_id().as_str()) { arg.allow_hyphen_values(false) } else { arg }
+    };
     command.mut_args(strict).mut_subcommands(without_dashed_text)
 }
 
@@ -132,9 +135,8 @@ pub(crate) fn has_unread_input() -> bool {
 /// It is not an error, because a command in a `while read` loop inherits the loop's input.
 pub(crate) fn unread_warning(command: &str) -> Option<String> {
     let how = match command.strip_prefix("messaging ")? {
-        "send" | "reply" | "dm" | "ask" | "task send" | "task reply" | "contact request" => {
-            "To send it, give `-` as the text"
-        }
+        "send" | "ask" | "task send" | "spawn" => "To add it to the text, use --stdin",
+        "reply" | "dm" | "task reply" | "contact request" => "To send it, give `-` as the text",
         "chat" => "To send it, use `messaging send <to> -`",
         "api" => "To use it as the parameters, give `-` after the method",
         "init" => "To join with a ticket from it, use `--join -`",

@@ -53,7 +53,7 @@ impl Item {
             Reference::Last => {
                 let newest = inbox(link, key, 1, None).await?.items.into_iter().next();
                 let newest = newest.ok_or_else(|| {
-                    Fault::new(Code::NotFound, "there is no mail").next(
+                    Fault::new(Code::NotFound, "there are no messages").next(
                         "check `messaging request list` for messages that are waiting for your approval.",
                     )
                 })?;
@@ -131,6 +131,12 @@ impl FromStr for Asked {
             Some(named) if named != Reference::Last => Ok(Self(named)),
             _ => Err("an id, or the last four or more characters of one"),
         }
+    }
+}
+
+impl From<Ulid> for Asked {
+    fn from(id: Ulid) -> Self {
+        Self(Reference::Whole(id))
     }
 }
 
@@ -257,7 +263,11 @@ pub(crate) async fn every_task(
 
 /// Lists the mailbox's most recently updated tasks, in up to `PAGES` pages of `limit`. A `limit` of
 /// 1 fetches only the first page.
-async fn tasks(link: &Link<'_>, key: &SessionKey, limit: u64) -> Result<Vec<TaskListItem>, Fault> {
+pub(crate) async fn tasks(
+    link: &Link<'_>,
+    key: &SessionKey,
+    limit: u64,
+) -> Result<Vec<TaskListItem>, Fault> {
     let mut tasks = Vec::new();
     let mut cursor = None;
     for _ in 0..PAGES {

@@ -22,6 +22,7 @@ mod access;
 mod address;
 mod args;
 mod body;
+mod candidates;
 mod commands;
 mod complete;
 mod context;
@@ -36,6 +37,9 @@ mod groups;
 mod input;
 mod item;
 mod mailbox;
+#[cfg(test)]
+#[cfg(unix)]
+mod manual_tests;
 mod pager;
 mod program;
 mod progress;

@@ -113,7 +113,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
 /// Builds the full clap definition, with help from the doc comments.
 pub(crate) fn command() -> clap::Command {
     let width = screen::help_width();
-    crate::groups::with_groups(
+    crate::groups::with_everyday(
         reference::with_help(input::with_readers(Cli::command()), width),
         width,
     )

@@ -2,7 +2,7 @@
 //! pages.
 //! Spec: §11
 
-use clap::Command;
+use clap::{Args as _, Command};
 use unicode_width::UnicodeWidthStr as _;
 
 /// The marker that starts a doc comment's examples. They are shown after the options, where readers
@@ -14,15 +14,35 @@ const EXAMPLES: &str = "\n\nExamples:\n";
 /// The text comes from the doc comment. The part before the examples is wrapped to `width` columns
 /// here, because clap's compact help (one line per option) shows only the summary.
 pub(crate) fn with_help(command: Command, width: usize) -> Command {
+    let command = command.mut_args(|global| global.hide_short_help(true));
+    with_template(command, width, &global_options(width), false)
+}
+
+/// Names the global options, without their descriptions.
+pub(crate) fn global_options(width: usize) -> String {
+    let globals = crate::globals::Globals::augment_args(Command::new(""));
+    let names = globals.get_arguments().filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
+    let names = wrapped(&Vec::from_iter(names).join(" "), width.saturating_sub(2));
+    format!("Global options:\n  {}", names.replace('\n', "\n  "))
+}
+
+fn with_template(command: Command, width: usize, globals: &str, inherits: bool) -> Command {
+    let shown =
+        || command.get_arguments().filter(|it| !it.is_hide_set() && !it.is_hide_short_help_set());
+    let passes_on = inherits || shown().any(clap::Arg::is_global_set);
+    let has_own = inherits || shown().next().is_some() || command.has_subcommands();
+    let own = if has_own { "{all-args}\n\n" } else { "" };
+
     let names: Vec<String> = command.get_subcommands().map(|c| c.get_name().to_owned()).collect();
     let mut command = names.into_iter().fold(command, |command, name| {
-        command.mut_subcommand(name, |command| with_help(command, width))
+        command.mut_subcommand(name, |command| with_template(command, width, globals, passes_on))
     });
+
     let long = command.get_long_about().map(ToString::to_string).unwrap_or_default();
     let (about, examples) = long.split_once(EXAMPLES).unwrap_or((&long, ""));
     let about = paragraphs(about);
     let template = format!(
-        "{}\n\n{{usage-heading}} {{usage}}\n\n{{all-args}}{{after-help}}",
+        "{}\n\n{{usage-heading}} {{usage}}\n\n{own}{globals}{{after-help}}",
         about.iter().map(|paragraph| wrapped(paragraph, width)).collect::<Vec<_>>().join("\n\n")
     );
     command = command.long_about(about.join("\n\n")).help_template(template).term_width(width);
@@ -81,7 +101,7 @@ pub(crate) fn each(command: &Command, visit: &mut impl FnMut(&str, &Command)) {
 
 #[cfg(test)]
 #[cfg(unix)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::args::Cli;
     use crate::exit::Exit;
@@ -123,7 +143,11 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
         let mut root = with_help(Cli::command(), 100);
         root.build();
         each(&root, &mut |name, command| {
-            let help = command.clone().bin_name(name.to_owned()).render_help().to_string();
+            let shown = match name {
+                "messaging" => crate::groups::with_groups(with_help(Cli::command(), 100), 100),
+                _ => command.clone(),
+            };
+            let help = shown.bin_name(name.to_owned()).render_help().to_string();
             // List the global options only once, at the top of the page.
             let own = help.split_once("Global options:\n").filter(|_| name != "messaging");
             let help = own.map_or(help.clone(), |(before, after)| {
@@ -182,7 +206,7 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
     }
 
     /// Splits at spaces outside of quotes.
-    fn words(line: &str) -> Vec<std::ffi::OsString> {
+    pub(crate) fn words(line: &str) -> Vec<std::ffi::OsString> {
         let mut words = vec![String::new()];
         let mut quote = None;
         for c in line.chars() {

@@ -153,7 +153,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::Suspended => (
             "suspended",
             "the directory's operator has suspended your account or this device",
-            "ask the directory's operator. Your mail waits for up to 7 days.",
+            "ask the directory's operator. Your messages wait for up to 7 days.",
         ),
         Cause::SignInLapsed => (
             "sign_in_lapsed",

@@ -69,6 +69,16 @@ pub(crate) enum Style {
 }
 
 impl Screen {
+    /// Names one of the person's agents. A pipe keeps the released `me/`.
+    pub(crate) fn own_agent(&self, name: impl std::fmt::Display) -> String {
+        format!("{}{name}", if self.tty { "" } else { "me/" })
+    }
+
+    /// Names the state of an agent that has ended. A pipe keeps the released word.
+    pub(crate) const fn ended(&self) -> &'static str {
+        if self.tty { "ended" } else { "kept" }
+    }
+
     /// Detects the properties of stdout.
     pub(crate) fn detect(globals: &Globals, environment: &Environment) -> Self {
         let tty = std::io::stdout().is_terminal();

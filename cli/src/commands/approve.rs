@@ -23,6 +23,8 @@ use crate::screen::Style;
 /// Shows the request, a six-digit code and the new device's fingerprint. Compare both with the new device's screen,
 /// then type the digits. An approved device can read and write as you.
 ///
+/// To answer an agent's request, use `messaging allow` instead.
+///
 /// Without a terminal, the digits are read from standard input, after the link if the link is given there too.
 ///
 /// Examples:
@@ -42,6 +44,11 @@ pub(crate) struct Approve {
 impl Approve {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let pasted = match self.link.as_deref() {
+            Some(text) if text.parse::<crate::item::Asked>().is_ok() => {
+                let why =
+                    "`approve` takes the link of a new device, and this looks like a request's id";
+                return Err(Fault::usage(why, "answer a request with `messaging allow`."));
+            }
             None | Some("-") => Pasted::read::<LinkRequest>("Link: ", false).await,
             Some(text) => Pasted::of(text),
         };

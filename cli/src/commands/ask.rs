@@ -22,7 +22,6 @@ use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::TaskRole;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_ui::names::Names;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
@@ -54,12 +53,15 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Ask {
-    /// Agent to ask: <person>/<agent>[@label], me/<agent>[@label], or the name of your own
+    /// Agent to ask: your <agent>[@device], the harness of your only such agent, or <person>/<agent>
     #[arg(value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
     /// Question text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
+    /// Add standard input to the text
+    #[arg(long)]
+    stdin: bool,
     /// Wait this long for the answer, such as 90s or 20m [default: --timeout, else 50s]
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     wait: Option<Duration>,
@@ -99,7 +101,10 @@ struct Look {
 }
 
 impl Ask {
-    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+    pub(crate) async fn run(mut self, context: &Context) -> Result<Report, Fault> {
+        if self.stdin {
+            self.text = Some(crate::body::with_stdin(context, self.text).await?);
+        }
         let timeout = Duration::from_secs(context.globals.timeout.unwrap_or(WAIT));
         let until = Instant::now() + self.wait.unwrap_or(timeout);
         let to = Recipient::parse_agent(context, &self.to).await?;
@@ -205,7 +210,7 @@ async fn report(
     look: Look,
 ) -> Result<Report, Fault> {
     let names =
-        Names::of(&posted.link, &(&posted.result.to, &look.task.as_ref().map(|it| &it.task))).await;
+        posted.link.names(&(&posted.result.to, &look.task.as_ref().map(|it| &it.task))).await;
     let to = &names.typed(&posted.result.to);
     let mut document = json!({
         "outcome": look.outcome.as_str(), "id": posted.result.envelope_id, "to": posted.result.to, "stage": look.stage, "key": key,

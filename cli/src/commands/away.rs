@@ -40,9 +40,7 @@ impl Away {
         }
         let away = link.call::<call::ApprovalList>(&Nothing {}).await?.away;
         let text = match away {
-            true => {
-                "away is on: answer permission prompts in `messaging ui`, or with `messaging request`\n"
-            }
+            true => "away is on: answer requests in `messaging ui`, or with `messaging allow`\n",
             false => "away is off\n",
         };
         Ok(Report::new(json!({"away": away}), text))

@@ -10,14 +10,14 @@ use crate::render::Report;
 /// Print the help of a command
 ///
 /// Examples:
-///   messaging help
+///   messaging help all
 ///   messaging help team invite
 ///
 /// See also: messaging man, messaging completions
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Help {
-    /// Command to describe [default: list all commands]
+    /// Command to describe, or `all` to list every command
     #[arg(value_name = "COMMAND")]
     command: Vec<String>,
 }
@@ -25,11 +25,16 @@ pub(crate) struct Help {
 impl Help {
     pub(crate) fn run(self) -> Result<Report, Fault> {
         let mut root = program::command();
+        let is_all = self.command == ["all"];
+        if is_all {
+            root = crate::groups::with_groups(root, crate::screen::help_width());
+        }
         root.build();
+
         let mut command = &root;
-        for name in &self.command {
+        for name in self.command.iter().filter(|_| !is_all) {
             command = command.find_subcommand(name).ok_or_else(|| {
-                Fault::usage("there is no command of that name", "run `messaging help`.")
+                Fault::usage("there is no command of that name", "run `messaging help all`.")
             })?;
         }
         let text = command.clone().render_help().to_string();

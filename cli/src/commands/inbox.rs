@@ -54,8 +54,8 @@ impl Inbox {
             before: None,
         };
         let page = link.call::<call::InboxList>(&list).await?;
-        let mut table = Table::new(&["ID", "FROM", "KIND", "AGE", "PREVIEW"], "No mail.");
-        let names = Names::of(&link, &page.items).await;
+        let mut table = Table::new(&["ID", "FROM", "KIND", "AGE", "PREVIEW"], "No messages.");
+        let names = link.names(&page.items).await;
         for item in &page.items {
             table.row(row(context, &names, item));
         }

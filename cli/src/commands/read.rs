@@ -74,7 +74,7 @@ impl Read {
                 entry => entry?,
             };
             let message = entry.message.clone().unwrap_or_default();
-            let names = Names::of(&link, &entry.item).await;
+            let names = link.names(&entry.item).await;
             let saved = self.save(context, &message).await?;
             if self.peek {
                 let report = Report::of(&entry, "");
@@ -92,7 +92,7 @@ impl Read {
             read => read?,
         };
         let report = Report::of(&read, "");
-        let names = Names::of(&link, &read).await;
+        let names = link.names(&read).await;
         match &read {
             ItemRead::Received { item, message } => {
                 Ok(self.show(context, &names, report, item, message, Vec::new()))
@@ -132,7 +132,7 @@ impl Read {
             link.call::<call::TaskGet>(&GetTask { key, task_id: id, role: None }).await
         {
             (
-                task::show::report(&context.screen, &Names::of(link, &found).await, &found),
+                task::show::report(&context.screen, &link.names(&found).await, &found),
                 found.task.results(),
             )
         } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }).await {
@@ -144,7 +144,7 @@ impl Read {
                 )
                 .next(next));
             }
-            (chat_message(context, &Names::of(link, &line).await, &line), line.attachments())
+            (chat_message(context, &link.names(&line).await, &line), line.attachments())
         } else {
             return Err(fault);
         };

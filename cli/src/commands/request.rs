@@ -3,12 +3,14 @@
 
 mod answer;
 mod approval;
+mod decide;
 mod list;
 mod show;
 
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
+pub(super) use decide::{Allow, Deny};
 
 /// Answer your agents' permission prompts, and requests from other people
 ///

@@ -53,9 +53,9 @@ pub(in crate::commands) use outcome::{advice, report};
 ///
 /// Examples:
 ///   messaging send bob/api "The build is green again."
-///   git diff | messaging send bob/api@laptop -
+///   git diff | messaging send bob/api@laptop "Review this." --stdin
 ///   messaging send bob/api "See the log." --file build.log --wait=read
-///   messaging send me/api "Stop after this step."
+///   messaging send api "Stop after this step."
 ///   messaging send tree:children "Rebase onto main." --require-reply
 ///   messaging send '#ops' "Deploying now."
 ///
@@ -76,12 +76,15 @@ pub(crate) struct Send {
 /// What is sent, and to whom.
 #[derive(Debug, clap::Args)]
 pub(in crate::commands) struct Letter {
-    /// Recipient: <person>/<agent>[@label], <person>, #<channel>, me, me/<agent>[@label], group:<name>, group:all or tree:children
+    /// Recipient: your <agent>[@device], <person>/<agent>, <person>, #<channel>, me, group:<name>, group:all or tree:children
     #[arg(value_name = "TO", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
     /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
+    /// Add standard input to the text
+    #[arg(long)]
+    stdin: bool,
     /// Attach a file: up to 8 files of 2 GiB each
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
@@ -186,6 +189,7 @@ impl Letter {
         Self {
             to,
             text,
+            stdin: false,
             file,
             reply: None,
             context: None,
@@ -200,15 +204,18 @@ impl Letter {
 
     /// Sends the message.
     pub(in crate::commands) async fn send(
-        self,
+        mut self,
         context: &Context,
         purpose: Purpose,
     ) -> Result<Report, Fault> {
+        if self.stdin {
+            self.text = Some(body::with_stdin(context, self.text).await?);
+        }
         if Broadcast::is_meant(&input::address(&self.to)) {
             return broadcast::send(context, self, purpose).await;
         }
         let to = match purpose {
-            Purpose::Mail => Recipient::parse(&self.to)?,
+            Purpose::Mail => Recipient::parse_any(context, &self.to).await?,
             Purpose::Task { .. } => Recipient::parse_agent(context, &self.to).await?,
         };
         match purpose {
@@ -243,7 +250,7 @@ impl Letter {
         // This refusal is from the local judge: a recipient's `refused` arrives later, as a
         // receipt.
         if result.code == Some(Code::Refused) {
-            let to = Names::of(&link, &result.to).await.typed(&result.to);
+            let to = link.names(&result.to).await.typed(&result.to);
             let report = Report::of(
                 &result,
                 format!("not sent to {to}: refused by the judge on this device\n"),
@@ -264,14 +271,12 @@ impl Letter {
             let name = result.to.split(['/', '@']).nth(1).unwrap_or_default();
             let report =
                 Report { exit, ..Report::of(&result, format!("continued {name}\ntask {task}\n")) };
-            return Ok(
-                report.noting(format!("Next: `messaging workers wait {name}` prints its result."))
-            );
+            return Ok(report.noting(format!("Next: `messaging wait {name}` prints its result.")));
         }
 
         let asks_first =
             !answers && !context.globals.json && outcome::asks_first(&link, &result).await;
-        let to = Names::of(&link, &result.to).await.typed(&result.to);
+        let to = link.names(&result.to).await.typed(&result.to);
         let mut sent = report(&result, &to, exit, asks_first);
         if sent.note.is_none() && !context.globals.json {
             sent.note = advice(&link, &result).await;

@@ -59,7 +59,7 @@ impl Sent {
         let page = link.call::<call::SentList>(&list).await?;
         let empty = if self.unanswered { "No unanswered messages." } else { "Nothing sent." };
         let mut table = Table::new(&["ID", "TO", "STAGE", "AGE", "TEXT"], empty);
-        let names = Names::of(&link, &page.items).await;
+        let names = link.names(&page.items).await;
         for item in &page.items {
             table.row(row(context, &names, item));
         }

@@ -157,7 +157,7 @@ impl Setup {
                  mail.\nNext: restart {title}.")
             }
             row => match row.hooks.wake_step.filter(|_| self.wake) {
-                Some(step) => format!("Next: restart {title}. To let mail wake it, {step}"),
+                Some(step) => format!("Next: restart {title}. To let messages wake it, {step}"),
                 None => format!("Next: restart {title}."),
             },
         }))
@@ -382,7 +382,7 @@ pub(super) fn permissions(want: &Want) -> Vec<String> {
     let lines = [
         (
             want.allow,
-            "Agents may then, without asking: write to other agents, read their own mail, and give and take tasks.",
+            "Agents may then, without asking: write to other agents, read their own messages, and give and take tasks.",
         ),
         (
             want.allow && !allows_files,

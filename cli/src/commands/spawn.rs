@@ -28,26 +28,33 @@ use crate::{access, body, complete, input};
 
 /// Start a coding agent or any command as a worker
 ///
-/// The worker runs in the background with your environment, under its own address. Steer it with `messaging send me/NAME`.
+/// The worker runs in the background with your environment, under its own address. Steer it with `messaging send NAME`.
 /// Its output comes back once, as the result of a task, when it exits.
 ///
 /// Examples:
-///   messaging spawn --harness codex --name tests "Fix the failing tests"
-///   messaging spawn --harness claude-code --worktree "Upgrade tokio" -- --model sonnet
+///   messaging spawn codex --name tests "Fix the failing tests"
+///   messaging spawn claude --worktree "Upgrade tokio" -- --model sonnet
+///   git diff | messaging spawn codex "Review this" --stdin --wait
 ///   messaging spawn --acp "Review the diff" -- kimi acp
 ///   messaging spawn --resume tests "Now update the changelog"
 ///   messaging spawn --wait -- cargo build
 ///
-/// See also: messaging workers, messaging agents peek
+/// See also: messaging wait, messaging log, messaging merge
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Spawn {
-    /// The task for --harness, --acp or --resume; `-` reads standard input
+    /// The coding harness, such as claude or codex; omit it with --harness, --acp or --resume
+    #[arg(value_name = "HARNESS", allow_hyphen_values = true)]
+    harness_or_text: Option<String>,
+    /// The task; `-` reads standard input
     #[arg(id = "text", value_name = "PROMPT", allow_hyphen_values = true)]
     prompt: Option<String>,
-    /// The command to run; with --harness, more arguments for it
+    /// The command to run; with a harness, more arguments for it
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
+    /// Add standard input to the prompt
+    #[arg(long)]
+    stdin: bool,
     /// Run this coding harness without a terminal
     #[arg(long, value_name = "HARNESS", value_parser = presets())]
     harness: Option<Preset>,
@@ -114,31 +121,14 @@ pub(super) fn presets() -> impl TypedValueParser<Value = Preset> {
 
 impl Spawn {
     pub(super) async fn run(mut self, context: &Context) -> Result<Report, Fault> {
-        let is_harness = self.harness.is_some() || self.resume.is_some() || self.acp;
-        if self.resume.is_some() && self.harness.is_some() && !self.acp {
-            return Err(Fault::usage("--resume cannot be used with --harness", "omit --harness."));
-        }
-        // `--group` consumes all following arguments, including the prompt, so take the prompt back
-        // from its last value.
-        if is_harness && self.prompt.is_none() && self.groups.len() > 1 {
-            self.prompt = self.groups.pop();
-        }
-        if self.acp && self.prompt.is_none() {
-            let next = "run `messaging spawn --acp PROMPT -- COMMAND`.";
-            return Err(Fault::usage("--acp needs a prompt, before the `--`", next));
-        }
-        if is_harness != self.prompt.is_some() || (!is_harness && self.command.is_empty()) {
-            return Err(Fault::usage(
-                "spawn needs a command after `--`, or a prompt with --harness, --acp or --resume",
-                "run `messaging spawn -- COMMAND` or `messaging spawn --harness codex PROMPT`.",
-            ));
-        }
+        self.check_words()?;
         if !self.channels.is_empty() {
             check_channels(context.caller(), &self.channels, self.scope)?;
             self.scope = Some(WorkerScope::Team);
         }
 
         let prompt = match self.prompt.clone() {
+            prompt if self.stdin => Some(body::with_stdin(context, prompt).await?),
             Some(prompt) => Some(body::line(context, Some(prompt)).await?),
             None => None,
         };
@@ -150,6 +140,7 @@ impl Spawn {
 
         let wait = self.wait;
         let is_typed = self.prompt.as_deref() != Some("-")
+            && !self.stdin
             && matches!(context.caller(), caller::Caller::Person)
             && Family::mine().is_some_and(|family| family.is_typed());
         let request = Request { is_typed, ..self.request(&caller, prompt).await? };
@@ -179,7 +170,7 @@ impl Spawn {
         if !wait {
             let mut text = format!("started {}", worker.name);
             text.extend(worker.branch.as_ref().map(|branch| format!(" on the branch {branch}")));
-            let next = format!("Next: `messaging workers wait {}` prints its result.", worker.name);
+            let next = format!("Next: `messaging wait {}` prints its result.", worker.name);
             return Ok(Report::of(&OneWorker { worker }, text + "\n").noting(next));
         }
 
@@ -193,6 +184,63 @@ impl Spawn {
         let report =
             Report::new(json!({"worker": observed.first()}), workers::results(context, &observed));
         Ok(caller.finish(workers::with_next_step(report, &observed), &waited).await)
+    }
+
+    /// Moves the first word to the harness or to the prompt.
+    fn place_first_word(&mut self) -> Result<(), Fault> {
+        let Some(word) = self.harness_or_text.take() else { return Ok(()) };
+        let has_harness = self.harness.is_some() || self.resume.is_some();
+        let named = Harness::parse(&word).and_then(|it| Preset::parse(it.name()));
+        match (named.filter(|_| !has_harness), &self.prompt) {
+            (Some(preset), prompt) if prompt.is_some() || !self.acp => self.harness = Some(preset),
+            (_, None) => self.prompt = Some(word),
+            _ if has_harness => {
+                return Err(Fault::usage("too many arguments", "put the prompt in quotes."));
+            }
+            _ => {
+                let known = Harness::EVERY.iter().filter_map(|it| Preset::parse(it.name()));
+                let names = Vec::from_iter(known.map(Preset::name)).join(", ");
+                return Err(Fault::usage(
+                    "the word before the prompt is no harness",
+                    format!("use one of {names}."),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that there is either a harness with a prompt, or a command.
+    fn check_words(&mut self) -> Result<(), Fault> {
+        self.place_first_word()?;
+        let is_harness = self.harness.is_some() || self.resume.is_some() || self.acp;
+        if self.resume.is_some() && self.harness.is_some() && !self.acp {
+            return Err(Fault::usage("--resume cannot be used with --harness", "omit --harness."));
+        }
+        // `--group` consumes all following arguments, including the prompt, so take the prompt back
+        // from its last value.
+        if is_harness && self.prompt.is_none() && self.groups.len() > 1 {
+            self.prompt = self.groups.pop();
+        }
+        if self.stdin && is_harness {
+            self.prompt.get_or_insert_with(|| "-".to_owned());
+        } else if self.stdin {
+            return Err(Fault::usage(
+                "--stdin needs a harness",
+                "redirect the input inside the command.",
+            ));
+        }
+
+        if self.acp && self.prompt.is_none() {
+            let next = "run `messaging spawn --acp PROMPT -- COMMAND`.";
+            return Err(Fault::usage("--acp needs a prompt, before the `--`", next));
+        }
+        if is_harness != self.prompt.is_some() || (!is_harness && self.command.is_empty()) {
+            return Err(Fault::usage(
+                "spawn needs a harness and a prompt, or a command after `--`",
+                "run `messaging spawn codex PROMPT` or `messaging spawn -- COMMAND`.",
+            ));
+        }
+        Ok(())
     }
 
     async fn request(self, caller: &Caller<'_>, prompt: Option<String>) -> Result<Request, Fault> {
@@ -356,6 +404,7 @@ pub(super) fn fault(refused: Refused) -> Fault {
         .next_if(Code::Expired, "start it again if you still need it.")
         .next_if(Code::InvalidState, "see `messaging agents` for the names in use.")
         .next_if(Code::Forbidden, "see `messaging workers` and `messaging config get workers.max`.")
+        .next_if(Code::TooLarge, "save the text to a file, and name that file in the prompt.")
         .next_if(
             Code::RateLimited,
             "wait for a worker with `messaging workers wait --any`, or stop one.",

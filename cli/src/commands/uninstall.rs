@@ -43,7 +43,7 @@ use crate::tailscale::{self, Route};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Uninstall {
-    /// Also delete messaging's files in the home, with your private keys and all mail; this cannot be undone
+    /// Also delete messaging's files in the home, with your private keys and all messages; this cannot be undone
     #[arg(long)]
     purge: bool,
 }
@@ -110,7 +110,7 @@ impl Uninstall {
         }
         if purges {
             steps.push(format!(
-                "Delete messaging's files in {}, with your PRIVATE KEYS and all mail",
+                "Delete messaging's files in {}, with your PRIVATE KEYS and all messages",
                 path_of(&home)
             ));
         }
@@ -184,7 +184,7 @@ impl Uninstall {
             }
         } else if home.exists() {
             text += &format!(
-                "Your keys and mail are kept in {}; --purge deletes them.\n",
+                "Your keys and messages are kept in {}; --purge deletes them.\n",
                 path_of(&home)
             );
         }

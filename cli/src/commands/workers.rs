@@ -26,6 +26,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 pub(super) use caller::Caller;
+pub(super) use merge::{Diff, Merge};
 pub(super) use text::{results, with_next_step};
 
 /// List, wait for and stop workers, and merge their work

@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     fn table() -> Table {
-        let mut table = Table::new(&["ID", "FROM", "PREVIEW"], "No mail.");
+        let mut table = Table::new(&["ID", "FROM", "PREVIEW"], "No messages.");
         table.row([
             Cell::id("01ARZ3NDEKTSV4RRFFQ69G5FAV"),
             Cell::new("bob/api"),
@@ -251,8 +251,8 @@ mod tests {
 
     #[test]
     fn an_empty_table_says_so_to_people_only() {
-        let table = Table::new(&["ID"], "No mail.");
-        assert_eq!(table.render(&Screen::terminal()), "No mail.\n");
+        let table = Table::new(&["ID"], "No messages.");
+        assert_eq!(table.render(&Screen::terminal()), "No messages.\n");
         assert_eq!(table.render(&Screen::pipe()), "");
     }
 }

@@ -5,6 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
+use messaging_harness::table::Harness;
 use messaging_ipc::latest::AgentView;
 use messaging_ipc::latest::ListAgents;
 use messaging_ipc::latest::call;
@@ -20,7 +21,7 @@ use crate::untrusted;
 
 /// List your agents on this device, most recent first
 ///
-/// An agent that has ended is listed as `kept` while it has unread mail or open tasks. --all and --json list every agent.
+/// An agent that has ended stays listed (as `kept` in a pipe) while it has unread mail or open tasks. --all and --json list every agent.
 ///
 /// Examples:
 ///   messaging agents list
@@ -118,7 +119,7 @@ impl List {
                     }
                     AgentState::Idle => "idle",
                     AgentState::Busy => "busy",
-                    AgentState::Kept => "kept",
+                    AgentState::Kept => context.screen.ended(),
                 }),
                 Cell::new(agent.conversations.to_string()),
                 Cell::new(agent.unread.to_string()),
@@ -136,6 +137,14 @@ impl List {
         }
         table.column("FOLDER", shown.iter().map(|agent| agent.folder.as_ref()));
         table.column("BRANCH", shown.iter().map(|agent| agent.branch.as_ref()));
+        let harness = |agent: &&AgentView| {
+            Some(PeerText::from(Harness::parse(agent.client.as_ref()?.as_str())?.name()))
+        };
+        table.column(
+            "HARNESS",
+            Vec::from_iter(shown.iter().map(harness)).iter().map(Option::as_ref),
+        );
+
         let report = Report::of(&agents, table.render(&context.screen));
         let omitted = agents.omitted.and_then(|it| usize::try_from(it).ok()).unwrap_or(0);
         Ok(Report { note: left_out(hidden.len() + omitted), ..report })

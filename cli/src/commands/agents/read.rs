@@ -12,7 +12,6 @@ use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Target};
 use messaging_ipc::shapes::EntryCursor;
-use messaging_ui::names::Names;
 
 use self::transcript::Entry;
 use crate::address::Recipient;
@@ -52,6 +51,9 @@ pub(crate) struct Read {
     /// Keep running and print new messages
     #[arg(short = 'f', long, conflicts_with = "before")]
     follow: bool,
+    /// Show the latest messages of all its conversations
+    #[arg(long, conflicts_with = "with")]
+    messages: bool,
 }
 
 fn cursor(text: &str) -> Result<EntryCursor, &'static str> {
@@ -81,8 +83,12 @@ impl Read {
             return follow::follow(context, link, params).await;
         }
 
+        if self.messages {
+            return follow::latest(context, &link, &params).await;
+        }
+
         let read = link.call::<call::AgentsRead>(&params).await?;
-        let names = Names::of(&link, &read).await;
+        let names = link.names(&read).await;
         let report = |table: &Table| Report::of(&read, table.render(&context.screen));
         match &read {
             AgentRead::Conversations { conversations } => {

@@ -47,7 +47,7 @@ impl List {
 
         let mut agents =
             Table::new(&["AGENT", "CLIENT", "STATE", "SINCE", "SEES IT", "DOING"], "No agents.");
-        let names = Names::of(&link, &(&contacts.entries, &contacts.reach)).await;
+        let names = link.names(&(&contacts.entries, &contacts.reach)).await;
         let mut shown: Vec<&DirectoryEntry> = contacts.entries.iter().collect();
         let hides =
             !self.all && !context.globals.json && shown.iter().any(|entry| entry.kept.is_some());
@@ -108,7 +108,7 @@ fn agent(
 ) -> [Cell; 6] {
     let style = if entry.online { Style::Plain } else { Style::Dim };
     let state = match (entry.online, entry.kept.is_some(), entry.state) {
-        (_, true, _) => "kept",
+        (_, true, _) => context.screen.ended(),
         (false, false, _) => "offline",
         (true, false, SessionState::Idle) => "idle",
         (true, false, SessionState::Busy) => "busy",

@@ -197,7 +197,7 @@ impl Subject<'_> {
             (
                 lacks_hooks,
                 "hooks_missing",
-                "no hooks, so the agent sees mail only when it calls a messaging tool",
+                "no hooks, so the agent sees messages only when it calls a messaging tool",
             ),
             (
                 installed.lacks_wake_setting,
@@ -332,9 +332,9 @@ async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Che
     });
     idle.map(|it| &it.released)
         .map(|AgentView { agent, wakes, .. }| match wakes {
-            true => Check::ok(harness.name(), format!("mail wakes the idle agent {agent}")),
+            true => Check::ok(harness.name(), format!("messages wake the idle agent {agent}")),
             false => {
-                let message = format!("mail cannot wake the idle agent {agent}");
+                let message = format!("messages cannot wake the idle agent {agent}");
                 Check::warn(harness.name(), message, &next).coded("wake_not_live")
             }
         })

@@ -55,7 +55,7 @@ pub(super) async fn all(
         None if is_cut_off && setting(&["relayKey"]).is_some() => checks.push(Check::warn(
             "host",
             "if the relay gives no answer, its computer may be asleep, or its address may have changed",
-            format!("ask its host to run `messaging doctor`. Your mail waits in the outbox. If this is the host, restored from a backup, {HOST_AGAIN}"),
+            format!("ask its host to run `messaging doctor`. Your messages wait in the outbox. If this is the host, restored from a backup, {HOST_AGAIN}"),
         )),
         None => {}
     }

@@ -71,7 +71,7 @@ impl Harnesses {
                 }
             }
             let effect = match harness.runs_unattended() {
-                true => "add the messaging tools, and let mail wake idle agents",
+                true => "add the messaging tools, and let messages wake idle agents",
                 false => "add the messaging tools",
             };
             steps.push(format!("Set up {}: {effect}", harness.title()));
@@ -122,7 +122,7 @@ impl Harnesses {
                     ("set up; restart it, and trust the hooks when it asks".to_owned(), Style::Good)
                 }
                 State::Changed => match harness.row().hooks.wake_step {
-                    Some(step) => (format!("set up; to let mail wake it, {step}"), Style::Good),
+                    Some(step) => (format!("set up; to let messages wake it, {step}"), Style::Good),
                     None => ("set up; restart it if it is running".to_owned(), Style::Good),
                 },
                 _ => ("set up".to_owned(), Style::Good),

@@ -195,7 +195,7 @@ impl Membership {
             (Some(Invite { ticket, .. }), State::Nothing | State::Personal { .. } | State::Stranded) => {
                 if *state != State::Nothing {
                     let team = if *state == State::Stranded { "former" } else { "personal" };
-                    steps.push(format!("Archive your {team} team, with its keys and mail; your agents move to the new team"));
+                    steps.push(format!("Archive your {team} team, with its keys and messages; your agents move to the new team"));
                 }
                 let name = ticket.name.as_ref().map_or("", TeamName::as_str);
                 let person = &ticket.person;

@@ -80,7 +80,7 @@ impl Search {
         }
 
         let mut table = Table::new(&["ID", "WITH", "WAY", "AGE", "TEXT"], "Nothing found.");
-        let names = Names::of(&link, &found.hits).await;
+        let names = link.names(&found.hits).await;
         for mail in &found.hits {
             table.row(row(context, &names, mail));
         }

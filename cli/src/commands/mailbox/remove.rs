@@ -37,7 +37,8 @@ impl Remove {
             return Err(Fault::new(Code::NotFound, "there is no mailbox of that name")
                 .next("check `messaging mailbox list`."));
         }
-        let sentence = format!("Remove the mailbox {}; its mail can no longer be read.", self.name);
+        let sentence =
+            format!("Remove the mailbox {}; its messages can no longer be read.", self.name);
         if !context.confirm(&sentence).await? {
             return Ok(Report::declined());
         }

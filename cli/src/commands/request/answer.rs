@@ -22,13 +22,13 @@ use crate::screen::Screen;
 
 /// The requests to answer.
 #[derive(Debug, clap::Args)]
-struct Which {
+pub(super) struct Which {
     /// Request id, or its last four or more characters
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
-    id: Asked,
+    pub(super) id: Asked,
     /// Also answer all other requests of this kind from the same person
     #[arg(long)]
-    all: bool,
+    pub(super) all: bool,
 }
 
 /// Allow one tool call of your agent, or approve one message or task for it
@@ -67,6 +67,8 @@ pub(super) struct Extra {
     pub(super) reason: Option<String>,
     pub(super) answers: Vec<String>,
     pub(super) act: bool,
+    /// Whether the request is shown even if no question follows.
+    pub(super) shows: bool,
 }
 
 /// Approve a request, and all future requests from this person and their agents
@@ -134,48 +136,43 @@ pub(crate) struct Block {
 
 impl Once {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let extra = Extra { act: self.act, answers: self.answers, reason: None };
-        self.which.answer(context, Answer::Once, extra, "allowed").await
+        let extra = Extra { act: self.act, answers: self.answers, ..Extra::default() };
+        self.which.answer(context, Answer::Once, extra).await
     }
 }
 
 impl Always {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which
-            .answer(context, Answer::Always, Extra::default(), "allowed, now and in future,")
-            .await
+        self.which.answer(context, Answer::Always, Extra::default()).await
     }
 }
 
 impl Accept {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Accept, Extra::default(), "accepted").await
+        self.which.answer(context, Answer::Accept, Extra::default()).await
     }
 }
 
 impl Decline {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let extra = Extra { reason: self.reason, ..Extra::default() };
-        self.which.answer(context, Answer::Decline, extra, "declined").await
+        self.which.answer(context, Answer::Decline, extra).await
     }
 }
 
 impl Block {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which
-            .answer(context, Answer::Block, Extra::default(), "blocked the sender and declined")
-            .await
+        self.which.answer(context, Answer::Block, Extra::default()).await
     }
 }
 
 impl Which {
     /// Previews the answer's effect, asks for confirmation, and sends the answer.
-    async fn answer(
+    pub(super) async fn answer(
         self,
         context: &Context,
         answer: Answer,
         extra: Extra,
-        done: &str,
     ) -> Result<Report, Fault> {
         let link = context.connect().await?;
         if let Some(approval) = self.id.approval(&link).await? {
@@ -201,10 +198,8 @@ impl Which {
                 "check the kind of request with `messaging request show`.",
             )
         })?;
-        if matches!(answer, Answer::Once | Answer::Always)
-            && !context.globals.yes
-            && prompt::can_ask()
-        {
+        let asks = !context.globals.yes && prompt::can_ask();
+        if extra.shows || (asks && matches!(answer, Answer::Once | Answer::Always)) {
             let waiting = link.call::<call::RequestList>(&Nothing {}).await?.requests;
             let first = waiting.iter().find(|it| it.id() == params.id);
             // `always` and --all also approve the sender's other requests, so show those too.
@@ -237,6 +232,8 @@ impl Which {
                 true => fault.next_if(Code::Forbidden, TYPE_IT),
                 false => fault,
             })?;
+
+        let (verb, done) = words_of(answer);
         let text = match answered.answered.len() {
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),
@@ -248,7 +245,6 @@ impl Which {
             1 => "1 more request from the same person is waiting".to_owned(),
             count => format!("{count} more requests from the same person are waiting"),
         };
-        let verb = verb(answer);
         Ok(report.noting(format!(
             "{wait}: give the same answer with `messaging request {verb} {next} --all`."
         )))
@@ -270,14 +266,14 @@ async fn others(link: &Link<'_>, id: &Ulid) -> Vec<Ulid> {
     others.map(|held| held.id).collect()
 }
 
-/// Returns the subcommand for an answer.
-fn verb(answer: Answer) -> &'static str {
+/// Returns an answer's subcommand, and the words that report it.
+fn words_of(answer: Answer) -> (&'static str, &'static str) {
     match answer {
-        Answer::Once => "once",
-        Answer::Always => "always",
-        Answer::Accept => "accept",
-        Answer::Decline => "decline",
-        Answer::Block => "block",
+        Answer::Once => ("once", "allowed"),
+        Answer::Always => ("always", "allowed, now and in future,"),
+        Answer::Accept => ("accept", "accepted"),
+        Answer::Decline => ("decline", "declined"),
+        Answer::Block => ("block", "blocked the sender and declined"),
     }
 }
 

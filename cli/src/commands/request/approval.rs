@@ -28,7 +28,7 @@ pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
     [
         Cell::id(approval.id),
         Cell::new("permission"),
-        Cell::id(format!("me/{}", approval.asker())),
+        Cell::id(screen.own_agent(approval.asker())),
         Cell::new(if approval.can_deny { "you" } else { "its terminal" }),
         Cell::new(when(screen, approval.since)),
         Cell::peer(&call.trim_end().into()),
@@ -81,7 +81,7 @@ pub(super) async fn answer(
     approval: &Approval,
     answer: Answer,
     all: bool,
-    Extra { reason, answers, .. }: Extra,
+    Extra { reason, answers, shows, .. }: Extra,
 ) -> Result<Report, Fault> {
     let id = approval.id;
     let allow = match answer {
@@ -97,9 +97,7 @@ pub(super) async fn answer(
                 false => "this permission prompt can only be allowed once, or denied",
             };
             let fault = Fault::new(Code::InvalidRequest, why);
-            return Err(fault.next(format!(
-                "run `messaging request once {id}` or `messaging request decline {id}`."
-            )));
+            return Err(fault.next(format!("run `messaging allow {id}` or `messaging deny {id}`.")));
         }
     };
     let reason = reason.filter(|reason| !reason.trim().is_empty()).map(Str::new).transpose();
@@ -120,8 +118,11 @@ pub(super) async fn answer(
         false => AnswerApproval { id, allow, reason }.into(),
     };
 
-    if allow && approval.can_allow && !is_question && !context.globals.yes {
+    let asks = allow && approval.can_allow && !is_question && !context.globals.yes;
+    if asks || shows {
         context.tell(&before_question(approval));
+    }
+    if asks {
         let question = match params.always {
             true => permission::always_question(approval),
             false => format!("Allow this call of {}, once.", approval.asker()),

@@ -36,7 +36,7 @@ impl List {
             &["ID", "KIND", "FROM", "FOR", "AGE", "TEXT"],
             "No requests are waiting for your approval.",
         );
-        let names = Names::of(&link, &waiting).await;
+        let names = link.names(&waiting).await;
         for request in &waiting.requests {
             table.row(row(context, &names, request));
         }
@@ -65,22 +65,23 @@ impl List {
     }
 }
 
+const ALL_ANSWERS: &str = "`messaging allow ID [--always]` or `messaging deny ID`";
+
 /// Lists the answers that the requests and each agent's prompts accept.
 fn hints(has_requests: bool, approvals: &[Approval]) -> Vec<String> {
-    let hint =
-        |whom: &str, verbs: &str| format!("Answer {whom}with `messaging request {verbs} <id>`.");
+    let hint = |whom: &str, verbs: &str| format!("Answer {whom}with {verbs}.");
     let of_prompt = |approval: &Approval| {
         let verbs = match approval.can_allow {
-            true if super::approval::offers_always(approval) => "once|always|decline",
-            true => "once|decline",
-            false => "decline",
+            true if super::approval::offers_always(approval) => ALL_ANSWERS,
+            true => "`messaging allow ID` or `messaging deny ID`",
+            false => "`messaging deny ID`",
         };
         hint(&format!("{} ", approval.asker()), verbs)
     };
     let prompts = BTreeSet::from_iter(approvals.iter().filter(|it| it.can_deny).map(of_prompt));
 
     let others = if approvals.is_empty() { "" } else { "other people " };
-    let requests = has_requests.then(|| hint(others, "once|always|decline|block"));
+    let requests = has_requests.then(|| hint(others, ALL_ANSWERS));
     requests.into_iter().chain(prompts).collect()
 }
 

@@ -52,7 +52,7 @@ pub(super) async fn report(
     link: &Link<'_>,
     request: &RequestView,
 ) -> Result<Report, Fault> {
-    let names = Names::of(link, request).await;
+    let names = link.names(request).await;
     let mut document = jcs::to_value(request).unwrap_or_default();
     let mut whole = PeerText::default();
     if let RequestView::Message(held) | RequestView::Task(held) = request {

@@ -49,7 +49,8 @@ pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) ->
             agent.agent
         ));
     }
-    let step = harness.row().hooks.wake_step.map(|step| format!(" To let mail wake it, {step}"));
+    let step =
+        harness.row().hooks.wake_step.map(|step| format!(" To let messages wake it, {step}"));
     Some(format!(
         "This message does not wake {}. Next: type any prompt in the window of me/{}.{}",
         harness.title(),

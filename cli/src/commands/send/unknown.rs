@@ -5,7 +5,6 @@ use messaging_ipc::error::Reason;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Target};
-use messaging_ui::names::Names;
 
 use crate::address::or_teammate;
 use crate::context::{Context, Link};
@@ -27,7 +26,7 @@ pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fau
     let known = link.call::<call::ContactsList>(&Nothing {}).await;
     let entries = known.map(|known| known.entries).unwrap_or_default();
     let theirs = entries.iter().filter(|entry| entry.person == to.person && entry.kept.is_none());
-    let called = Names::of(link, &to.person).await;
+    let called = link.names(&to.person).await;
     let names: Vec<String> =
         theirs.map(|entry| called.address(&entry.address)).take(AGENTS).collect();
     let person = called.short(&to.person);
@@ -43,8 +42,8 @@ pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fau
     )
 }
 
-/// Adds the unknown person's name to the error for a chat message. Suggests a channel or one of the
-/// person's own agents with that name, or a teammate with a similar name.
+/// Adds the unknown person's name to the error for a chat message. Suggests a channel with that
+/// name, or a teammate with a similar name.
 pub(super) async fn or_other(context: &Context, fault: Fault, typed: &str) -> Fault {
     let Ok(name) = ChannelName::parse(typed) else { return fault };
     let Ok(link) = context.connect().await else { return fault };
@@ -53,8 +52,6 @@ pub(super) async fn or_other(context: &Context, fault: Fault, typed: &str) -> Fa
     let Ok(known) = link.call::<call::ContactsList>(&Nothing {}).await else { return fault };
     if known.conversations.iter().any(|view| view.conversation == room) {
         fault.next(format!("use '#{typed}', in quotes, for the channel."))
-    } else if known.entries.iter().any(|one| one.own.is_some() && one.agent.as_str() == typed) {
-        fault.next(format!("use me/{typed} for your agent."))
     } else {
         fault
     }

@@ -176,7 +176,7 @@ impl List {
             link.call::<call::TaskList>(&list).await?
         };
 
-        let names = Names::of(&link, &page.tasks).await;
+        let names = link.names(&page.tasks).await;
         let table = if self.all { table_of_all } else { table };
         let report = Report::of(&page, table(context, &names, &page));
         Ok(match &page.next_cursor {
@@ -198,7 +198,7 @@ fn table_of_all(context: &Context, names: &Names, page: &TaskPage) -> String {
     let mut table = Table::new(&["ID", "STATE", "FROM", "TO", "AGE", "TITLE"], "No tasks.");
     for task in &page.tasks {
         let [id, state, peer, age, title] = row(context, names, task);
-        let own = Cell::new(format!("me/{}", task.session));
+        let own = Cell::new(context.screen.own_agent(&task.session));
         table.row(match task.role {
             TaskRole::Requester => [id, state, own, peer, age, title],
             TaskRole::Executor => [id, state, peer, own, age, title],

@@ -22,7 +22,6 @@ use crate::fault::Fault;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
 use crate::render::Report;
-use messaging_ui::names::Names;
 
 /// Send an answer or a correction for a task that you requested
 ///
@@ -71,7 +70,7 @@ impl Reply {
                 .next_if(Code::InvalidState, "give a new task with `messaging task send`.")
         });
         let result = send::one(crate::files::settle(context, stored, sent).await?)?;
-        let to = Names::of(&link, &result.to).await.typed(&result.to);
+        let to = link.names(&result.to).await.typed(&result.to);
         Ok(send::report(&result, &to, Exit::Done, false))
     }
 }

@@ -70,7 +70,7 @@ impl Show {
             return follow(context, &mailbox, id).await;
         }
         let (found, _) = find(&link, key, id).await?;
-        let names = Names::of(&link, &found).await;
+        let names = link.names(&found).await;
         let mut report = report(&context.screen, &names, &found);
         if let Some(folder) = &self.save {
             let saved = crate::files::save(context, folder, &found.task.results()).await?;
@@ -101,7 +101,7 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
         let role = found.task.role;
         let stands = Some((found.task.updated_at, found.task.status.clone()));
         if shown != stands {
-            let names = Names::of(&link, &found).await;
+            let names = link.names(&found).await;
             let first = report(&context.screen, &names, &found);
             if context.print_event(&first.json, &first.text).is_err() {
                 return Ok(Report::printed());

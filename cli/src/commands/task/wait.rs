@@ -9,7 +9,6 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::results::task::OneTask;
 use messaging_ipc::shapes::TaskRecord;
-use messaging_ui::names::Names;
 use tokio::time::{Instant, timeout};
 
 use super::show;
@@ -56,7 +55,7 @@ impl Wait {
             None => crate::item::last_sent_task(&link, &key).await?,
         };
         let mut found = show::look(&link, &mailbox, id).await?;
-        let names = Names::of(&link, &found).await;
+        let names = link.names(&found).await;
         let until =
             context.globals.timeout.map(|seconds| Instant::now() + Duration::from_secs(seconds));
         let waiting =

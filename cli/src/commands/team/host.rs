@@ -227,7 +227,7 @@ fn plan(hosting: &Hosting, opening: Option<&Opening>, change: Option<Change<'_>>
     let mut steps = vec![
         format!("Run a relay that listens on {}, whenever the daemon runs", hosting.listen),
         format!("Put the team on it, at {}", hosting.relay),
-        "While this computer sleeps or is off, no mail moves between devices; it waits in the senders' outboxes.".to_owned(),
+        "While this computer sleeps or is off, no message moves between devices; it waits in the senders' outboxes.".to_owned(),
         format!("The relay may use {} of disk for files, and {} for mail.", size_text(FILE_BYTES), size_text(QUEUE_BYTES)),
     ];
     steps.extend(opening.map(Opening::step));
@@ -251,7 +251,7 @@ async fn stop(context: &Context, link: &Link<'_>) -> Result<Report, Fault> {
     };
     if !context
         .confirm(
-            "Stop the relay. No mail moves between your team's devices until it has a relay again.",
+            "Stop the relay. No message moves between your team's devices until it has a relay again.",
         )
         .await?
     {

@@ -52,12 +52,12 @@ impl Leave {
 }
 
 async fn archive(context: &Context) -> Result<Report, Fault> {
-    let sentence = "This device can no longer work in its team. Archive the team's keys and mail, and start over.";
+    let sentence = "This device can no longer work in its team. Archive the team's keys and messages, and start over.";
     if !context.confirm(sentence).await? {
         return Ok(Report::declined());
     }
     let folder = init::abandon(context).await?;
-    let text = format!("left the team; its keys and mail are in {}\n", setup::path_of(&folder));
+    let text = format!("left the team; its keys and messages are in {}\n", setup::path_of(&folder));
     let report = Report::new(serde_json::json!({"archive": folder.to_string_lossy()}), text);
     Ok(report.noting("Next: ask an admin for an invite, and run `messaging team join`."))
 }

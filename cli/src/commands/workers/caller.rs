@@ -83,6 +83,11 @@ impl<'a> Caller<'a> {
         Ok(Self { context, mailbox, told: None, link, key })
     }
 
+    /// Opens the default mailbox, or the calling agent's session.
+    pub(in crate::commands) async fn usual(context: &'a Context) -> Result<Self, Fault> {
+        Self::open(context, &SessionName::parse(crate::mailbox::DEFAULT)?).await
+    }
+
     /// Returns a worker's current state.
     pub(in crate::commands) async fn get(&self, name: SessionName) -> Result<Worker, Fault> {
         let found = self.poll(vec![name], false, Duration::ZERO).await?.workers.pop();
@@ -90,7 +95,7 @@ impl<'a> Caller<'a> {
     }
 
     /// Lists the running workers, and with `all` the latest that have ended.
-    pub(super) async fn list(&self, all: bool) -> Result<Vec<Worker>, Fault> {
+    pub(in crate::commands) async fn list(&self, all: bool) -> Result<Vec<Worker>, Fault> {
         let list = ListWorkers { key: self.key.clone(), all };
         Ok(self.link.call::<call::WorkerList>(&list).await?.workers)
     }

@@ -138,7 +138,7 @@ pub(super) async fn run(
         (_, true) => report,
         _ => Report {
             exit: if name.is_some() { Exit::Failed } else { Exit::Done },
-            ..report.noting("Next: keep the work with `messaging workers merge NAME`, or discard it with `messaging workers clean NAME --force`.")
+            ..report.noting("Next: keep the work with `messaging merge NAME`, or discard it with `messaging workers clean NAME --force`.")
         },
     })
 }

@@ -1,4 +1,4 @@
-//! `messaging workers diff` and `merge`.
+//! `messaging diff` and `merge`.
 //! Spec: §11 "Workers"
 
 use clap_complete::ArgValueCompleter;
@@ -9,7 +9,7 @@ use messaging_harness::worker::{MergeError, MergeOptions, MergePlan, Merged, Wor
 use messaging_ipc::shapes::Worker;
 use serde_json::json;
 
-use super::review::{ended_worktree, failed, find, here, shown, worktree};
+use super::review::{ended_worktree, failed, find, here, or_only, shown, worktree};
 use super::{Caller, follow_up};
 use crate::context::Context;
 use crate::fault::Fault;
@@ -20,16 +20,16 @@ use crate::{access, complete, prompt};
 /// Print the changes in a worker's worktree as a patch, also while it runs
 ///
 /// Examples:
-///   messaging workers diff tests
-///   messaging workers diff tests --stat
+///   messaging diff tests
+///   messaging diff tests --stat
 ///
-/// See also: messaging workers merge
+/// See also: messaging merge
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Diff {
-    /// The worker
+pub(crate) struct Diff {
+    /// The worker [default in a terminal: the only one with changes]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
-    name: SessionName,
+    name: Option<SessionName>,
     /// Print only the changed files, with their numbers of lines
     #[arg(long)]
     stat: bool,
@@ -41,17 +41,17 @@ pub(super) struct Diff {
 /// conflict or a failed hook, or if your uncommitted work is in the way, your checkout stays as it was.
 ///
 /// Examples:
-///   messaging workers merge tests
-///   messaging workers merge tests -m "Fix the tests"
-///   messaging workers merge tests --resolve
+///   messaging merge tests
+///   messaging merge tests -m "Fix the tests"
+///   messaging merge tests --resolve
 ///
-/// See also: messaging workers diff, messaging workers clean
+/// See also: messaging diff, messaging workers clean
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(super) struct Merge {
-    /// The worker
+pub(crate) struct Merge {
+    /// The worker [default in a terminal: the only one with changes]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
-    name: SessionName,
+    name: Option<SessionName>,
     /// Make one commit
     #[arg(long)]
     squash: bool,
@@ -67,8 +67,12 @@ pub(super) struct Merge {
 }
 
 impl Diff {
-    pub(super) async fn run(self, context: &Context, caller: &Caller<'_>) -> Result<Report, Fault> {
-        let worker = find(caller, self.name).await?;
+    pub(in crate::commands) async fn run(
+        self,
+        context: &Context,
+        caller: &Caller<'_>,
+    ) -> Result<Report, Fault> {
+        let worker = find(caller, or_only(context, caller, "diff", self.name).await?).await?;
         let worktree = worktree(&worker)?;
         let (key, text) = match self.stat {
             true => ("stat", worktree.stat(&here(), context.screen.width)),
@@ -103,8 +107,13 @@ fn coloured(screen: &Screen, patch: &str) -> String {
 }
 
 impl Merge {
-    pub(super) async fn run(self, context: &Context, caller: &Caller<'_>) -> Result<Report, Fault> {
+    pub(in crate::commands) async fn run(
+        self,
+        context: &Context,
+        caller: &Caller<'_>,
+    ) -> Result<Report, Fault> {
         let Self { name, squash, message, no_verify, resolve } = self;
+        let name = or_only(context, caller, "merge", name).await?;
         let (worktree, worker) = locate(context, caller, &name).await?;
         let refused = |error| refusal(context, worker.as_ref(), &name, error);
 
@@ -118,7 +127,7 @@ impl Merge {
                 }
                 let folder = one_line(&worktree.path().to_string_lossy(), 4_096);
                 let next = format!(
-                    "edit the conflicting files in {folder}, and run `messaging workers merge {name}`."
+                    "edit the conflicting files in {folder}, and run `messaging merge {name}`."
                 );
                 return Err(Fault::new(Code::NotFound, format!("the worker of {name} is unknown"))
                     .next(next));
@@ -200,11 +209,11 @@ fn refusal(
     let next = match &error {
         MergeError::Conflict(_) if worker.is_none_or(|it| it.harness.is_none()) => {
             format!(
-                "mark it in the worktree with `messaging workers merge {name} --resolve`, and edit the files there."
+                "mark it in the worktree with `messaging merge {name} --resolve`, and edit the files there."
             )
         }
         MergeError::Conflict(_) => {
-            format!("hand it back with `messaging workers merge {name} --resolve`.")
+            format!("hand it back with `messaging merge {name} --resolve`.")
         }
         MergeError::Commit(_) => {
             "ask the worker for a fix, set the message with -m, or skip the hooks with --no-verify."

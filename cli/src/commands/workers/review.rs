@@ -53,6 +53,30 @@ pub(super) async fn logs(
     }
 }
 
+/// Returns the given name, or that of the only worker that has a worktree to review.
+pub(super) async fn or_only(
+    context: &Context,
+    caller: &Caller<'_>,
+    verb: &str,
+    name: Option<SessionName>,
+) -> Result<SessionName, Fault> {
+    if let Some(name) = name {
+        return Ok(name);
+    }
+    crate::candidates::require_terminal(verb)?;
+    crate::access::require_person(context)?;
+
+    let workers = caller.list(true).await?;
+    let running = workers.iter().filter(|it| it.result.is_none() && it.branch.is_some());
+    let running = running.map(|it| (it.name.to_string(), "working".to_owned()));
+    let waiting = worker::Waiting::all(&context.place()?, &workers);
+    let waiting = waiting.iter().filter(|it| it.record.worker.branch.is_some());
+    let waiting = waiting.map(|it| (it.record.handle().to_string(), it.report().to_owned()));
+
+    let name = crate::candidates::only(verb, "no worker has changes", waiting.chain(running))?;
+    Ok(SessionName::parse(&name)?)
+}
+
 /// Finds a worker by its name or by its worktree's name. The worktree's name is accepted because a
 /// later worker may have reused the worker's name.
 pub(super) async fn find(caller: &Caller<'_>, name: SessionName) -> Result<Worker, Fault> {
@@ -81,9 +105,8 @@ pub(super) fn ended_worktree(worker: &Worker) -> Result<Worktree, Fault> {
     let name = &worker.name;
     let worktree = worktree(worker)?;
     worker.result.as_ref().map(|_| worktree).ok_or_else(|| {
-        Fault::new(Code::InvalidState, format!("worker {name} is still running")).next(format!(
-            "run `messaging workers wait {name}` or `messaging workers stop {name}` first."
-        ))
+        Fault::new(Code::InvalidState, format!("worker {name} is still running"))
+            .next(format!("run `messaging wait {name}` or `messaging stop {name}` first."))
     })
 }
 

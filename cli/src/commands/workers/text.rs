@@ -87,7 +87,7 @@ pub(super) fn details(context: &Context, observation: &Observation) -> String {
 fn lingering(context: &Context, worker: &Worker, answer: &PeerText) -> String {
     let name = &worker.name;
     format!(
-        "{name} has answered, but a background command keeps it running. `messaging workers stop {name}` ends both, and keeps its work.\n{}",
+        "{name} has answered, but a background command keeps it running. `messaging stop {name}` ends both, and keeps its work.\n{}",
         untrusted(context, worker, answer)
     )
 }
@@ -164,15 +164,14 @@ pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation
         && observed.files.total + observed.outside.total == 0
     {
         _ if worker.branch.is_none() || matches!(stage, Stage::Merged | Stage::Discarded) => report,
-        _ if *stage == Stage::Conflict => report.noting(format!(
-            "Next: `messaging workers merge {name} --resolve` hands its conflict back."
-        )),
+        _ if *stage == Stage::Conflict => report
+            .noting(format!("Next: `messaging merge {name} --resolve` hands its conflict back.")),
         true => {
             report.noting(format!("Next: `messaging workers clean {name}` removes its worktree."))
         }
-        false => report.noting(format!(
-            "Next: `messaging workers diff {name}`, then `messaging workers merge {name}`."
-        )),
+        false => {
+            report.noting(format!("Next: `messaging diff {name}`, then `messaging merge {name}`."))
+        }
     }
 }
 

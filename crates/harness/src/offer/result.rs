@@ -78,7 +78,7 @@ impl Server<'_> {
             ));
         }
 
-        let whole = format!("`messaging workers logs {}` on its device has more", worker.name);
+        let whole = format!("`messaging log {}` on its device has more", worker.name);
         if result.cut {
             lines.push(format!("The start of its output is cut; {whole}."));
         }

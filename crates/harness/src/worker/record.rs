@@ -147,6 +147,13 @@ impl Record {
         Self::all(place).into_iter().rfind(is_named)
     }
 
+    /// Whether a worker had this name or this worktree, including one that is over.
+    #[must_use]
+    pub fn exists(place: &Place, name: &SessionName) -> bool {
+        Self::named(place, name).is_some()
+            || Shelf::Closed.records(place).into_iter().any(|it| it.worker.name == *name)
+    }
+
     /// Takes the daemon's facts, and keeps those that it lacks.
     pub(super) fn updated(mut self, worker: Worker) -> Self {
         let recorded = mem::replace(&mut self.worker, worker);

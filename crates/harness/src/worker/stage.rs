@@ -136,11 +136,11 @@ impl Waiting {
         let name = self.record.handle();
         let worker = &self.record.worker;
         match self.stage {
-            Stage::Conflict => format!("workers merge {name} --resolve"),
+            Stage::Conflict => format!("merge {name} --resolve"),
             Stage::Interrupted if worker.conversation.is_some() => {
                 format!("send me/{name} \"Continue.\"")
             }
-            _ if worker.branch.is_some() => format!("workers merge {name}"),
+            _ if worker.branch.is_some() => format!("merge {name}"),
             _ => format!("workers clean {name}"),
         }
     }

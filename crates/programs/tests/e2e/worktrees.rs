@@ -272,9 +272,9 @@ fn the_list_names_ended_workers_until_their_work_is_merged() {
     shop.work("idle", "true");
     let ran = shop.workers("list");
     assert!(ran.stdout.is_empty() && !ran.stderr.contains("idle"), "{ran:?}");
-    assert!(ran.stderr.contains("messaging workers merge w"), "{ran:?}");
+    assert!(ran.stderr.contains("messaging merge w"), "{ran:?}");
     shop.ok("merge w");
-    assert!(!shop.workers("list").stderr.contains("workers merge"));
+    assert!(!shop.workers("list").stderr.contains("messaging merge"));
 }
 
 #[test]

@@ -178,7 +178,7 @@ fn an_inbox_says_what_is_held_for_its_person() {
     });
     let (screen, _) = typed(command(&daemon, &["inbox"]), "", "");
     assert!(
-        screen.contains("No mail.") && screen.contains("1 request (`messaging request list`)"),
+        screen.contains("No messages.") && screen.contains("1 request (`messaging request list`)"),
         "{screen}"
     );
 }

@@ -53,7 +53,7 @@ pub(super) async fn follow<'c>(
         most = None;
         for entry in &entries {
             let json = entry.to_json();
-            names.learn(&link, &json).await;
+            link.learn(&mut names, &json).await;
             let screen = crate::screen::Screen {
                 now: messaging_runtime::clock::wall(),
                 header: false,
@@ -78,6 +78,23 @@ pub(super) async fn follow<'c>(
             }
         }
     }
+}
+
+/// Reports the entries with which [`follow`] starts.
+pub(super) async fn latest(
+    context: &Context,
+    link: &Link<'_>,
+    params: &ReadAgent,
+) -> Result<Report, Fault> {
+    let mut seen = Seen::default();
+    let entries = news(link, params, &mut seen, Some(params.limit.as_usize())).await?;
+    let json = serde_json::json!({"entries": Vec::from_iter(entries.iter().map(transcript::Entry::to_json))});
+    let text = transcript::render(&context.screen, &link.names(&json).await, &entries);
+
+    let note = (seen.0.len() > entries.len()).then(|| {
+        format!("Older messages are not shown: see `messaging agents read {}`.", params.agent)
+    });
+    Ok(Report { note, ..Report::new(json, text) })
 }
 
 /// Subscribes, then fetches new and changed entries, oldest first. On the first call, `most` limits

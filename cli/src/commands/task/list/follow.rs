@@ -144,7 +144,7 @@ impl<'a> Follow<'a> {
         let key = self.subscribe(link).await?;
         let list = self.filter.params(key, limit)?;
         let page = link.call::<call::TaskList>(&list).await?;
-        self.names.learn(link, &page.tasks).await;
+        link.learn(&mut self.names, &page.tasks).await;
         let report = Report::of(&page, table(self.context, &self.names, &page));
         self.context.print_event(&report.json, &report.text)?;
         if page.next_cursor.is_some() {
@@ -181,7 +181,7 @@ impl<'a> Follow<'a> {
             return Ok(());
         }
 
-        self.names.learn(link, &missed).await;
+        link.learn(&mut self.names, &missed).await;
         let mut text = String::new();
         for task in &missed {
             self.know(task.id, task.role, task.updated_at, &task.status, true);
@@ -213,7 +213,7 @@ impl<'a> Follow<'a> {
             return Ok(());
         }
         self.know(task.id, task.role, task.updated_at, &task.status, false);
-        self.names.learn(link, &task.peer).await;
+        link.learn(&mut self.names, &task.peer).await;
         let (what, said) = match update {
             Some(TaskChange::Artifact { artifact, append, last_chunk }) => {
                 ("artifact", piece(artifact, *append, *last_chunk))

@@ -1,0 +1,88 @@
+//! The short names of one's own agents: `shop`, `shop@server`, and a harness such as `codex`.
+//! Spec: §11
+
+use messaging_core::code::Code;
+use messaging_core::ids::Address;
+use messaging_core::input;
+use messaging_harness::table::Harness;
+use messaging_harness::worker::Record;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::shapes::DirectoryEntry;
+
+use super::{Recipient, check_known};
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+
+impl Recipient {
+    /// Parses an agent's address, or the short name of one of the person's own.
+    pub(crate) async fn parse_agent(context: &Context, text: &str) -> Result<Self, Fault> {
+        find(context, text).await?.map_or_else(|| Self::parse(text), Ok)
+    }
+
+    /// Parses any address. A short name is an agent's only if no person has it.
+    pub(crate) async fn parse_any(context: &Context, text: &str) -> Result<Self, Fault> {
+        let parsed = Self::parse(text);
+        let Some(agent) = find(context, text).await.transpose() else { return parsed };
+        let Ok(person) = parsed else { return agent };
+
+        let link = context.connect().await?;
+        let known = async { check_known(&link, Some(&person.clone().resolve(&link).await?)).await };
+        match known.await {
+            Err(fault) if matches!(fault.code, Code::NotFound | Code::InvalidRequest) => agent,
+            _ => Ok(person),
+        }
+    }
+}
+
+/// Whether an address is that of an agent on this device.
+pub(crate) async fn is_local(link: &Link<'_>, address: &Address) -> bool {
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
+    let Some(me) = status.ok().and_then(|it| it.released.identity) else { return false };
+    address.person == me.person && address.label.as_ref().is_none_or(|it| *it == me.label)
+}
+
+/// Finds the agent with a short name. One on this device comes first.
+///
+/// Errors: `ambiguous_address` for a harness that several agents run.
+async fn find(context: &Context, text: &str) -> Result<Option<Recipient>, Fault> {
+    let text = input::address(text);
+    let Ok(Recipient::MyAgent(name, label)) = Recipient::parse(&format!("me/{text}")) else {
+        return Ok(None);
+    };
+    // Without a daemon the name cannot be checked, and the caller reports that.
+    let Ok(link) = context.connect().await else { return Ok(None) };
+    let known = link.call::<call::ContactsList>(&Nothing {}).await.map(|it| it.entries);
+    let mut own = known.unwrap_or_default();
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
+    let Some(me) = status.ok().and_then(|it| it.released.identity) else { return Ok(None) };
+    own.retain(|it| {
+        it.person == me.person && label.as_ref().is_none_or(|label| it.label == *label)
+    });
+    let recipient =
+        |it: &DirectoryEntry| Recipient::MyAgent(it.agent.clone(), Some(it.label.clone()));
+
+    if let Some(entry) = own.iter().find(|it| it.agent == name && it.own.is_some()) {
+        return Ok(Some(recipient(entry)));
+    }
+    if label.is_none() && Record::exists(&context.place()?, &name) {
+        return Ok(Some(Recipient::MyAgent(name, None)));
+    }
+    if own.iter().any(|it| it.agent == name) {
+        return Ok(Some(Recipient::MyAgent(name, label)));
+    }
+
+    let Some(harness) = Harness::parse(name.as_str()) else {
+        // Another device does not list its workers.
+        let device = label.filter(|_| !own.is_empty());
+        return Ok(device.map(|label| Recipient::MyAgent(name, Some(label))));
+    };
+    own.retain(|it| it.kept.is_none() && it.client.as_str() == harness.name());
+    if own.len() > 1 {
+        let names = Vec::from_iter(own.iter().map(|it| format!("{}@{}", it.agent, it.label)));
+        let why = format!("{} of your agents run {}", own.len(), harness.title());
+        return Err(Fault::new(Code::AmbiguousAddress, why)
+            .next(format!("use one of {}.", names.join(", "))));
+    }
+    Ok(own.first().map(recipient))
+}

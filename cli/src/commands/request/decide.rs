@@ -1,0 +1,125 @@
+//! `messaging allow` and `messaging deny`.
+//! Spec: §11
+
+use clap_complete::ArgValueCompleter;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::shapes::RequestView;
+
+use super::answer::{Extra, Which};
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::item::Asked;
+use crate::render::Report;
+use crate::{candidates, complete};
+
+/// Allow a request: your agent's tool call, or somebody's message or task for it
+///
+/// It always shows the whole request first. With --yes it needs the id.
+///
+/// Examples:
+///   messaging allow
+///   messaging allow 3C4D --always
+///   messaging allow 3C4D --answer 2
+///
+/// See also: messaging deny, messaging request
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Allow {
+    /// Request id, or its last four or more characters [default in a terminal: the only request]
+    #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
+    id: Option<Asked>,
+    /// Also allow this worker's identical calls, or this person's other requests, now and later
+    #[arg(long, conflicts_with_all = ["act", "answers"])]
+    always: bool,
+    /// Tell your agent to carry the message out, without asking you again
+    #[arg(long, conflicts_with = "answers")]
+    act: bool,
+    /// Answer an agent's question with option numbers or your own words; repeat it for each question
+    #[arg(long = "answer", value_name = "TEXT", allow_hyphen_values = true, requires = "id")]
+    answers: Vec<String>,
+}
+
+/// Deny a request
+///
+/// Examples:
+///   messaging deny
+///   messaging deny 3C4D "Use the staging database."
+///
+/// See also: messaging allow, messaging request block
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Deny {
+    /// Request id, or its last four or more characters [default in a terminal: the only request]
+    #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
+    id: Option<String>,
+    /// For a tool call: why, for the model
+    #[arg(value_name = "REASON")]
+    reason: Option<String>,
+}
+
+impl Allow {
+    pub(in crate::commands) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        let id = or_only(context, &link, "allow", self.id).await?;
+        let answer = match id.look(&link).await {
+            Ok(RequestView::Contact { .. } | RequestView::Suggestion { .. }) => Answer::Accept,
+            _ if self.always => Answer::Always,
+            _ => Answer::Once,
+        };
+
+        let extra = Extra { act: self.act, answers: self.answers, shows: true, reason: None };
+        Which { id, all: false }.answer(context, answer, extra).await
+    }
+}
+
+impl Deny {
+    pub(in crate::commands) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (id, reason) = match (self.id, self.reason) {
+            (Some(words), None) if words.trim().contains(' ') => (None, Some(words)),
+            given => given,
+        };
+        let id = id.map(|id| id.trim().parse()).transpose().map_err(|due| {
+            Fault::usage(
+                format!("invalid value for [ID]: expected {due}"),
+                "see `messaging status`.",
+            )
+        })?;
+
+        let id = or_only(context, &context.connect().await?, "deny", id).await?;
+        let extra = Extra { reason, ..Extra::default() };
+        Which { id, all: false }.answer(context, Answer::Decline, extra).await
+    }
+}
+
+/// Returns the given id, or that of the only request.
+async fn or_only(
+    context: &Context,
+    link: &Link<'_>,
+    verb: &str,
+    id: Option<Asked>,
+) -> Result<Asked, Fault> {
+    if let Some(id) = id {
+        return Ok(id);
+    }
+    if context.globals.yes {
+        let why = "--yes needs the id, because another request may have come since you looked";
+        return Err(Fault::usage(why, "see `messaging status` for it."));
+    }
+    candidates::require_terminal(verb)?;
+
+    let waiting = link.call::<call::RequestList>(&Nothing {}).await?;
+    let names = link.names(&waiting).await;
+    let about = |request: &RequestView| match request {
+        RequestView::Message(held) | RequestView::Task(held) => {
+            format!("{}: {}", names.address(&held.address), held.preview.as_untrusted())
+        }
+        RequestView::Contact { .. } | RequestView::Suggestion { .. } => "a new contact".to_owned(),
+    };
+    let requests = waiting.requests.iter().map(|it| (it.id(), about(it)));
+    let prompts = link.approvals().await.approvals.into_iter();
+    let prompts =
+        prompts.map(|it| (it.id, format!("{}: {}", it.asker(), it.detail.as_untrusted())));
+    candidates::only(verb, "no request is waiting", prompts.chain(requests)).map(Asked::from)
+}

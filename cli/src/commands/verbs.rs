@@ -1,0 +1,139 @@
+//! `messaging log`, `wait` and `stop`.
+//! Spec: §11
+//!
+//! Each expands to a longer command, which is then parsed and admitted as if it had been typed.
+
+mod subject;
+
+use std::ffi::OsString;
+
+use clap_complete::ArgValueCompleter;
+
+use super::Command;
+use super::workers::Caller;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::{access, complete, program, usage};
+use subject::Subject;
+
+/// Show what an agent or a worker did, a task, or a chat
+///
+/// Examples:
+///   messaging log tests --follow
+///   messaging log bob/shop
+///   messaging log '#ops'
+///
+/// See also: messaging workers logs, messaging agents read, messaging task show, messaging chat
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Log {
+    /// An agent, a worker, a task's id, a person or '#channel' [default in a terminal: your only agent or worker]
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::recipients))]
+    name: Option<String>,
+    /// Keep printing what is new
+    #[arg(long, short)]
+    follow: bool,
+}
+
+/// Wait for a worker or a task, and print its result
+///
+/// An agent's name stands for the task that you gave it. The exit status is that of `workers wait` or `task wait`.
+///
+/// Examples:
+///   messaging wait tests
+///   messaging wait bob/shop --timeout 10m
+///
+/// See also: messaging workers wait, messaging task wait
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Wait {
+    /// A worker, an agent or a task's id [default in a terminal: your only open task, else the last]
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    name: Option<String>,
+}
+
+/// Stop a worker, or cancel a task
+///
+/// An agent's name stands for the open task that you gave it. Its window stays open.
+///
+/// Examples:
+///   messaging stop tests
+///   messaging stop 3C4D
+///
+/// See also: messaging workers stop, messaging task cancel
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Stop {
+    /// A worker, an agent or a task's id [default in a terminal: your only open task]
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    name: Option<String>,
+}
+
+impl Log {
+    pub(super) async fn expand(self, context: &Context) -> Result<Command, Fault> {
+        let caller = Caller::usual(context).await?;
+        let name = match self.name {
+            Some(name) => name,
+            None => subject::only_agent(context, &caller).await?,
+        };
+
+        let line = match Subject::find(context, &caller, &name).await? {
+            Subject::Worker(name) => format!("workers logs {name}"),
+            Subject::Task(id) => format!("task show {id}"),
+            Subject::Agent { address, is_local: true } => {
+                format!("agents read {} --messages", address.session)
+            }
+            Subject::Agent { address, .. } => format!("agents read cli {address}"),
+            Subject::Chat(with) => format!("chat {with}"),
+        };
+        admitted(context, &if self.follow { line + " --follow" } else { line })
+    }
+}
+
+impl Wait {
+    pub(super) async fn expand(self, context: &Context) -> Result<Command, Fault> {
+        expand_job(context, self.name, "wait", "wait").await
+    }
+}
+
+impl Stop {
+    pub(super) async fn expand(self, context: &Context) -> Result<Command, Fault> {
+        expand_job(context, self.name, "stop", "cancel").await
+    }
+}
+
+/// Expands to a worker's `verb`, or to a task's.
+async fn expand_job(
+    context: &Context,
+    name: Option<String>,
+    verb: &str,
+    task_verb: &str,
+) -> Result<Command, Fault> {
+    let caller = Caller::usual(context).await?;
+    let named = match name {
+        Some(name) => Subject::find(context, &caller, &name).await?,
+        None => subject::only_job(&caller, verb, None).await?,
+    };
+    let job = match named {
+        Subject::Agent { address, .. } => subject::only_job(&caller, verb, Some(&address)).await?,
+        other => other,
+    };
+
+    match job {
+        Subject::Worker(name) => admitted(context, &format!("workers {verb} {name}")),
+        Subject::Task(id) => admitted(context, &format!("task {task_verb} {id}")),
+        Subject::Agent { .. } | Subject::Chat(_) => Err(Fault::usage(
+            "that is a person or a channel",
+            "name a worker, an agent or a task; `messaging status` lists them.",
+        )),
+    }
+}
+
+/// Parses a line of validated names, and checks that the caller may run it.
+fn admitted(context: &Context, line: &str) -> Result<Command, Fault> {
+    let words = ["messaging"].into_iter().chain(line.split(' '));
+    let args = Vec::from_iter(words.map(OsString::from));
+    let cli = program::parse(&args).map_err(|error| usage::fault(&error, &args))?;
+    access::admit(context, &cli.path)?;
+    Ok(cli.command)
+}

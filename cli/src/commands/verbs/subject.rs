@@ -1,0 +1,130 @@
+//! Finds what a verb's name stands for, or what a verb without a name could mean.
+//! Spec: §11
+
+use std::collections::BTreeMap;
+
+use messaging_core::code::Code;
+use messaging_core::ids::{Address, SessionName, Ulid};
+use messaging_core::peer_text::one_line;
+use messaging_harness::worker::Waiting;
+use messaging_ipc::latest::{ListAgents, call};
+use messaging_ipc::results::people::AgentState;
+use messaging_ipc::scalars::Target;
+use messaging_ipc::shapes::{TaskListItem, TaskRole};
+
+use crate::address::{self, Recipient};
+use crate::candidates;
+use crate::commands::workers::Caller;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::item::{self, Item};
+
+/// What a name stands for.
+pub(super) enum Subject {
+    Worker(SessionName),
+    Task(Ulid),
+    Agent { address: Address, is_local: bool },
+    Chat(Target),
+}
+
+impl Subject {
+    /// Reads a name as `send` does, and otherwise as a task's id.
+    pub(super) async fn find(
+        context: &Context,
+        caller: &Caller<'_>,
+        name: &str,
+    ) -> Result<Self, Fault> {
+        let unknown = match Self::addressed(context, caller, name).await {
+            Err(fault) if matches!(fault.code, Code::NotFound | Code::InvalidRequest) => {
+                let why = format!("nothing is called \"{}\"", one_line(name, 40));
+                Fault::new(Code::NotFound, why).next("see `messaging status` for the names.")
+            }
+            found => return found,
+        };
+
+        let Ok(id) = name.parse::<Item>() else { return Err(unknown) };
+        match id.task(&caller.link, &caller.key).await {
+            Err(fault) if fault.code == Code::NotFound => Err(unknown),
+            found => found.map(Self::Task),
+        }
+    }
+
+    async fn addressed(context: &Context, caller: &Caller<'_>, name: &str) -> Result<Self, Fault> {
+        let link = &caller.link;
+        let address = match Recipient::parse_any(context, name).await?.resolve(link).await? {
+            Target::Agent(address) => address,
+            room => {
+                return address::check_known(link, Some(&room)).await.map(|()| Self::Chat(room));
+            }
+        };
+
+        let is_local = address::own::is_local(link, &address).await;
+        if is_local && caller.get(address.session.clone()).await.is_ok() {
+            return Ok(Self::Worker(address.session));
+        }
+        Ok(Self::Agent { address, is_local })
+    }
+}
+
+/// Returns the only agent that runs here, or worker that waits for the person.
+pub(super) async fn only_agent(context: &Context, caller: &Caller<'_>) -> Result<String, Fault> {
+    candidates::require_terminal("log")?;
+    let mut found = BTreeMap::new();
+    for agent in caller.link.call::<call::AgentsList>(&ListAgents::CURRENT).await?.agents {
+        let harness = agent.client.as_ref().map_or("", |it| it.as_str());
+        if agent.state != AgentState::Kept && agent.agent.as_str() != crate::mailbox::DEFAULT {
+            found.insert(agent.agent.clone(), harness.to_owned());
+        }
+    }
+    for waiting in Waiting::all(&context.place()?, &caller.list(true).await?) {
+        found.insert(waiting.record.worker.name, waiting.stage.as_str().to_owned());
+    }
+
+    let name = candidates::only("log", "no agent is running", found)?;
+    Ok(format!("me/{name}"))
+}
+
+/// Returns the only open task that the caller gave to `agent`, or to anybody, or else its last.
+pub(super) async fn only_job(
+    caller: &Caller<'_>,
+    verb: &str,
+    agent: Option<&Address>,
+) -> Result<Subject, Fault> {
+    if agent.is_none() {
+        candidates::require_terminal(verb)?;
+    }
+    let mut tasks = item::tasks(&caller.link, &caller.key, 100).await?;
+    tasks.retain(|it| it.role == TaskRole::Requester && agent.is_none_or(|to| is_for(it, to)));
+
+    // A task may end just before the command, and its result is then still what is wanted.
+    let has_open = tasks.iter().any(|it| !it.status.state.is_terminal());
+    let last = tasks.iter().map(|it| it.id).max().filter(|_| !has_open);
+    tasks.retain(|it| !it.status.state.is_terminal() || Some(it.id) == last);
+
+    let workers = caller.list(true).await?;
+    let job = |task: &TaskListItem| match workers.iter().find(|it| it.task == task.id) {
+        Some(worker) => Subject::Worker(worker.name.clone()),
+        None => Subject::Task(task.id),
+    };
+    let none = match agent {
+        Some(agent) => format!("{} is no worker, and has no task from you", agent.session),
+        None => "you have started no worker or task".to_owned(),
+    };
+    candidates::only(verb, &none, tasks.iter().map(|it| (job(it), it.title.one_line(60))))
+}
+
+fn is_for(task: &TaskListItem, agent: &Address) -> bool {
+    let peer = task.peer.address.as_ref().and_then(|it| Address::parse(it.as_str()).ok());
+    peer.is_some_and(|it| it == *agent || Address { label: None, ..it } == *agent)
+}
+
+impl std::fmt::Display for Subject {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Worker(name) => name.fmt(f),
+            Self::Task(id) => id.fmt(f),
+            Self::Agent { address, .. } => address.fmt(f),
+            Self::Chat(with) => with.fmt(f),
+        }
+    }
+}

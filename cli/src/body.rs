@@ -124,7 +124,12 @@ pub(crate) async fn line(context: &Context, text: Option<String>) -> Result<Stri
 
 /// Appends standard input to a text, for `--stdin`.
 pub(crate) async fn with_stdin(context: &Context, text: Option<String>) -> Result<String, Fault> {
-    let input = from_stdin(context).await?;
+    let bytes = stdin_bytes(context).await?;
+    // One stray byte must not keep a whole log or diff from the agent.
+    let input = text_of(bytes.clone()).or_else(|fault| match bytes.contains(&0) {
+        true => Err(fault),
+        false => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+    })?;
     if input.trim().is_empty() {
         let why = "--stdin was given, and standard input is empty; nothing was sent";
         return Err(Fault::usage(why, "check the command before the pipe."));
@@ -136,17 +141,17 @@ pub(crate) async fn with_stdin(context: &Context, text: Option<String>) -> Resul
 }
 
 async fn from_stdin(context: &Context) -> Result<String, Fault> {
+    text_of(stdin_bytes(context).await?)
+}
+
+async fn stdin_bytes(context: &Context) -> Result<Vec<u8>, Fault> {
     if std::io::stdin().is_terminal() {
         context.note("Write the message and end it with Ctrl-D.");
     }
     let read =
         tokio::task::spawn_blocking(|| bounded(&mut std::io::stdin().lock(), PLAINTEXT_BYTES))
             .await;
-    let bytes = match read {
-        Ok(bytes) => bytes.map_err(|problem| problem.fault("standard input"))?,
-        Err(_) => return Err(Problem::Unreadable.fault("standard input")),
-    };
-    text_of(bytes)
+    read.unwrap_or(Err(Problem::Unreadable)).map_err(|problem| problem.fault("standard input"))
 }
 
 /// Decodes a message. UTF-8 is kept byte for byte, and UTF-16, which PowerShell writes, is converted.

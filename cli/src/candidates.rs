@@ -16,7 +16,7 @@ pub(crate) fn require_terminal(verb: &str) -> Result<(), Fault> {
     }
     Err(Fault::usage(
         format!("outside a terminal, `{verb}` needs a name or an id"),
-        "see `messaging status` for them.",
+        "see `messaging status` and `messaging workers` for them.",
     ))
 }
 

@@ -21,14 +21,14 @@ def test_a_job_is_done_with_verbs_that_take_no_name(lab):
     bob.cli("spawn", "claude", "--worktree", "--name", "w", "Work.")
     agent.model.next(60).start(agent.shell("sh -c 'touch f-denied'"))
     prompts(bob)
-    assert terminal.run("messaging allow --yes")[0] == 2
+    assert terminal.run("messaging allow --yes")[0] == terminal.run("messaging allow w --yes")[0] == 2
     assert terminal.run("messaging deny 'Not that one.'")[0] == 0
     turn = agent.model.next()
     assert "Not that one." in turn.new
 
     turn.start(agent.shell("sh -c 'touch f-one'"))
     prompts(bob)
-    terminal.keys("-l", "messaging allow\n")
+    terminal.keys("-l", "messaging allow w\n")
     assert until(lambda: "touch f-one" in terminal.screen and "Continue?" in terminal.screen)
     terminal.keys("-l", "y\n")
     agent.model.next().start(agent.shell("sh -c 'touch f-two'"))
@@ -38,7 +38,12 @@ def test_a_job_is_done_with_verbs_that_take_no_name(lab):
 
     assert "continued w" in bob.run("send", "w", "Anything else?").stdout
     agent.model.next(60).say("Nothing else.")
-    for verb, text in ("wait", "Nothing else."), ("log", "Nothing else."), ("diff", "f-two"), ("merge --yes", "status 0"):
+    for verb, text in (
+        ("wait", "Nothing else."),
+        ("log", "Nothing else."),
+        ("diff", "f-two"),
+        ("merge --yes", "status 0"),
+    ):
         assert text in terminal.run(f"messaging {verb}")[1], verb
     assert sorted(it.name for it in bob.work.glob("f-*")) == ["f-one", "f-two"]
 
@@ -52,6 +57,9 @@ def test_several_candidates_are_listed_and_none_is_chosen(lab):
         assert status == 2 and f"messaging {verb} one" in text and f"messaging {verb} two" in text
 
     lab.bob.cli("stop", "one")
+    for name in "true", "false":
+        lab.bob.cli("spawn", "--name", name, "--wait", "--", name)
+    assert [lab.bob.run("wait", name).returncode for name in ("one", "false", "true")] == [1, 1, 0]
     assert terminal.run("messaging stop")[0] == 0 and lab.bob.cli("workers")["workers"] == []
 
 
@@ -99,7 +107,7 @@ def test_piped_input_is_added_or_warned_about(lab):
     (agent,) = install(bob, ClaudeCode)
     (bob.work / "secret").write_text("NOT-ATTACHED")
     terminal = Terminal(bob)
-    piped = "(echo ' @secret'; seq 15000) | messaging"
+    piped = "(printf 'caf\\351 @secret '; seq 15000) | messaging"
     assert terminal.run(f"{piped} spawn claude --name w 'Review this' --stdin")[0] == 0, terminal.output
     text = agent.model.next(60).text
     assert "Review this" in text and "14999" in text and "NOT-ATTACHED" not in text

@@ -73,9 +73,12 @@ async fn find(context: &Context, text: &str) -> Result<Option<Recipient>, Fault>
     }
 
     let Some(harness) = Harness::parse(name.as_str()) else {
-        // Another device does not list its workers.
-        let device = label.filter(|_| !own.is_empty());
-        return Ok(device.map(|label| Recipient::MyAgent(name, Some(label))));
+        // Another device does not list its workers, and may not have listed a new agent yet.
+        let Some(label) = label else { return Ok(None) };
+        let devices = link.call::<call::DeviceList>(&Nothing {}).await;
+        let is_own = !own.is_empty()
+            || devices.is_ok_and(|all| all.devices.iter().any(|it| it.label == label));
+        return Ok(is_own.then_some(Recipient::MyAgent(name, Some(label))));
     };
     own.retain(|it| it.kept.is_none() && it.client.as_str() == harness.name());
     if own.len() > 1 {

@@ -308,6 +308,10 @@ impl Overview {
             if kinds.is_empty() && !needs.is_empty() {
                 kinds.push(format!("{} above", counted(needs.len() as u64, "item")));
             }
+            // Waiting hooks ask again within seconds of a start.
+            if kinds.is_empty() && screen.tty && screen.now.distance(status.started_at) < 3_000 {
+                kinds.push("nothing yet; the daemon has just started".to_owned());
+            }
             facts.add(
                 "Waiting",
                 if kinds.is_empty() { "nothing".to_owned() } else { kinds.join(", ") },

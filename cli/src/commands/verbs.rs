@@ -37,7 +37,7 @@ pub(crate) struct Log {
 
 /// Wait for a worker or a task, and print its result
 ///
-/// An agent's name stands for the task that you gave it. The exit status is that of `workers wait` or `task wait`.
+/// An agent's name stands for the task that you gave it. Exits with 0 after a success, 1 after a failure or a stop, and 8 if it has not ended.
 ///
 /// Examples:
 ///   messaging wait tests
@@ -120,11 +120,14 @@ async fn expand_job(
     };
 
     match job {
+        Subject::Worker(name) if verb == "wait" => {
+            admitted(context, &format!("workers wait {name} --check"))
+        }
         Subject::Worker(name) => admitted(context, &format!("workers {verb} {name}")),
         Subject::Task(id) => admitted(context, &format!("task {task_verb} {id}")),
         Subject::Agent { .. } | Subject::Chat(_) => Err(Fault::usage(
             "that is a person or a channel",
-            "name a worker, an agent or a task; `messaging status` lists them.",
+            "name a worker, an agent or a task; `messaging contact list` has their names.",
         )),
     }
 }

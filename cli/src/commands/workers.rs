@@ -18,7 +18,7 @@ use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::scope::Allow;
 use messaging_ipc::params::worker::{SetScope, StopWorkers};
 use messaging_ipc::scalars::List;
-use messaging_ipc::shapes::WorkerScope;
+use messaging_ipc::shapes::{EndReason, WorkerScope};
 use serde_json::json;
 
 use crate::complete;
@@ -82,7 +82,7 @@ enum Verb {
     },
     /// Wait until workers end, and print their results
     ///
-    /// Exits with 0 whatever their results are, and with 8 after --timeout, which is 600 seconds here. The workers keep
+    /// Exits with 0 whatever their results are, unless --check is given, and with 8 after --timeout, which is 600 seconds here. The workers keep
     /// running if the wait ends.
     ///
     /// Examples:
@@ -98,6 +98,9 @@ enum Verb {
         /// Return when one has ended, and print only those that have
         #[arg(long)]
         any: bool,
+        /// Exit with 1 if one failed, was stopped or was lost
+        #[arg(long)]
+        check: bool,
     },
     /// Print a worker's output and tool calls, also while it runs
     ///
@@ -205,6 +208,7 @@ impl Workers {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let mut caller = Caller::open(context, &self.mailbox).await?;
         let key = caller.key.clone();
+        let checks = matches!(self.verb, Some(Verb::Wait { check: true, .. }));
         let (names, any) = match self.verb.unwrap_or(Verb::List { all: false }) {
             Verb::List { all } => return list::run(context, &caller, all || self.all).await,
             Verb::Show { name } => {
@@ -278,13 +282,17 @@ impl Workers {
                 caller.told = Some(messaging_runtime::clock::wall());
                 (stopping.workers.into_iter().map(|worker| worker.name).collect(), false)
             }
-            Verb::Wait { names, any } => (names, any),
+            Verb::Wait { names, any, .. } => (names, any),
         };
 
         let mut waited = caller.wait(names, any).await?;
         waited.workers.retain(|worker| !(any && waited.done) || worker.result.is_some());
         let observed = caller.observe(&waited.workers).await;
-        let report = Report::new(json!({"workers": observed}), results(context, &observed));
+        let mut report = Report::new(json!({"workers": observed}), results(context, &observed));
+        let mut ends = waited.workers.iter().filter_map(|it| it.result.as_ref());
+        if checks && ends.any(|it| it.reason != EndReason::Exited || it.exit != Some(0)) {
+            report.exit = crate::exit::Exit::Failed;
+        }
         Ok(caller.finish(with_next_step(report, &observed), &waited).await)
     }
 }

@@ -1,14 +1,13 @@
 //! Shows and answers an agent's permission prompt.
 //! Spec: §11 "Activity and approvals"
 
-use std::io::IsTerminal as _;
-
 use messaging_core::code::Code;
 use messaging_ipc::latest::Approval;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Str;
+use messaging_runtime::family::Family;
 use messaging_ui::{permission, words};
 use serde_json::json;
 
@@ -71,7 +70,7 @@ fn before_question(approval: &Approval) -> String {
 
 /// Whether `request always` would accept this prompt from this caller.
 pub(super) fn offers_always(approval: &Approval) -> bool {
-    approval.can_always && std::io::stdin().is_terminal()
+    approval.can_always && Family::mine().is_some_and(|family| family.is_typed())
 }
 
 /// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.

@@ -2,6 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Answer;
@@ -27,9 +28,9 @@ use crate::{candidates, complete};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Allow {
-    /// Request id, or its last four or more characters [default in a terminal: the only request]
+    /// Request id, its last four or more characters, or the agent that asks [default in a terminal: the only request]
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
-    id: Option<Asked>,
+    id: Option<String>,
     /// Also allow this worker's identical calls, or this person's other requests, now and later
     #[arg(long, conflicts_with_all = ["act", "answers"])]
     always: bool,
@@ -51,7 +52,7 @@ pub(crate) struct Allow {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Deny {
-    /// Request id, or its last four or more characters [default in a terminal: the only request]
+    /// Request id, its last four or more characters, or the agent that asks [default in a terminal: the only request]
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: Option<String>,
     /// For a tool call: why, for the model
@@ -80,12 +81,6 @@ impl Deny {
             (Some(words), None) if words.trim().contains(' ') => (None, Some(words)),
             given => given,
         };
-        let id = id.map(|id| id.trim().parse()).transpose().map_err(|due| {
-            Fault::usage(
-                format!("invalid value for [ID]: expected {due}"),
-                "see `messaging status`.",
-            )
-        })?;
 
         let id = or_only(context, &context.connect().await?, "deny", id).await?;
         let extra = Extra { reason, ..Extra::default() };
@@ -93,16 +88,29 @@ impl Deny {
     }
 }
 
-/// Returns the given id, or that of the only request.
+/// Returns the given id, or that of the only request, or of the named agent's only one.
 async fn or_only(
     context: &Context,
     link: &Link<'_>,
     verb: &str,
-    id: Option<Asked>,
+    id: Option<String>,
 ) -> Result<Asked, Fault> {
-    if let Some(id) = id {
-        return Ok(id);
+    let mut prompts = link.approvals().await.approvals;
+    if let Some(text) = id.as_deref().map(str::trim) {
+        // An id wins, so that no agent can take another's answer by its name.
+        let asked = text.parse::<Asked>();
+        let is_id = match &asked {
+            Ok(it) => it.approval(link).await?.is_some() || it.look(link).await.is_ok(),
+            Err(_) => false,
+        };
+        prompts.retain(|it| !is_id && it.asker().eq_ignore_ascii_case(text));
+        if prompts.is_empty() {
+            let why = "no request has that id, or comes from that agent";
+            return asked
+                .map_err(|_| Fault::new(Code::NotFound, why).next("see `messaging status`."));
+        }
     }
+
     if context.globals.yes {
         let why = "--yes needs the id, because another request may have come since you looked";
         return Err(Fault::usage(why, "see `messaging status` for it."));
@@ -117,8 +125,8 @@ async fn or_only(
         }
         RequestView::Contact { .. } | RequestView::Suggestion { .. } => "a new contact".to_owned(),
     };
-    let requests = waiting.requests.iter().map(|it| (it.id(), about(it)));
-    let prompts = link.approvals().await.approvals.into_iter();
+    let requests = waiting.requests.iter().filter(|_| id.is_none()).map(|it| (it.id(), about(it)));
+    let prompts = prompts.into_iter();
     let prompts =
         prompts.map(|it| (it.id, format!("{}: {}", it.asker(), it.detail.as_untrusted())));
     candidates::only(verb, "no request is waiting", prompts.chain(requests)).map(Asked::from)

@@ -73,6 +73,11 @@ impl Wait {
             _ if !is_settled => {
                 unfinished(report, format!("Next: run `messaging task wait {id}` to keep waiting."))
             }
+            TaskState::Completed if context.screen.tty && !found.task.artifacts.is_empty() => {
+                report.noting(format!(
+                    "Next: `messaging task show {id} --save DIR` saves its results."
+                ))
+            }
             TaskState::Completed => report,
             state if state.is_terminal() => Report { exit: Exit::Failed, ..report },
             _ => unfinished(

@@ -37,7 +37,8 @@ impl Subject {
         let unknown = match Self::addressed(context, caller, name).await {
             Err(fault) if matches!(fault.code, Code::NotFound | Code::InvalidRequest) => {
                 let why = format!("nothing is called \"{}\"", one_line(name, 40));
-                Fault::new(Code::NotFound, why).next("see `messaging status` for the names.")
+                Fault::new(Code::NotFound, why)
+                    .next("see `messaging contact list` and `messaging workers` for the names.")
             }
             found => return found,
         };

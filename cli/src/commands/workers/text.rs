@@ -16,7 +16,7 @@ pub(super) const NONE: &str = "No workers are running. Start one with `messaging
 
 /// The text after the name of a worker that has a pending permission prompt.
 pub(super) const WAITING: &str =
-    "is waiting for approval. The person answers with `messaging request list` or `messaging ui`.";
+    "is waiting for approval. The person answers with `messaging allow` or `messaging deny`.";
 
 /// Returns a table in which each worker follows its parent, indented on a terminal.
 pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> String {
@@ -163,6 +163,9 @@ pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation
         && observed.error.is_none()
         && observed.files.total + observed.outside.total == 0
     {
+        _ if *stage == Stage::Interrupted && worker.conversation.is_some() => {
+            report.noting(format!("Next: `messaging send me/{name} \"Continue.\"` continues it."))
+        }
         _ if worker.branch.is_none() || matches!(stage, Stage::Merged | Stage::Discarded) => report,
         _ if *stage == Stage::Conflict => report
             .noting(format!("Next: `messaging merge {name} --resolve` hands its conflict back.")),

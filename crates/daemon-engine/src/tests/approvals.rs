@@ -286,7 +286,12 @@ fn the_computer_stays_awake_while_the_person_is_away_also_after_a_restart() {
         bench.call(0, PERSON, "approval.away", json!({"away": away})).unwrap();
         let store = bench.kill(0);
         bench.start(0, store);
-        bench.admin(0);
+        connect(
+            &mut bench,
+            PERSON,
+            Tier::Admin,
+            Lineage { host: Some(SHELL), ..Lineage::default() },
+        );
     }
     assert_eq!(bench.daemons[0].stays_awake, [true, true, false]);
 }

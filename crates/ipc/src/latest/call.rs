@@ -122,6 +122,7 @@ mod tests {
             "MachineId" | "Hash" | "EncKey" => "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo",
             "SessionKey" => "kkkkkkkkkkkkkkkkkkkkkk",
             "RelayUrl" => "wss://relay.example",
+            "SessionAddress" => "bob/api@desk",
             "Conversation" => "dm:bob",
             _ => return None,
         }))

@@ -95,9 +95,10 @@ fn a_home_that_cannot_be_used_is_refused_in_the_daemons_own_words() {
         "{ran:?}"
     );
     assert!(ran.stderr.lines().last().unwrap().starts_with("Next: "));
-    // `doctor` does not suggest the failed start command either.
+    // `doctor` names the cause before it suggests a start.
     let ran = on(home.path(), &["doctor"]);
-    assert!(ran.stdout.ends_with("Next: run `messaging config check`.\n"), "{ran:?}");
+    let first = ran.stdout.lines().find(|line| line.starts_with("Next: "));
+    assert_eq!(first, Some("Next: run `messaging config check`."), "{ran:?}");
 }
 
 #[test]

@@ -211,7 +211,7 @@ fn what_is_not_found_is_looked_for_where_it_may_be() {
     assert!(ran.stderr.ends_with("Next: use '#dev', in quotes, for the channel.\n"), "{ran:?}");
     assert!(!with(&daemon, &["send", "eve", "hello"]).stderr.contains("'#eve'"));
     let ran = with(&daemon, &["send", "web", "hello"]);
-    assert!(ran.stderr.ends_with("Next: use me/web for your agent.\n"), "{ran:?}");
+    assert!(ran.status == 0 && ran.stdout.starts_with("accepted to "), "{ran:?}");
     let ran = with(&daemon, &["search", "port"]);
     assert!(ran.status == 0 && ran.stderr.contains("`messaging mail search`"), "{ran:?}");
 }

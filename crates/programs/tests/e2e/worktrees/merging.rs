@@ -328,7 +328,7 @@ fn a_conflict_that_is_handed_back_needs_only_edits() {
 
         let ran = shop.workers("merge w");
         assert_eq!(
-            (ran.status, ran.stderr.contains("no markers: a.")),
+            (ran.status, ran.stderr.contains("may replace yours: a.")),
             (0, merged.len() < 2),
             "{stop}: {ran:?}"
         );

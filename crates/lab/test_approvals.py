@@ -97,7 +97,7 @@ def test_always_allows_a_workers_identical_call_in_all_its_runs(lab, kind):
     (prompt,) = prompts(bob)
     assert "Task\tWork." in bob.run("request", "show", prompt["id"]).stdout
     terminal = Terminal(bob)
-    assert Window(lab, ["messaging", "request", "list"], bob.env, bob.work).shows("once|always|decline <id>")
+    assert Window(lab, ["messaging", "request", "list"], bob.env, bob.work).shows("allow ID [--always]")
     assert terminal.run(f"messaging request always {prompt['id']} --all --yes")[0] != 0 and ran(lab) == []
     assert terminal.run(f"messaging request always {prompt['id']} --yes")[0] == 0
     turn = agent.model.next()

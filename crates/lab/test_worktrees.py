@@ -236,6 +236,9 @@ def test_a_worktree_is_trusted_as_far_as_its_checkout(lab, kind, rules, instruct
 def test_a_worktree_has_the_local_instructions_of_claude_code(lab):
     carol, agent = after_init(lab, ClaudeCode)
     (carol.work / "CLAUDE.local.md").write_text("LOCAL-RULES")
+    # A sandbox's placeholders are no repositories.
+    (carol.home / ".git").mkdir()
+    (lab.dir / ".git").touch()
     folder, turn = start(carol, agent, prompt="Fix v1.2 now. Then report.")
     assert "LOCAL-RULES" in turn.text and carol.work not in folder.parents
     turn.call(*agent.write(folder / "one", "fixed\n")).say()

@@ -36,7 +36,7 @@ pub(super) fn checkout_of(folder: &Path) -> Option<PathBuf> {
 pub(super) fn obstacle(checkout: &Path) -> Option<&'static str> {
     let folder = beside(checkout);
     let Some(parent) = checkout.parent() else { return Some("it has no parent folder") };
-    if parent.ancestors().any(|it| it.join(".git").exists()) {
+    if parent.ancestors().any(is_repository) {
         return Some("its parent folder is in a repository");
     }
 
@@ -58,6 +58,12 @@ pub(super) fn obstacle(checkout: &Path) -> Option<&'static str> {
         }
     }
     None
+}
+
+/// Whether a folder is a checkout. Codex's sandbox puts an empty `.git` in each writable folder while it runs.
+fn is_repository(folder: &Path) -> bool {
+    let git = folder.join(".git");
+    git.join("HEAD").exists() || git.metadata().is_ok_and(|it| it.is_file() && it.len() > 0)
 }
 
 impl Worktree {

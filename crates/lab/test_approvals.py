@@ -71,6 +71,8 @@ def test_a_worker_asks_and_the_person_answers_in_the_ui_or_by_command(lab, kind)
     assert "already answered" in bob.run("request", "once", prompt["id"], "--yes").stderr
     prompts(bob)
     bob.cli("daemon", "restart", "--yes")
+    if kind is ClaudeCode:
+        assert bob.cli("status")["counts"]["approvals"] == 1
     bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
     turn = agent.model.next()
     assert REASON in turn.new

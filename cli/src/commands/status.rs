@@ -61,6 +61,9 @@ pub(in crate::commands) const RECOVERING: &str =
 /// The most needs that the text lists. JSON has all.
 const LISTED_NEEDS: usize = 20;
 
+/// How long waiting hooks get to reach a new daemon. They try five times a second.
+const RECONNECT_MS: u64 = 2_000;
+
 const PERIOD: Duration = Duration::from_secs(2);
 
 impl Status {
@@ -68,7 +71,7 @@ impl Status {
         let mut link = context.connect().await?;
         if !self.watch {
             let scp = context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
-            let overview = Overview::with_needs(context, &link).await?;
+            let overview = Overview::settled(context, &link).await?;
             return Ok(Overview { scp, ..overview }.report(&context.screen));
         }
         loop {
@@ -148,6 +151,18 @@ impl Overview {
             health,
             status,
         })
+    }
+
+    /// Fetches the needs once agents have had time to repeat their requests to a new daemon.
+    async fn settled(context: &Context, link: &Link<'_>) -> Result<Self, Fault> {
+        let first = Self::with_needs(context, link).await?;
+        let age = context.screen.now.distance(first.status.started_at);
+        if first.states.is_empty() || age >= RECONNECT_MS {
+            return Ok(first);
+        }
+
+        tokio::time::sleep(Duration::from_millis(RECONNECT_MS - age)).await;
+        Self::with_needs(context, link).await
     }
 
     /// Fetches the overview with the list of what waits for the person.
@@ -307,10 +322,6 @@ impl Overview {
             }
             if kinds.is_empty() && !needs.is_empty() {
                 kinds.push(format!("{} above", counted(needs.len() as u64, "item")));
-            }
-            // Waiting hooks ask again within seconds of a start.
-            if kinds.is_empty() && screen.tty && screen.now.distance(status.started_at) < 3_000 {
-                kinds.push("nothing yet; the daemon has just started".to_owned());
             }
             facts.add(
                 "Waiting",

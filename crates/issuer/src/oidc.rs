@@ -256,10 +256,8 @@ fn verify(
 fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refused> {
     let email = claims["email"]
         .as_str()
-        // Lowercase only ASCII. Unicode's rules would turn the Kelvin sign into `k`, and so one
-        // address into another.
-        .map(str::to_ascii_lowercase)
-        .filter(|email| Email::parse(email).is_ok())
+        .and_then(|email| Email::parse(email).ok())
+        .map(|email| email.normalized().as_str().to_owned())
         .ok_or(NO_EMAIL)?;
     let is_true = |value: &Value| *value == true || *value == "true" || *value == "1";
     if !verification(claims).is_some_and(is_true) {

@@ -193,6 +193,16 @@ fn prefixed(text: &str, prefix: &str) -> bool {
         .is_some_and(|rest| grammar(rest, 123, |b| word(b) || b == b':', |b| word(b) || b == b':'))
 }
 
+impl Email {
+    /// Returns the form in which addresses are compared: only `A` to `Z` become lowercase.
+    ///
+    /// Unicode's rules would merge different mailboxes, such as those with `k` and the Kelvin sign.
+    #[must_use]
+    pub fn normalized(&self) -> Self {
+        Self(self.0.to_ascii_lowercase())
+    }
+}
+
 fn is_email(text: &str) -> bool {
     let sided = text.split_once('@').is_some_and(|(local, domain)| {
         !local.is_empty() && !domain.is_empty() && !domain.contains('@')

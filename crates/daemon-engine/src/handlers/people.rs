@@ -138,7 +138,9 @@ fn found(
             return false;
         }
         match query {
-            PeopleQuery::Email(_) => profile.email.is_some_and(|it| it.as_untrusted() == start),
+            PeopleQuery::Email(email) => {
+                profile.email.is_some_and(|it| it.as_untrusted() == email.as_str())
+            }
             PeopleQuery::Name(_) => begins(&profile, &start),
         }
     });

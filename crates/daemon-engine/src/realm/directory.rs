@@ -206,7 +206,7 @@ impl Directory {
         Profile {
             name: told.name.as_ref().map(|name| PeerText::new(name.as_str())),
             handle: told.email.as_ref().map(|email| PeerText::new(hosted_handle(email).as_str())),
-            email: told.email.as_ref().map(|email| PeerText::new(email.as_str())),
+            email: told.email.as_ref().map(|email| PeerText::new(email.normalized().as_str())),
             org: self.org(person).map(PeerText::new),
         }
     }

@@ -128,19 +128,19 @@ impl JsonSchema for Sas {
     }
 }
 
-/// An email address, lowercased when parsed and validated as a [`messaging_core::ids::Email`].
+/// An email address, normalized when parsed and validated as a [`messaging_core::ids::Email`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Email(messaging_core::ids::Email);
 
 impl Email {
-    /// Lowercases and validates an address.
+    /// Validates an address, and lowercases its ASCII letters.
     pub fn parse(text: &str) -> Result<Self, Rule> {
-        messaging_core::ids::Email::parse(&text.to_lowercase())
-            .map(Self)
+        messaging_core::ids::Email::parse(text)
+            .map(|email| Self(email.normalized()))
             .map_err(|_| Rule("an email address"))
     }
 
-    /// The address, lower case.
+    /// The normalized address.
     pub fn as_str(&self) -> &str {
         self.0.as_str()
     }

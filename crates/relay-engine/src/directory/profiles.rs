@@ -105,8 +105,7 @@ fn org_of(email: &Email, org_domains: &[String]) -> Option<String> {
 }
 
 fn named(profile: &Profile, org_domains: &[String]) -> Named {
-    let lower = |email: &Email| Email::parse(&email.as_str().to_ascii_lowercase()).ok();
-    let email = profile.email.as_ref().and_then(lower);
+    let email = profile.email.as_ref().map(Email::normalized);
     Named {
         name: profile.name.clone(),
         handle: email.as_ref().map(hosted_handle),
@@ -124,7 +123,7 @@ fn terms(named: &Named) -> BTreeSet<String> {
         terms.insert(name);
     }
     terms.extend(named.handle.as_ref().map(|handle| handle.as_str().to_owned()));
-    terms.extend(named.email.as_ref().map(|email| email.as_str().to_owned()));
+    terms.extend(named.email.as_ref().map(|email| email.as_str().to_lowercase()));
     terms
 }
 

@@ -109,3 +109,63 @@ fn login_keeps_the_keys_of_a_home_that_lost_its_database() {
     let ran = town.signing("alice", &alice, &["replace", "--yes"]);
     assert_eq!(ran.status, 0, "{ran:?}");
 }
+
+#[test]
+fn each_email_address_reaches_its_own_person_also_without_the_relay() {
+    let mut town = Town::new();
+    // Unicode's lowercase would merge each pair.
+    let people = [
+        ("a", "Émile@Example.org"),
+        ("b", "émile@example.org"),
+        ("c", "\u{212a}im@example.org"),
+        ("d", "Kim@example.org"),
+    ];
+    for (account, email) in people {
+        town.directory.issuer.with(|service, _| service.set_email(account, email)).unwrap();
+    }
+    let [alice, others @ ..] = town.residents(["alice", "a", "b", "c", "d"].map(|it| (it, "desk")));
+
+    says(&alice, &["people", "search", "émi"], "Émile@example.org");
+    for ((_, email), other) in people.iter().zip(&others) {
+        alice.ok(&["send", email, email]);
+        arrives(other, "alice", email);
+    }
+
+    town.directory.relay.kill().unwrap();
+    for ((_, email), other) in people.iter().zip(&others) {
+        let found = alice.json(&["people", "search", &email.to_ascii_uppercase()]);
+        assert_eq!(found["persons"].as_array().unwrap().len(), 1, "{found}");
+        assert_eq!(found["persons"][0]["person"], person(other));
+    }
+}
+
+#[test]
+fn every_view_names_the_relays_limit_and_blames_no_recipient() {
+    for (flag, cause) in
+        [("--seen-rows=3", "the relay is full"), ("--seen-per-sender=3", "allows in a week")]
+    {
+        let town = Town::with(&[flag]);
+        let issuer = &town.directory.issuer;
+        issuer.with(|service, _| service.set_email("carol", "carol@home.test")).unwrap();
+        let [alice, bob, _carol] =
+            town.residents([("alice", "laptop"), ("bob", "desk"), ("carol", "home")]);
+        bob.ok(&["inbox"]);
+        wait("the limit", || alice.ok(&["send", "bob", "Hello?"]).contains(cause).then_some(()));
+
+        alice.knows(&format!("{}/cli@desk", person(&bob)));
+        for view in [&["send", "bob/cli", "Hi."][..], &["sent"], &["chat", "bob"], &["status"]] {
+            says(&alice, view, cause);
+        }
+        let doctor = alice.run(&["doctor"]);
+        assert!(doctor.status != 0 && doctor.stdout.contains(cause), "{doctor:?}");
+        let sent =
+            town.agent(&alice, "planner").call("send", json!({"to": "bob/cli", "text": "Hi."}));
+        assert!(sent["note"].as_str().unwrap().contains(cause), "{sent}");
+
+        // A contact request waits too, and is not rejected.
+        alice.ok(&["contact", "request", "carol@home.test", "Hello."]);
+        wait("the request", || {
+            alice.ok(&["chat", "carol@home.test"]).contains("\twaiting\t").then_some(())
+        });
+    }
+}

@@ -25,7 +25,7 @@ use messaging_runtime::log::Level;
 use crate::directory::{DirectoryFlags, DirectorySettings};
 use crate::files::{FileFlags, FileSettings};
 use crate::tls::TlsFiles;
-use readers::{Listed, at_least_1, bytes, count, level};
+use readers::{Listed, Trimmed, at_least_1, bytes, count, level};
 
 /// The configuration of one relay process.
 #[derive(Clone, Debug)]
@@ -408,7 +408,7 @@ pub(crate) struct Flags {
     tls_key: Option<PathBuf>,
 
     /// Terminate TLS with a key that is kept beside the database, and print its pin for `messaging team relay --key`
-    #[arg(long, env = "MESSAGING_RELAY_TLS_SELF_SIGNED", conflicts_with = "tls_cert", value_parser = clap::builder::BoolishValueParser::new())]
+    #[arg(long, env = "MESSAGING_RELAY_TLS_SELF_SIGNED", conflicts_with = "tls_cert", value_parser = Trimmed(clap::builder::BoolishValueParser::new()))]
     tls_self_signed: bool,
 
     /// Allow these devices to create teams: device ids, `any` or `none`; repeatable [default: none]

@@ -16,7 +16,7 @@ use messaging_runtime::{fatal, variables};
 
 use self::maintain::Maintain;
 use super::{Refusal, shown};
-use crate::config::readers::{Listed, at_least_1};
+use crate::config::readers::{Listed, Trimmed, at_least_1};
 use crate::config::{Listen, RelayId, SIGN_INS_PER_HOUR, Wrong, may_hold_password};
 use crate::directory::flags::{domain, issuer, resource};
 
@@ -63,7 +63,7 @@ pub(crate) struct Issuer {
     #[arg(long, value_name = "FILE", env = "MESSAGING_ISSUER_OIDC_CLIENT_SECRET_FILE")]
     oidc_client_secret_file: Option<PathBuf>,
     /// Send the client secret this way [default: as the provider's metadata says]
-    #[arg(long, value_name = "METHOD", env = "MESSAGING_ISSUER_OIDC_AUTH_METHOD", value_parser = ["client_secret_basic", "client_secret_post"])]
+    #[arg(long, value_name = "METHOD", env = "MESSAGING_ISSUER_OIDC_AUTH_METHOD", value_parser = Trimmed(clap::builder::PossibleValuesParser::new(["client_secret_basic", "client_secret_post"])))]
     oidc_auth_method: Option<String>,
     /// Identify a person by this claim, such as oid with Entra; a change makes everybody a new person
     #[arg(

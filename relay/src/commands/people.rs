@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use super::Refusal;
 use super::answer::table;
 use super::quantity::span;
+use crate::config::readers::Trimmed;
 
 /// List the people of a key directory, with their devices and last sign-in
 ///
@@ -37,7 +38,7 @@ pub(crate) struct People {
     #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD", default_value = "default")]
     shard: Shard,
     /// Mark devices whose last sign-in is older than this as lapsed; give the relay's value
-    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS")]
+    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = Trimmed(clap::value_parser!(u64)))]
     max_sign_in_days: Option<u64>,
     /// Print the result as JSON
     #[arg(long)]

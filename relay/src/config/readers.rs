@@ -2,9 +2,10 @@
 //! Spec: §7
 
 use std::any::TypeId;
+use std::ffi::OsStr;
 use std::path::PathBuf;
 
-use clap::builder::{PathBufValueParser, TypedValueParser as _};
+use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Command};
 use messaging_core::input;
 use messaging_runtime::log::Level;
@@ -40,6 +41,28 @@ fn with_reader(mut arg: Arg) -> Arg {
         }));
     }
     arg
+}
+
+/// Makes one of clap's parsers ignore white space and quotes around a value.
+#[derive(Clone)]
+pub(crate) struct Trimmed<P>(pub(crate) P);
+
+impl<P: TypedValueParser> TypedValueParser for Trimmed<P> {
+    type Value = P::Value;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<P::Value, clap::Error> {
+        let trimmed = value.to_str().map_or(value, |text| input::value(text).as_ref());
+        self.0.parse_ref(command, arg, trimmed)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        self.0.possible_values()
+    }
 }
 
 /// The items of one occurrence of a repeatable flag.

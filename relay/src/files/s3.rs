@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use http_body_util::BodyExt as _;
+use messaging_core::input;
 use messaging_egress::{Request, Trust, Unanswered, connect};
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
@@ -19,13 +20,21 @@ const ANSWER_BYTES: usize = 8 << 20;
 /// own requests.
 pub(super) fn open(bucket: &str) -> object_store::Result<AmazonS3> {
     let retry = RetryConfig { max_retries: 2, ..RetryConfig::default() };
-    AmazonS3Builder::from_env()
+    std::env::vars_os()
+        .filter_map(|(name, value)| setting(name.to_str()?, value.to_str()?))
+        .fold(AmazonS3Builder::new(), |builder, (key, value)| builder.with_config(key, value))
         .with_bucket_name(bucket)
         .with_retry(retry)
         // Some stores, such as Google's, have no bulk delete.
         .with_disable_bulk_delete(true)
         .with_http_connector(Egress::default())
         .build()
+}
+
+/// Reads an `AWS_*` variable as the library does, but without the padding that env files leave.
+fn setting(name: &str, value: &str) -> Option<(AmazonS3ConfigKey, String)> {
+    let key = name.to_ascii_lowercase().parse().ok()?;
+    name.starts_with("AWS_").then(|| (key, input::value(value).to_owned()))
 }
 
 #[derive(Clone, Default)]

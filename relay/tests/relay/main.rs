@@ -28,3 +28,4 @@ mod stopping;
 mod table;
 mod teams;
 mod tls;
+mod variables;

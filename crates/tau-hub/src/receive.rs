@@ -16,7 +16,7 @@ use crate::program::Hub;
 use crate::settings::Settings;
 use crate::store::log::{self, Place};
 use crate::store::work::{self, About, Mail, Turn, Unchecked};
-use crate::store::{self, Counted, contacts, mail};
+use crate::store::{self, Counted, contacts, handled, mail};
 use crate::{Contact, Direction, Entry, Error, Node, peers, turns};
 
 /// The limit on contact requests that wait for the person's answer, and on those whose sender's
@@ -94,8 +94,11 @@ fn record(
     let known = contacts::get(tx, &header.from)?;
     let before = known.as_ref().map(|contact| contact.state);
     let Some(step) = contact::step(before, header.kind) else { return Ok(Err("not_a_contact")) };
-    if store::is_handled(tx, &header.from, &header.id)? {
+    if handled::has(tx, &header.from, &header.id)? {
         return Ok(Err("duplicate"));
+    }
+    if handled::is_cut_off(tx, &header.from, header.ts)? {
+        return Ok(Err("stale"));
     }
     if before.is_none() && contacts::requests(tx)? >= REQUESTS {
         return Ok(Err("too_many_requests"));
@@ -126,7 +129,7 @@ fn record(
     let place = Place { id: header.id.clone(), thread, hops: header.hops, reply_to };
     let entry = Entry::new(Direction::In, &header.from, &place, &content, now);
     let settings = node.settings()?;
-    store::mark_handled(tx, &header.from, &header.id)?;
+    handled::mark(tx, &header.from, step.state, &header.id, header.ts)?;
     if entry.own_sub.as_ref().is_some_and(|sub| settings.exposed_to(sub, &header.from).is_none()) {
         return Ok(Err("no_public_sub"));
     }

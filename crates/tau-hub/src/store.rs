@@ -1,14 +1,15 @@
-//! The tables of `tau.db`. Times are milliseconds, except for the log's `ts`.
+//! The tables of `tau.db`. Times are milliseconds, except for each `ts`.
 
 pub(crate) mod contacts;
+pub(crate) mod handled;
 pub(crate) mod log;
 pub(crate) mod mail;
 pub(crate) mod outbox;
 pub(crate) mod work;
 
 use messaging_core::time::Ms;
-use messaging_store::{Layout, Pages, SchemaAt, StoreError, Tx, View, params};
-use messaging_tau::{Address, Id};
+use messaging_store::{Growth, Layout, Pages, SchemaAt, Step, StoreError, Tx, View, params};
+use messaging_tau::Address;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -17,7 +18,7 @@ pub(crate) const LAYOUT: Layout = Layout {
     records: "meta",
     schema_at: SchemaAt::Record,
     generation: 1,
-    schema: 1,
+    schema: 2,
     min_reader: 1,
     marks: &[("kind", "tau-hub")],
     baseline: "
@@ -38,13 +39,23 @@ CREATE TABLE taken (
 CREATE INDEX taken_id ON taken(id);
 CREATE TABLE counted (address TEXT NOT NULL, what TEXT NOT NULL, at INTEGER NOT NULL) STRICT;
 ",
-    growth: &[],
+    growth: &[SCHEMA_2],
     ignored: &[],
     pages: Pages::SMALL,
 };
 
-/// How many IDs of handled envelopes are kept to detect duplicates. The protocol asks for 1,000.
-const HANDLED: i64 = 10_000;
+/// Adds the signed time of each handled envelope, and each sender's cutoff.
+const SCHEMA_2: Growth = Growth {
+    schema: 2,
+    steps: &[
+        Step::Column { table: "handled", name: "ts", decl: "INTEGER" },
+        Step::Create("CREATE INDEX IF NOT EXISTS handled_ts ON handled(address, ts)"),
+        Step::Create(
+            "CREATE TABLE IF NOT EXISTS cutoffs (address TEXT PRIMARY KEY, ts INTEGER NOT NULL) STRICT",
+        ),
+    ],
+};
+
 const HOUR_MS: u64 = 3_600_000;
 
 /// What an hourly limit counts.
@@ -70,22 +81,6 @@ pub(crate) fn set_address(tx: &mut Tx<'_>, address: &Address) -> Result<(), Stor
 /// Returns a number that changes when another process commits.
 pub(crate) fn version(view: &View<'_>) -> Result<Option<i64>, StoreError> {
     view.row("PRAGMA data_version", (), |row| row.get(0))
-}
-
-/// Whether an envelope was handled before.
-pub(crate) fn is_handled(view: &View<'_>, from: &Address, id: &Id) -> Result<bool, StoreError> {
-    Ok(view
-        .row(
-            "SELECT 1 FROM handled WHERE address = ?1 AND id = ?2",
-            [from.as_str(), id.as_str()],
-            |_| Ok(()),
-        )?
-        .is_some())
-}
-
-pub(crate) fn mark_handled(tx: &mut Tx<'_>, from: &Address, id: &Id) -> Result<(), StoreError> {
-    tx.execute("INSERT INTO handled (address, id) VALUES (?1, ?2)", [from.as_str(), id.as_str()])?;
-    tx.execute("DELETE FROM handled WHERE seq <= ?1", [tx.last_insert_rowid() - HANDLED]).map(drop)
 }
 
 /// Counts the answers or new threads sent to a contact in the last hour.
@@ -151,7 +146,10 @@ mod tests {
     fn the_schema_is_as_released() {
         insta::assert_snapshot!(
             "hub_schema_1",
-            messaging_store::Store::memory(&LAYOUT, &[]).unwrap().shape().unwrap()
+            messaging_store::Store::memory(&Layout { schema: 1, growth: &[], ..LAYOUT }, &[])
+                .unwrap()
+                .shape()
+                .unwrap()
         );
     }
 }

@@ -51,6 +51,16 @@ impl Fixture {
 
     /// Records an envelope that claims to be from Bob. Its ID is derived from its content.
     fn record(&self, signer: &Identity, content: &Content, card: Option<Card>) -> Outcome {
+        self.record_at(1, signer, content, card)
+    }
+
+    fn record_at(
+        &self,
+        ts: i64,
+        signer: &Identity,
+        content: &Content,
+        card: Option<Card>,
+    ) -> Outcome {
         let (own, address) = self.node.own().unwrap();
         let plaintext = json!(content).to_string();
         let id = Id::derived(&[&plaintext]);
@@ -60,7 +70,7 @@ impl Fixture {
             kind: content.kind(),
             from: bob(),
             to: address.to_string(),
-            ts: 1,
+            ts,
             reply_to: None,
             hops: 0,
         };
@@ -72,6 +82,28 @@ impl Fixture {
         );
         let envelope = Envelope::parse(&header.sign(&sealed.unwrap(), signer)).unwrap();
         self.node.write(|tx| record(&self.node, tx, &envelope, card, Ms(0))).unwrap()
+    }
+
+    /// Marks one envelope as handled for each of these times.
+    fn flood(&self, from: &str, state: State, times: impl Iterator<Item = i64>) {
+        let from = Address::parse(from).unwrap();
+        let mark_all = |tx: &mut Tx<'_>| {
+            for ts in times {
+                handled::mark(tx, &from, state, &Id::random(&mut SystemRandom), ts)?;
+            }
+            Ok(())
+        };
+        self.node.write(mark_all).unwrap();
+    }
+
+    fn restart(self) -> Self {
+        let Self { node, _home: home } = self;
+        drop(node);
+        Self { node: Node::create(home.path(), crate::Variables::default()).unwrap(), _home: home }
+    }
+
+    fn ids(&self) -> i64 {
+        self.node.view().row("SELECT count(*) FROM handled", (), |row| row.get(0)).unwrap().unwrap()
     }
 
     fn contact(&self) -> Option<Contact> {
@@ -133,4 +165,41 @@ fn automatic_answers_stop_at_the_hop_limit_and_for_the_rest_of_a_full_hour() {
         node.write(|tx| Ok(store::count(tx, &bob(), Counted::Answers, Ms(1))?)).unwrap();
     }
     assert_eq!([is_limited(0, 3_600_000), is_limited(0, 3_600_002)], [true, false]);
+}
+
+#[test]
+fn a_replay_is_refused_whatever_others_send() {
+    let fixture = Fixture::with_bob(State::Accepted);
+    assert_eq!(fixture.record(&identity(1), &message("hi"), None), Ok(()));
+    fixture.flood("stranger.example", State::PendingIn, 0..10_001);
+    fixture.flood("carol.example", State::Accepted, 0..handled::OF_CONTACT + 5);
+
+    let fixture = fixture.restart();
+    assert_eq!(fixture.ids(), 1 + handled::OF_STRANGER + handled::OF_CONTACT);
+    assert_eq!(fixture.record(&identity(1), &message("hi"), None), Err("duplicate"));
+    assert_eq!(fixture.record(&identity(1), &message("equally old"), None), Ok(()));
+    assert_eq!(fixture.mail(), 2);
+}
+
+#[test]
+fn a_replay_is_refused_whatever_its_sender_sends_and_after_the_contact_is_added_again() {
+    for seconds_apart in [0, 1] {
+        let fixture = Fixture::with_bob(State::Accepted);
+        for (ts, text) in [(i64::MAX, "wrong clock"), (1, "hi")] {
+            assert_eq!(fixture.record_at(ts, &identity(1), &message(text), None), Ok(()));
+        }
+        let times = (1..handled::OF_CONTACT).map(|number| 10 + number * seconds_apart);
+        fixture.flood("bob.example", State::Accepted, times);
+        let contact = fixture.contact().unwrap();
+        crate::acts::remove(&fixture.node, &bob()).unwrap();
+        fixture.node.write(|tx| Ok(contacts::put(tx, contact, Ms(0))?)).unwrap();
+
+        let fixture = fixture.restart();
+        let record = |ts, text| fixture.record_at(ts, &identity(1), &message(text), None);
+        assert_eq!(record(1, "hi"), Err("stale"));
+        assert_eq!(record(10, "hi"), Err("stale"), "a retry that the spine withheld");
+        assert_eq!(record(i64::MAX, "wrong clock"), Err("duplicate"));
+        assert_eq!(record(500, "new, though out of order"), Ok(()));
+        assert_eq!((fixture.mail(), fixture.ids()), (1, handled::OF_CONTACT));
+    }
 }

@@ -3,11 +3,12 @@
 #[path = "../../../daemon-engine/src/tests/released/recording.rs"]
 mod recording;
 
+use messaging_tau::Id;
 use messaging_tau::contact::State;
 use serde_json::json;
 
 use super::work::{self, Turn};
-use super::{LAYOUT, is_handled, mail, outbox};
+use super::{LAYOUT, handled, mail, outbox};
 use crate::{Node, Variables};
 use recording::{Recording, contains};
 
@@ -43,7 +44,15 @@ fn check_hub(name: &str) {
     let log = node.log(None, 10).unwrap();
     let texts: Vec<_> = log.iter().map(|entry| entry.text.as_untrusted()).collect();
     assert_eq!(texts[2..5], ["Hello, Bob.", "Hello, Alice.", "Where is it?"]);
-    assert!(is_handled(&view, &alice.address, &log[2].id).unwrap());
+    // A released id has no time that a cutoff could cover, so newer ids must not displace it.
+    node.write(|tx| {
+        for ts in 0..=handled::OF_CONTACT {
+            handled::mark(tx, &alice.address, alice.state, &Id::derived(&[&ts.to_string()]), ts)?;
+        }
+        Ok(())
+    })
+    .unwrap();
+    assert!(handled::has(&view, &alice.address, &log[2].id).unwrap());
     let (_, session, _) = mail::origin(&view, &alice.address, &log[3].id).unwrap().unwrap();
     assert_eq!(session.as_str(), "cli");
 

@@ -20,6 +20,7 @@ use crate::address::{Address, Device};
 use crate::audit::Entry;
 use crate::connection::Connection;
 use crate::error::{Error, Result};
+use crate::inject::Hold;
 use crate::limits::{
     CAUSAL_WINDOW_S, DEPTH_MAX, HOOK_IDLE_S, HOOK_ONLINE_S, ONLINE_WITHIN_S, RESTART_GRACE_S,
 };
@@ -38,8 +39,8 @@ pub(crate) struct Broker {
     /// The ids of messages that are being sent. `send` records the deliveries of these messages
     /// itself.
     pub(crate) sending: RefCell<HashSet<String>>,
-    /// For each delivery that is offered to a hook, the time at which the offer expires.
-    pub(crate) offers: RefCell<HashMap<i64, Ms>>,
+    /// For each delivery that is offered to a hook, who has it and until when.
+    pub(crate) offers: RefCell<HashMap<i64, Hold>>,
     /// The prompts of unspent grants. They count as message bodies, so they are kept in memory
     /// only.
     pub(crate) prompts: RefCell<HashMap<String, String>>,

@@ -175,7 +175,7 @@ pub(crate) struct Page {
 }
 
 pub(crate) async fn list(
-    Call { broker, connection, me, .. }: &Call<'_>,
+    call @ Call { broker, connection, me, .. }: &Call<'_>,
     query: Query,
 ) -> Result<Page> {
     let until = query.wait_s.deadline();
@@ -189,7 +189,7 @@ pub(crate) async fn list(
             break page;
         }
     };
-    let hold = inject::hold(broker, page.iter().filter(|_| query.offer).map(|one| one.seq));
+    let hold = inject::hold(call, page.iter().filter(|_| query.offer).map(|one| one.seq));
     let messages = read(broker, me, page).await?;
     Ok(Page { next: seqs(&messages).pop().unwrap_or(query.after), messages, hold })
 }

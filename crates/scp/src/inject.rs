@@ -1,6 +1,9 @@
 //! The methods that hooks call. They offer new mail within a size budget, and decide whether an
 //! agent must be kept from stopping.
 
+use std::rc::{Rc, Weak};
+
+use messaging_core::time::Ms;
 use messaging_ipc::params::inbox::AckStage;
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::Kinship;
@@ -8,6 +11,7 @@ use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
 use crate::broker::Broker;
+use crate::connection::Connection;
 use crate::envelope::{Envelope, MessageKind};
 use crate::error::Result;
 use crate::hello::Mode;
@@ -26,8 +30,34 @@ use crate::store::{Budgets, Delivery, Endpoint, Mark};
 const FRAME_BYTES: usize = 200;
 const NUDGES: usize = 5;
 
+/// The reservation of an offered delivery.
+#[derive(Clone)]
+pub(crate) struct Hold {
+    id: String,
+    connection: Weak<Connection>,
+    until: Ms,
+}
+
+impl Hold {
+    pub(crate) fn is_live(&self) -> bool {
+        self.until > wall()
+    }
+}
+
+/// Leaves out the deliveries that are reserved for another hook. A caller that names no hold has
+/// those of its own connection.
+fn confirmable(call: &Call<'_>, id: Option<&str>, seqs: &[i64]) -> Vec<i64> {
+    let is_own = |hold: &Hold| match id {
+        Some(id) => hold.id == id,
+        None => hold.connection.ptr_eq(&Rc::downgrade(call.connection)),
+    };
+    let offers = call.broker.offers.borrow();
+    let is_free = |seq: &i64| offers.get(seq).filter(|hold| hold.is_live()).is_none_or(is_own);
+    seqs.iter().copied().filter(is_free).collect()
+}
+
 pub(crate) fn is_held(broker: &Broker, one: &Delivery) -> bool {
-    broker.offers.borrow().get(&one.seq).is_some_and(|until| *until > wall())
+    broker.offers.borrow().get(&one.seq).is_some_and(Hold::is_live)
 }
 
 pub(crate) fn is_fresh(broker: &Broker, one: &Delivery) -> bool {
@@ -36,11 +66,15 @@ pub(crate) fn is_fresh(broker: &Broker, one: &Delivery) -> bool {
 
 /// Reserves these deliveries for 10 s, so that other hooks are not offered them. Returns the
 /// reservation's id, or `None` if there are no deliveries.
-pub(crate) fn hold(broker: &Broker, seqs: impl IntoIterator<Item = i64>) -> Option<String> {
-    let held: Vec<_> =
-        seqs.into_iter().map(|seq| (seq, wall().plus(INJECT_HOLD_S * 1_000))).collect();
-    let id = (!held.is_empty()).then(|| new_id("hld"));
-    broker.offers.borrow_mut().extend(held);
+pub(crate) fn hold(call: &Call<'_>, seqs: impl IntoIterator<Item = i64>) -> Option<String> {
+    let hold = Hold {
+        id: new_id("hld"),
+        connection: Rc::downgrade(call.connection),
+        until: wall().plus(INJECT_HOLD_S * 1_000),
+    };
+    let held: Vec<_> = seqs.into_iter().map(|seq| (seq, hold.clone())).collect();
+    let id = (!held.is_empty()).then_some(hold.id);
+    call.broker.offers.borrow_mut().extend(held);
     id
 }
 
@@ -70,7 +104,7 @@ pub(crate) struct Offer {
 
 /// Offers at most `most` of the oldest candidates, within `budget` bytes.
 pub(crate) async fn offer(
-    Call { broker, me, .. }: &Call<'_>,
+    call @ Call { broker, me, .. }: &Call<'_>,
     candidates: &[&Delivery],
     most: usize,
     budget: usize,
@@ -78,7 +112,7 @@ pub(crate) async fn offer(
     let chosen = &candidates[..candidates.len().min(most)];
     // Reserve the deliveries while their text is fetched, so that a concurrent hook gets different
     // ones.
-    hold(broker, chosen.iter().map(|one| one.seq));
+    hold(call, chosen.iter().map(|one| one.seq));
     let mut messages = Vec::new();
     let mut offered = Vec::new();
     let mut left = budget;
@@ -98,7 +132,7 @@ pub(crate) async fn offer(
     Ok(Offer {
         more: candidates.len() - messages.len(),
         messages,
-        hold: hold(broker, offered.clone()),
+        hold: hold(call, offered.clone()),
         offered,
         brief: True::when(me.budgets.is_briefed),
     })
@@ -181,7 +215,7 @@ pub(crate) async fn inject(
     if params.stop {
         let stop = stop(call, &params, &all).await?;
         injection.block = stop.forced || !stop.nudge.is_empty() || !stop.directives.is_empty();
-        injection.offer.hold = hold(broker, stop.directive_seqs.clone());
+        injection.offer.hold = hold(call, stop.directive_seqs.clone());
         injection.stop = Some(stop);
     }
     Ok(injection)
@@ -249,6 +283,7 @@ async fn stop(
 #[derive(Deserialize)]
 pub(crate) struct Confirmation {
     seqs: Seqs,
+    hold: Option<String>,
     #[serde(default)]
     read: Seqs,
     #[serde(default)]
@@ -271,21 +306,26 @@ pub(crate) struct Confirmed {
 }
 
 pub(crate) async fn injected(
-    Call { broker, me, mode, .. }: &Call<'_>,
+    call @ Call { broker, me, mode, .. }: &Call<'_>,
     params: Confirmation,
 ) -> Result<Confirmed> {
     if *mode == Mode::ForeignHook {
         return Ok(Confirmed { injected: 0 });
     }
-    inbox::report(broker, me, &params.seqs, AckStage::HandedToAgent).await?;
-    let injected = inbox::mark(broker, me, &params.seqs, Mark::Injected(wall()))?;
-    inbox::acknowledge(broker, me, &[&params.read[..], &params.restated[..]].concat()).await?;
+    let seqs = confirmable(call, params.hold.as_deref(), &params.seqs);
+    let read = confirmable(call, params.hold.as_deref(), &params.read);
+    let restated = confirmable(call, params.hold.as_deref(), &params.restated);
+
+    inbox::report(broker, me, &seqs, AckStage::HandedToAgent).await?;
+    let injected = inbox::mark(broker, me, &seqs, Mark::Injected(wall()))?;
+    inbox::acknowledge(broker, me, &[&read[..], &restated[..]].concat()).await?;
     inbox::mark(broker, me, &params.nudged, Mark::Nudged)?;
-    let restated = inbox::mark(broker, me, &params.restated, Mark::Restated)?;
-    broker.offers.borrow_mut().retain(|seq, _| injected == 0 || !params.seqs.contains(seq));
+    let restated = inbox::mark(broker, me, &restated, Mark::Restated)?;
+    broker.offers.borrow_mut().retain(|seq, _| injected == 0 || !seqs.contains(seq));
     if params.push {
-        push::shown(broker, me, &params.seqs)?;
+        push::shown(broker, me, &seqs)?;
     }
+
     let before = broker.endpoint(&me.id)?.budgets;
     let budgets = Budgets {
         stops: before.stops + u64::from(params.stop),

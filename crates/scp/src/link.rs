@@ -251,7 +251,7 @@ pub(crate) async fn tend(broker: &Rc<Broker>) -> Infallible {
             let _ = settle(broker, &row.id).await;
         }
         let _ = workers::end_orphans(broker).await;
-        broker.offers.borrow_mut().retain(|_, until| *until > wall());
+        broker.offers.borrow_mut().retain(|_, hold| hold.is_live());
         if round.is_multiple_of(120) {
             let _ = broker.db.sweep();
             let _ = broker.forget_before(wall().minus(MONTH_S * 1_000));

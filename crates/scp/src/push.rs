@@ -126,7 +126,8 @@ pub(crate) async fn stop_wait(
         let is_prompted = budgets.prompts != prompts;
         let pushes_left = PUSHES.saturating_sub(budgets.pushes);
         let is_over = is_prompted || pushes_left == 0 || *mode == Mode::ForeignHook;
-        let workers = Workers::of(broker, me)?;
+        let workers =
+            if *mode == Mode::ForeignHook { Workers(Vec::new()) } else { Workers::of(broker, me)? };
         let unread = inject::unread(call)?;
         // This includes messages that were too large to be shown by `inject`.
         let due: Vec<&Delivery> = unread

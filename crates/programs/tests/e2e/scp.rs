@@ -1,5 +1,6 @@
 //! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/users/scp.md.
 
+mod callers;
 pub(crate) mod client;
 mod guards;
 mod lineage;

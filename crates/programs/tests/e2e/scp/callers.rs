@@ -1,0 +1,44 @@
+//! Tests that one caller of an endpoint is not taken for another.
+
+use serde_json::json;
+
+use super::client::column;
+use super::{alone, spawn};
+
+#[test]
+fn a_hook_confirms_only_what_its_own_hold_reserves() {
+    let (_house, _alice, server) = alone();
+    let [mut lead, mut api] = ["lead", "api"].map(|name| server.claim(name));
+    let mut other = server.hook("api");
+    lead.send("api", "one");
+    let offer = server.hook("api").call("inject", json!({}));
+    lead.send("api", "two");
+    let others = other.call("inject", json!({}))["hold"].take();
+
+    let seqs = &offer["offered"];
+    let confirm = |hold| json!({"hold": hold, "seqs": seqs, "read": seqs, "restated": seqs});
+    for hold in [others, json!("hld_unknown"), json!(null)] {
+        assert_eq!(other.call("injected", confirm(hold))["injected"], 0);
+        let after = other.call("inject", json!({}));
+        assert_eq!((&after["unread"], &after["offered"]), (&json!(2), &json!([])));
+    }
+    assert_eq!(other.call("injected", confirm(offer["hold"].clone()))["injected"], 1);
+    assert_eq!(column(&api.call("inbox", json!({}))["messages"], "/body/text"), ["two"]);
+}
+
+#[test]
+fn a_hook_of_another_process_learns_nothing_of_workers_or_mail() {
+    let (_house, _alice, server) = alone();
+    let claim =
+        |pid: u32| json!({"handle": "lead", "session": "s", "process": format!("pid:{pid}:start")});
+    let mut lead = server.hello(json!({"claim": claim(std::process::id())}));
+    let mut foreign = server.hello(json!({"transient": true, "claim": claim(9_000_001)}));
+    let mut look =
+        || ["stop_wait", "inject"].map(|method| foreign.call(method, json!({"stop": true})));
+    let before = look();
+
+    spawn(&server, &mut lead, "w").1.send("lead", "x");
+    lead.call("grant", json!({"spawn": true}));
+    assert_eq!(look(), before);
+    assert_eq!(lead.call("stop_wait", json!({}))["workers"], json!(["me/w"]));
+}

@@ -100,6 +100,11 @@ pub(crate) fn describe(
         broker.db.by_id(&to.id, message_id)?.is_some_and(|other| other.envelope != envelope)
             || !broker.db.copies(&to.id, message_id)?.is_empty();
     let answered = mail.reply_to.map(|id| broker.db.copy(&to.id, &id)).transpose()?.flatten();
+    let reply_to = match (answered, &extension.reply_to) {
+        (Some(sent), _) => Some(sent.id),
+        (None, Some(id)) if broker.db.is_in_thread(id, context)? => Some(id.clone()),
+        _ => None,
+    };
     // A path means nothing on another machine, and a stranger must not point a model at a local file.
     let paths = extension.attachments.iter().filter(|_| mail.from.is_local()).take(ATTACHMENTS);
     let lifetime = extension.ttl_s.unwrap_or(WEEK_S).saturating_mul(1_000);
@@ -124,7 +129,7 @@ pub(crate) fn describe(
         } else {
             derived_id("thr", Ms(0), context)
         },
-        reply_to: answered.map(|sent| sent.id),
+        reply_to,
         kind: extension.kind.unwrap_or(mail.kind),
         from: sender(broker, &mail.from, extension)?,
         to: to.address(),

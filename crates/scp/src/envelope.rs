@@ -128,6 +128,9 @@ pub(crate) struct Extension {
     pub(crate) model: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hop: Option<u64>,
+    /// The message that this one answers. The daemon links a reply only between that message's two ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reply_to: Option<String>,
 }
 
 impl Extension {

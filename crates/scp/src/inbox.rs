@@ -18,7 +18,7 @@ use crate::limits::{BODY_BYTES, INBOX_PAGE};
 use crate::methods::Call;
 use crate::params::{Seqs, Wait};
 use crate::protocol::Timestamp;
-use crate::store::{self, Delivery, Endpoint, Mark};
+use crate::store::{self, Delivery, Endpoint, Mark, Posted};
 
 /// The maximum text in one page, in bytes. It keeps a page below the limit on a connection's queued
 /// output.
@@ -232,9 +232,24 @@ pub(crate) fn resolve(
     {
         return Ok(None);
     }
-    let mut found = broker.db.by_suffix(&row.id, reference)?;
+    at_most_one(broker.db.by_suffix(&row.id, reference)?, |one| &one.head.id)
+}
+
+/// Resolves an id, or the end of one, to any message in the threads of which an endpoint is a member.
+pub(crate) fn resolve_in_threads(
+    broker: &Broker,
+    row: &Endpoint,
+    reference: &str,
+) -> Result<Option<Posted>> {
+    if reference.len() < 4 {
+        return Ok(None);
+    }
+    at_most_one(broker.db.posted(&row.id, reference)?, |one| &one.id)
+}
+
+fn at_most_one<T>(mut found: Vec<T>, id: fn(&T) -> &str) -> Result<Option<T>> {
     if found.len() > 1 {
-        let ids: Vec<&str> = found.iter().map(|one| one.head.id.as_str()).collect();
+        let ids: Vec<&str> = found.iter().map(id).collect();
         return Err(Error::invalid(format!("several messages match: {}", ids.join(", "))));
     }
     Ok(found.pop())
@@ -280,7 +295,8 @@ pub(crate) async fn message(Call { broker, me, .. }: &Call<'_>, params: Lookup) 
                 .map(|envelope| Message::Own(Box::new(envelope))),
         });
     }
-    let other = if params.member { broker.db.in_threads_of(&me.id, &params.id)? } else { None };
+    let posted = if params.member { resolve_in_threads(broker, me, &params.id)? } else { None };
+    let other = posted.map(|one| broker.db.in_threads_of(&me.id, &one.id)).transpose()?.flatten();
     let header = |other: Delivery| {
         let Envelope { id, thread, kind, created_at, from, .. } = other.head;
         Message::Header {

@@ -2,14 +2,14 @@
 
 mod draft;
 mod recipients;
+mod thread;
 
 use messaging_core::ids::{self, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_core::time::Ms;
 use messaging_ipc::call as ipc;
 use messaging_ipc::params::{msg, task};
-use messaging_ipc::scalars::{List, Metadata, Printable, Target, True};
+use messaging_ipc::scalars::{List, Metadata, Target, True};
 use messaging_ipc::shapes::{Kinship, Part, REPLY_EXTENSION, SendResult};
 use messaging_runtime::clock::wall;
 use serde::Serialize;
@@ -24,7 +24,7 @@ use crate::envelope::{EXTENSION, MessageKind};
 use crate::error::{Error, Kind, Result};
 use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::Call;
-use crate::protocol::{Timestamp, derived_id, hash, new_id};
+use crate::protocol::{Timestamp, hash, new_id};
 use crate::store::{self, Delivery, Endpoint, Mark, Sent};
 use crate::{inbox, policy};
 
@@ -95,17 +95,20 @@ pub(crate) async fn post(
         .map(|reference| inbox::resolve(broker, me, reference))
         .transpose()?
         .flatten();
-    let inherited =
-        draft.reply_to.as_ref().map(|id| inherited(broker, me, id, parent.as_ref())).transpose()?;
+    let answered = draft
+        .reply_to
+        .as_ref()
+        .map(|id| thread::answered(broker, me, id, parent.as_ref()))
+        .transpose()?;
     let recipients = recipients::resolve(broker, me, &draft.to, parent.as_ref()).await?;
     if draft.must_stay_local() && recipients.iter().any(|to| !to.address.is_local()) {
         return Err(
             Kind::DataClassRefused.error("private data and attachments never leave this machine")
         );
     }
-    let (thread, parent_hop) = match inherited {
-        Some((thread, hop)) => (thread, Some(hop)),
-        None => (thread(broker, me, &draft)?, None),
+    let (thread, parent_hop) = match &answered {
+        Some(posted) => (posted.thread.clone(), Some(posted.hop)),
+        None => (thread::named(broker, me, &draft)?, None),
     };
 
     let link = broker.link()?;
@@ -141,6 +144,7 @@ pub(crate) async fn post(
         })?;
     }
     draft.extension.hop = Some(first.map_or(hop, |sent| sent.hop));
+    draft.extension.reply_to = answered.map(|posted| posted.id);
 
     let outgoing = Outgoing {
         broker,
@@ -158,49 +162,6 @@ pub(crate) async fn post(
 
     outgoing.close_parent().await?;
     Ok(outcome)
-}
-
-/// Returns the thread and the hop of the message that `reply_to` names: a received one, or one of the sender's own.
-fn inherited(
-    broker: &Broker,
-    me: &Endpoint,
-    id: &str,
-    received: Option<&Delivery>,
-) -> Result<(String, u64)> {
-    if let Some(Delivery { head, .. }) = received {
-        return Ok((head.thread.clone(), head.hop));
-    }
-    broker
-        .db
-        .copies(&me.id, id)?
-        .pop()
-        .map(|sent| (sent.thread, sent.hop))
-        .ok_or_else(Error::no_message)
-}
-
-/// Returns the thread for a message that is not a reply.
-fn thread(broker: &Broker, me: &Endpoint, draft: &Draft) -> Result<String> {
-    let Some(name) = &draft.thread else {
-        // Derive the thread from `client_id`, because a repeated call must use the same thread,
-        // even after a crash.
-        return Ok(draft.client_id.as_ref().map_or_else(
-            || new_id("thr"),
-            |id| derived_id("thr", Ms(0), &format!("{} {id}", me.id)),
-        ));
-    };
-    if broker.db.thread_length(name)? > 0 {
-        return Ok(name.clone());
-    }
-    let is_plain_name = name == "last" || name.parse::<i64>().is_ok();
-    let received = if is_plain_name { None } else { inbox::resolve(broker, me, name)? };
-    match inherited(broker, me, name, received.as_ref()) {
-        Err(error) if error.kind == Kind::NotFound && !name.starts_with("msg_") => {
-            Printable::<1, 64>::parse(name)
-                .map(|_| name.clone())
-                .map_err(|_| Error::invalid("thread has 1 to 64 printable ASCII characters"))
-        }
-        found => found.map(|(thread, _)| thread),
-    }
 }
 
 impl Outgoing<'_> {

@@ -17,7 +17,9 @@ use serde::de::DeserializeOwned;
 use crate::audit::Entry;
 use crate::limits::{MONTH_S, WEEK_S};
 
-pub(crate) use records::{Budgets, Delivery, Endpoint, Grant, HUMAN, OwnedGroup, SYSTEM, Sent};
+pub(crate) use records::{
+    Budgets, Delivery, Endpoint, Grant, HUMAN, OwnedGroup, Posted, SYSTEM, Sent,
+};
 
 type Stored<T> = Result<T, StoreError>;
 
@@ -163,6 +165,21 @@ impl Db {
         let filter = "id = ?2 AND (thread IN (SELECT thread FROM deliveries WHERE endpoint = ?1)
             OR thread IN (SELECT thread FROM sent WHERE endpoint = ?1))";
         self.delivery(filter, params![member, id])
+    }
+
+    /// Returns up to five messages whose id ends with `suffix`, in the threads of which `member` is a member.
+    pub(crate) fn posted(&self, member: &str, suffix: &str) -> Stored<Vec<Posted>> {
+        let sql = "WITH own AS (SELECT thread FROM deliveries WHERE endpoint = ?1 UNION SELECT thread FROM sent WHERE endpoint = ?1)
+            SELECT json_object('id', id, 'thread', thread, 'hop', max(hop)) FROM (
+                SELECT id, thread, doc ->> 'hop' AS hop FROM sent WHERE thread IN own
+                UNION ALL SELECT id, thread, doc ->> '$.head.hop' FROM deliveries WHERE thread IN own
+            ) WHERE substr(id, -length(?2)) = ?2 GROUP BY id LIMIT 5";
+        self.docs(sql, params![member, suffix])
+    }
+
+    pub(crate) fn is_in_thread(&self, id: &str, thread: &str) -> Stored<bool> {
+        let sql = "SELECT 1 FROM sent WHERE id = ?1 AND thread = ?2 UNION ALL SELECT 1 FROM deliveries WHERE id = ?1 AND thread = ?2 LIMIT 1";
+        Ok(self.0.view().row(sql, [id, thread], |_| Ok(()))?.is_some())
     }
 
     fn sent(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Vec<Sent>> {

@@ -4,6 +4,7 @@ mod callers;
 pub(crate) mod client;
 mod guards;
 mod lineage;
+mod messages;
 mod rules;
 mod shapes;
 mod socket;

@@ -123,6 +123,7 @@ impl Draft {
             harness: claims.harness,
             model: claims.model,
             hop: None,
+            reply_to: None,
         };
         Ok(Self { to, body, thread, reply_to, client_id, requires_reply: require_reply, extension })
     }

@@ -254,3 +254,11 @@ pub(crate) struct Sent {
     /// Whether another device may still refuse it.
     pub(crate) is_pending: bool,
 }
+
+/// A message's place in its thread, whoever sent or received it.
+#[derive(Deserialize)]
+pub(crate) struct Posted {
+    pub(crate) id: String,
+    pub(crate) thread: String,
+    pub(crate) hop: u64,
+}

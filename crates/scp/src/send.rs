@@ -113,12 +113,12 @@ pub(crate) async fn post(
 
     let link = broker.link()?;
     let addresses: Vec<_> = recipients.iter().map(|to| link.device.full(&to.address)).collect();
-    let asked = to_value((&draft.extension, &draft.body, &thread, &draft.reply_to, &addresses))?;
-    // Include the session key in the hash, so that a short body cannot be guessed from the stored
-    // hash.
-    let digest = draft.client_id.as_ref().map(|_| hash(&format!("{} {asked}", me.key.as_str())));
-    let earlier = if digest.is_some() { broker.db.sent_in(&me.id, &thread)? } else { Vec::new() };
-    let first = earlier.into_iter().find(|sent| Some(&sent.digest) == digest.as_ref());
+    let parent_id = answered.as_ref().map(|posted| &posted.id);
+    let digests = draft.digests(me, &thread, parent_id, &addresses)?;
+    let earlier =
+        if digests.is_empty() { Vec::new() } else { broker.db.sent_in(&me.id, &thread)? };
+    let first = earlier.into_iter().find(|sent| digests.contains(&sent.digest));
+    let digest = first.as_ref().map(|sent| &sent.digest).or(digests.first()).cloned();
 
     let causal_hop = broker.live(&me.id, |live| live.causal_hop(wall()));
     let hop = causal_hop.max(parent_hop).filter(|_| !me.is_human()).map_or(0, |hop| hop + 1);

@@ -2,13 +2,15 @@
 
 use std::path::Path;
 
+use messaging_core::ids::SessionAddress;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::envelope::{DataClass, Extension, MessageKind};
+use crate::envelope::{DataClass, Extension, MessageKind, PLAIN_TEXT};
 use crate::error::{Error, Kind, Result};
-use crate::limits::{ATTACHMENTS, BODY_BYTES, MONTH_S};
+use crate::limits::{ATTACHMENTS, BODY_BYTES, MONTH_S, WEEK_S};
 use crate::params::{Unsupported, Wait, refuse_secret, word};
+use crate::protocol::hash;
 use crate::store::Endpoint;
 
 #[derive(Deserialize)]
@@ -126,6 +128,37 @@ impl Draft {
             reply_to: None,
         };
         Ok(Self { to, body, thread, reply_to, client_id, requires_reply: require_reply, extension })
+    }
+
+    /// Returns the hashes by which a repeat is recognized; none without a `client_id`. The first is of
+    /// the message's meaning. The second is of its spelling, which released versions stored.
+    pub(super) fn digests(
+        &self,
+        sender: &Endpoint,
+        thread: &str,
+        parent_id: Option<&String>,
+        to: &[SessionAddress],
+    ) -> Result<Vec<String>> {
+        if self.client_id.is_none() {
+            return Ok(Vec::new());
+        }
+        let spelled = &self.extension;
+        let mut meant = Extension {
+            kind: spelled.kind,
+            mime: spelled.mime.clone().filter(|mime| mime != PLAIN_TEXT),
+            data_class: spelled.data_class.filter(|class| *class != DataClass::default()),
+            ttl_s: spelled.ttl_s.filter(|ttl| *ttl != WEEK_S),
+            attachments: spelled.attachments.clone(),
+            ..Extension::default()
+        };
+        meant.attachments.sort();
+
+        let digest = |(extension, parent)| {
+            let asked = serde_json::to_value((extension, &self.body, thread, parent, to))?;
+            // Include the session key, so that a short body cannot be guessed from the stored hash.
+            Ok(hash(&format!("{} {asked}", sender.key.as_str())))
+        };
+        [(&meant, parent_id), (spelled, self.reply_to.as_ref())].into_iter().map(digest).collect()
     }
 
     pub(super) fn must_stay_local(&self) -> bool {

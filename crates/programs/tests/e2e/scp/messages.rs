@@ -46,3 +46,30 @@ fn a_reply_to_another_members_message_passes_no_scope() {
     assert_eq!(b.refusal("send", reply("a")), "not_found");
     assert_eq!(b.call("send", reply("lead"))["thread"], question["thread"]);
 }
+
+#[test]
+fn a_repeat_is_recognized_by_its_meaning_and_not_by_its_spelling() {
+    let (house, alice, server) = alone();
+    let mut person = server.hello(json!({"human": true}));
+    let [mut api, _web] = ["api", "web"].map(|name| server.claim(name));
+    let [one, two] = ["one", "two"].map(|body| {
+        api.call("send", json!({"to": "me/", "body": body, "thread": "t"}))["id"].take()
+    });
+    let paths = [house.path(), alice.home()];
+
+    for (member, first, same, other) in [
+        ("kind", json!(null), json!("message"), json!("status")),
+        ("mime", json!(null), json!("text/plain"), json!("text/html")),
+        ("data_class", json!("public"), json!(null), json!("private")),
+        ("ttl_s", json!(null), json!(604_800), json!(60)),
+        ("attachments", json!(paths), json!([paths[1], paths[0]]), json!([])),
+        ("reply_to", one.clone(), json!(one.as_str().unwrap()[23..]), two),
+        ("to", json!("api"), json!(["me/api"]), json!("web")),
+    ] {
+        let with = |value| json!({"to": "api", "body": "x", "client_id": member, member: value});
+        let sent = person.call("send", with(first));
+        let again = person.call("send", with(same));
+        assert_eq!((&again["id"], &again["duplicate"]), (&sent["id"], &json!(true)), "{member}");
+        assert_eq!(person.refusal("send", with(other)), "invalid_params", "{member}");
+    }
+}

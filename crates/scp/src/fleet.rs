@@ -19,11 +19,11 @@ use crate::hello::Mode;
 use crate::limits::{DAY_S, NOTE_CHARS};
 use crate::methods::Call;
 use crate::params::{Nothing, one_line};
-use crate::policy;
 use crate::protocol::Timestamp;
 use crate::reach::Node;
 use crate::store::Endpoint;
 use crate::view::{self, EndpointKind, Fleet, Peer, Status, View};
+use crate::{policy, send};
 
 /// A change that is reported to watchers. It never includes a message body.
 #[derive(Serialize)]
@@ -266,15 +266,29 @@ impl Pair {
 pub(crate) struct Why {
     allowed: bool,
     reasons: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pair: Option<Pause>,
+}
+
+#[derive(Serialize)]
+struct Pause {
+    paused_until: Timestamp,
 }
 
 pub(crate) async fn why(call: &Call<'_>, pair: Pair) -> Result<Why> {
     let (from, to) = pair.resolve(call).await?;
     let verdict = from.verdict(&to);
-    let refusal = policy::check(&call.broker.options).err();
+    let guard = match call.broker.at(&from.address) {
+        Some(sender) => send::guard(call.broker, &sender, &to.address, None).await?,
+        None => None,
+    };
+    let wait = guard.as_ref().and_then(|error| error.retry_after);
+    let pair = wait.map(|seconds| Pause { paused_until: Timestamp(wall().plus(seconds * 1_000)) });
+
+    let refusal = policy::check(&call.broker.options).err().or(guard);
     let allowed = verdict.allows() && refusal.is_none();
     let consent = (allowed && !to.address.is_own())
         .then_some("the other person's consent decides on arrival");
     let reasons = [verdict.reason()].into_iter().chain(consent).map(str::to_owned);
-    Ok(Why { allowed, reasons: reasons.chain(refusal.map(|error| error.message)).collect() })
+    Ok(Why { allowed, pair, reasons: reasons.chain(refusal.map(|error| error.message)).collect() })
 }

@@ -164,6 +164,19 @@ pub(crate) async fn post(
     Ok(outcome)
 }
 
+/// Returns the refusal that a rate limit or loop guard would now give a message. Nothing is sent or counted.
+pub(crate) async fn guard(
+    broker: &Broker,
+    from: &Endpoint,
+    to: &Address,
+    reply_to: Option<Ulid>,
+) -> Result<Option<Error>> {
+    let to = List::new(vec![broker.link()?.device.full(to)])?;
+    let check = msg::Check { key: from.key.clone(), to, bytes: 0, reply_to };
+    let refusal = broker.call::<ipc::MsgCheck>(&check).await.err();
+    Ok(refusal.filter(|error| matches!(error.kind, Kind::LoopGuard | Kind::RateLimited)))
+}
+
 impl Outgoing<'_> {
     async fn send_all(&self, recipients: &[Recipient]) -> Result<Outcome> {
         let mut outcome = Outcome {
@@ -255,7 +268,12 @@ impl Outgoing<'_> {
             .pop()
             .ok_or_else(Error::unavailable)?;
         match result.code.filter(|_| result.stage == Stage::Rejected) {
-            Some(code) => Err(Error::rejected(code)),
+            Some(code) => {
+                // A rejected result has no time to wait, so ask the guard for it.
+                let rejected = Error::rejected(code);
+                let timed = guard(self.broker, self.sender, to, send.reply_to).await?;
+                Err(timed.filter(|timed| timed.kind == rejected.kind).unwrap_or(rejected))
+            }
             None => Ok(result),
         }
     }

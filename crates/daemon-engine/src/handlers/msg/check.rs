@@ -52,8 +52,16 @@ pub(in crate::handlers) fn check(
         if !recipient.is_guest && engine.config.quota.is_exceeded(unread, params.bytes) {
             return Err(Halt::because(Code::RateLimited, Reason::InboxFull));
         }
-        if engine.budgets.wait_pair((&session.name, &recipient.name), cx.mono()) > 0 {
-            return Err(Refusal::code(Code::LoopGuard).into());
+        let wait = engine.budgets.wait_pair((&session.name, &recipient.name), cx.mono());
+        if wait > 0 {
+            let refusal = Refusal::Call {
+                code: Code::LoopGuard,
+                message: Code::LoopGuard.meaning().into(),
+                field: None,
+                retry_after_ms: Some(wait),
+                kind: None,
+            };
+            return Err(refusal.into());
         }
     }
 

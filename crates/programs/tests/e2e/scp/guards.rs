@@ -4,19 +4,24 @@ use serde_json::{Value, json};
 
 use super::client::{Server, column};
 use super::{alone, spawn};
-use crate::harness::House;
+use crate::harness::{House, Machine};
+
+fn limited_to_two(setting: &str) -> (House, Machine, Server) {
+    let house = House::new();
+    let mut alice = house.founder("alice", "laptop");
+    alice.stop();
+    alice.ok(&["config", "set", setting, "2"]);
+    alice.start();
+    let server = Server::start(&alice, "scp/1");
+    (house, alice, server)
+}
 
 #[test]
 fn a_send_that_is_refused_for_one_recipient_reaches_none() {
     for (setting, code) in
         [("inbound.quota.items", "inbox_full"), ("local.pairLimit", "loop_guard")]
     {
-        let house = House::new();
-        let mut alice = house.founder("alice", "laptop");
-        alice.stop();
-        alice.ok(&["config", "set", setting, "2"]);
-        alice.start();
-        let server = Server::start(&alice, "scp/1");
+        let (_house, _alice, server) = limited_to_two(setting);
         let [mut lead, mut api, mut web] = ["lead", "api", "web"].map(|name| server.claim(name));
         lead.send("web", "one");
         lead.send("web", "two");
@@ -127,5 +132,30 @@ fn every_stored_text_of_a_claim_or_a_grant_has_a_limit() {
     assert_eq!(lead.refusal("grant", json!({"bind_process": long})), "too_large");
     for member in ["model", "cwd", "session", "harness_session", "process"] {
         assert_eq!(server.try_hello(json!({"claim": {member: long}})).unwrap_err(), "too_large");
+    }
+}
+
+#[test]
+fn a_timed_guard_says_how_long_to_wait_and_why_agrees() {
+    for (setting, code) in [("local.pairLimit", "loop_guard"), ("local.perMinute", "rate_limited")]
+    {
+        let (_house, _alice, server) = limited_to_two(setting);
+        let [mut lead, _api, _web] = ["lead", "api", "web"].map(|name| server.claim(name));
+        let pair = json!({"from": "lead", "to": "web"});
+        for body in ["one", "two"] {
+            assert_eq!(lead.call("why", pair.clone())["allowed"], true);
+            lead.send("web", body);
+        }
+
+        for (to, client_id) in
+            [(json!("web"), None), (json!("web"), Some("c")), (json!(["api", "web"]), None)]
+        {
+            lead.request("send", json!({"to": to, "body": "x", "client_id": client_id}));
+            let error = lead.response().unwrap()["error"]["data"].take();
+            assert_eq!(error["code"], code);
+            assert!(matches!(error["retry_after"].as_u64(), Some(1..=600)), "{error}");
+        }
+        let why = lead.call("why", pair);
+        assert!(why["allowed"] == false && why["pair"]["paused_until"].is_string(), "{why}");
     }
 }

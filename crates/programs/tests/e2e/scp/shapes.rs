@@ -103,7 +103,7 @@ fn shape(method: &str) -> Value {
         "snapshot" | "watch" => {
             json!({"endpoints": [view], "activity": [activity], "unread": {}, "broker": {}})
         }
-        "why" => json!({"allowed": true, "reasons": [""]}),
+        "why" => json!({"allowed": true, "reasons": [""], "pair?": {"paused_until": ""}}),
         "log" => {
             json!({"rows": [{"id": 0, "at": "", "event": "", "endpoint~": "", "ref~": "", "detail": {}}]})
         }

@@ -128,10 +128,9 @@ pub(crate) async fn log(Call { broker, me, .. }: &Call<'_>, query: Query) -> Res
         let page = broker.db.audit_page(cursor, is_forward)?;
         let Some(last) = page.last().and_then(|entry| entry.id) else { break };
         cursor = last;
-        rows.extend(
-            page.into_iter()
-                .filter(|entry| query.passes(entry) && (me.is_human() || entry.is_within(&seen))),
-        );
+        rows.extend(page.into_iter().filter(|entry| {
+            query.passes(entry) && (me.is_at_terminal() || entry.is_within(&seen))
+        }));
     }
     rows.truncate(limit);
     rows.sort_by_key(|entry| entry.id);

@@ -196,9 +196,12 @@ impl Broker {
         row.id == root || self.ancestors(row).iter().any(|id| id == root)
     }
 
-    /// Whether `actor` is the person, the endpoint `id`, or one of its ancestors.
+    /// Whether `actor` is the person at a terminal, the endpoint `id`, or one of its ancestors.
     pub(crate) fn controls(&self, actor: &Endpoint, id: &str) -> bool {
-        actor.is_human() || self.endpoint(id).is_ok_and(|row| self.is_within(&row, &actor.id))
+        if actor.is_human() {
+            return actor.is_at_terminal();
+        }
+        self.endpoint(id).is_ok_and(|row| self.is_within(&row, &actor.id))
     }
 
     pub(crate) fn save(&self, row: &Endpoint) -> Result<()> {

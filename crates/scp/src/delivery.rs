@@ -163,10 +163,12 @@ fn short(word: &Option<String>) -> Option<String> {
 }
 
 fn sender(broker: &Broker, from: &Address, extension: &Extension) -> Result<Sender> {
+    // A sender is believed that it has no terminal, but not that it has one.
+    let tty = extension.tty.filter(|tty| !tty);
     if let Some(row) = broker.at(from) {
-        return Ok(row.sender());
+        return Ok(Endpoint { is_script: tty.is_some(), ..row }.sender());
     }
-    let claims = Claims { harness: short(&extension.harness), model: short(&extension.model) };
+    let claims = Claims { harness: short(&extension.harness), model: short(&extension.model), tty };
     let sender = Sender {
         human: True::when(from.is_human()),
         ..Sender::local(broker.show(from), broker.id_of(from)?, claims)

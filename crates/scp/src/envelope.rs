@@ -94,6 +94,9 @@ impl Sender {
 pub(crate) struct Claims {
     pub(crate) harness: Option<String>,
     pub(crate) model: Option<String>,
+    /// `false` for the person's endpoint without a terminal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tty: Option<bool>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -128,6 +131,9 @@ pub(crate) struct Extension {
     pub(crate) model: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hop: Option<u64>,
+    /// `false` for the person's endpoint without a terminal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tty: Option<bool>,
     /// The message that this one answers. The daemon links a reply only between that message's two ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reply_to: Option<String>,

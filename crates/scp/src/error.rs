@@ -101,6 +101,10 @@ impl Error {
         Self { kind: Kind::OutOfScope, ..Self::not_found() }
     }
 
+    pub(crate) fn no_terminal() -> Self {
+        Kind::ScopeRefused.error("no terminal: the person can do this only at a terminal")
+    }
+
     pub(crate) fn no_message() -> Self {
         Kind::NotFound.error("no such message")
     }

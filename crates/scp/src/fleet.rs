@@ -75,11 +75,8 @@ impl<'a> Notification<'a> {
 pub(crate) fn notify(broker: &Broker, about: &Endpoint, event: &Event<'_>) {
     broker.watchers.borrow_mut().retain(|watcher| {
         let Some(watcher) = watcher.upgrade() else { return false };
-        let viewer = watcher
-            .binding
-            .borrow()
-            .as_ref()
-            .and_then(|binding| broker.endpoint(&binding.endpoint).ok());
+        let viewer =
+            watcher.binding.borrow().as_ref().and_then(|binding| binding.caller(broker).ok());
         let sees = viewer
             .is_some_and(|viewer| Node::of(broker, &viewer).reaches(&Node::of(broker, about)));
         !sees || watcher.notify(event)

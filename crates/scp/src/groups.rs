@@ -75,7 +75,7 @@ pub(crate) async fn recipients(
     let group = all(broker).await?.into_iter().find(|(found, _)| found.as_str() == name);
     let members = group
         .map(|(_, group)| group.members)
-        .filter(|members| sender.is_human() || members.contains(&sender.handle));
+        .filter(|members| sender.is_at_terminal() || members.contains(&sender.handle));
     Ok(members.into_iter().flatten().filter(|member| *member != sender.handle).collect())
 }
 
@@ -266,6 +266,10 @@ pub(crate) async fn group(
         ("pin", pin),
     ] {
         member.refuse(name)?;
+    }
+
+    if me.is_script && !matches!(action, Action::Ls | Action::Show) {
+        return Err(Error::no_terminal());
     }
 
     let groups = all(broker).await?;

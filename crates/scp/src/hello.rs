@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::origin::{self, Origin};
 use crate::params::Unsupported;
 use crate::protocol::{CAPABILITIES, Timestamp, hash, secret};
-use crate::store::HUMAN;
+use crate::store::{Endpoint, HUMAN};
 use crate::view::{self, View};
 use crate::{limits, link};
 
@@ -23,6 +23,8 @@ pub(crate) enum Mode {
     Full,
     /// A descendant process of the endpoint. It can only narrow scopes.
     Lineage,
+    /// The person's endpoint without a terminal. It has none of the person's exemptions or authority.
+    Script,
     Hook,
     /// A hook that runs for a different process than the one that holds the endpoint. It gets empty
     /// results.
@@ -40,6 +42,11 @@ pub(crate) struct Binding {
 }
 
 impl Binding {
+    /// Returns the endpoint as this connection acts for it.
+    pub(crate) fn caller(&self, broker: &Broker) -> Result<Endpoint> {
+        Ok(Endpoint { is_script: self.mode == Mode::Script, ..broker.endpoint(&self.endpoint)? })
+    }
+
     fn brief(endpoint: String, mode: Mode) -> Self {
         Self { endpoint, mode, is_counted: false }
     }
@@ -52,6 +59,7 @@ pub(crate) struct Params {
     claim: Option<Claim>,
     resume: Option<String>,
     human: bool,
+    tty: Option<bool>,
     transient: bool,
     brief: bool,
     observe: bool,
@@ -157,7 +165,8 @@ async fn bind(
             return Err(Error::unauthorized(why));
         }
         origin.check(&broker.human()?)?;
-        return Ok((session(HUMAN.to_owned()), None));
+        let mode = if params.tty == Some(false) { Mode::Script } else { Mode::Full };
+        return Ok((Binding { mode, ..session(HUMAN.to_owned()) }, None));
     }
 
     let claim = params

@@ -43,11 +43,12 @@ pub(crate) struct Call<'a> {
     pub(crate) me: Endpoint,
 }
 
-/// Who may call a method. The person is always allowed. Every variant except `Person` also allows
-/// any bound endpoint.
+/// Who may call a method. The person at a terminal is always allowed. Every variant except `Person`
+/// also allows any bound agent.
 #[derive(Clone, Copy, PartialEq)]
 enum Who {
     Bound,
+    NoScripts,
     Hooks,
     Observers,
     Person,
@@ -107,21 +108,21 @@ methods! {
     "stop_wait" Hooks push::Params => push::stop_wait;
     "event" Hooks activity::Params => activity::event;
     "wake" Hooks Nothing => activity::wake;
-    "grant" Bound grants::Params => grants::grant;
-    "spawn_exit" Bound workers::Exit => workers::spawn_exit;
-    "spawn_steers" Bound workers::GetSteers => workers::spawn_steers;
+    "grant" NoScripts grants::Params => grants::grant;
+    "spawn_exit" NoScripts workers::Exit => workers::spawn_exit;
+    "spawn_steers" NoScripts workers::GetSteers => workers::spawn_steers;
     "group" Bound groups::Params => groups::group;
     "rules" Bound ByEndpoint => rules::show;
-    "rules_set" Bound rules::Set => rules::set;
-    "rules_widen" Bound rules::Widen => rules::widen;
-    "rules_lift" Bound rules::Lift => rules::lift;
+    "rules_set" NoScripts rules::Set => rules::set;
+    "rules_widen" NoScripts rules::Widen => rules::widen;
+    "rules_lift" NoScripts rules::Lift => rules::lift;
     "policy" Bound Nothing => policy::show;
     "policy_check" Bound fleet::Pair => policy::check_pair;
     "admin" Bound policy::Admin => policy::admin;
-    "peek" Bound peek::Params => peek::peek;
-    "peek_set" Bound peek::Set => peek::set;
+    "peek" NoScripts peek::Params => peek::peek;
+    "peek_set" NoScripts peek::Set => peek::set;
     "peek_turn" Hooks peek::Post => peek::turn;
-    "peek_who" Bound ByEndpoint => peek::who;
+    "peek_who" NoScripts ByEndpoint => peek::who;
     "holds" Person holds::Query => holds::list;
     "hold_show" Person ById => holds::show;
     "hold_release" Person holds::Release => holds::release;
@@ -183,22 +184,25 @@ async fn call_bound(
     let is_allowed = match mode {
         Mode::Hook | Mode::ForeignHook => who == Who::Hooks,
         Mode::Observer => who == Who::Observers,
-        Mode::Full | Mode::Lineage => who != Who::Person || id == HUMAN,
+        Mode::Script if matches!(who, Who::NoScripts | Who::Person) => {
+            return Err(Error::no_terminal());
+        }
+        Mode::Full | Mode::Script | Mode::Lineage => who != Who::Person || id == HUMAN,
     };
     if !is_allowed {
         return Err(Error::unauthorized("this connection may not call this method"));
     }
     let is_registered = broker.link()?.held.borrow().contains(id);
-    let mut me = broker.endpoint(id)?;
-    if me.is_gone {
+    if broker.endpoint(id)?.is_gone {
         return Err(Error::unauthorized("this endpoint has ended"));
     }
     if !is_registered {
         let _claiming = broker.claiming.lock().await;
-        me = link::register(broker, id).await?;
+        link::register(broker, id).await?;
     }
     if *mode != Mode::Observer {
         broker.touch(id);
     }
-    run(method, &Call { broker, connection, mode: *mode, me }, params).await
+    run(method, &Call { broker, connection, mode: *mode, me: binding.caller(broker)? }, params)
+        .await
 }

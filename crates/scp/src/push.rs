@@ -74,7 +74,7 @@ pub(crate) async fn prompted(
     Call { broker, me, mode, .. }: &Call<'_>,
     _: Nothing,
 ) -> Result<Prompted> {
-    if *mode == Mode::ForeignHook {
+    if matches!(mode, Mode::ForeignHook | Mode::Script) {
         return Ok(Prompted { prompted: false });
     }
     // The daemon treats a session update as an action by the person, unless the session has a

@@ -17,6 +17,8 @@ pub(crate) struct Node {
     pub(crate) scope: Option<WorkerScope>,
     /// The local agents that it reaches beyond its scope.
     pub(crate) allowed: Vec<SessionName>,
+    /// The person without a terminal, who reaches only sessions that have no scope.
+    pub(crate) is_script: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +55,7 @@ impl Verdict {
 impl Node {
     /// A session of which nothing else is known.
     pub(crate) fn at(address: Address) -> Self {
-        Self { address, ancestors: Vec::new(), scope: None, allowed: Vec::new() }
+        Self { address, ancestors: Vec::new(), scope: None, allowed: Vec::new(), is_script: false }
     }
 
     /// An endpoint as this server has it, without its allow list.
@@ -63,7 +65,12 @@ impl Node {
             .iter()
             .filter_map(|id| Some(broker.endpoint(id).ok()?.handle))
             .collect();
-        Self { ancestors, scope: row.scope, ..Self::at(Address::Local(row.handle.clone())) }
+        Self {
+            ancestors,
+            scope: row.scope,
+            is_script: row.is_script,
+            ..Self::at(Address::Local(row.handle.clone()))
+        }
     }
 
     pub(crate) fn root(&self) -> &SessionName {
@@ -95,6 +102,8 @@ impl Node {
     pub(crate) fn verdict(&self, to: &Self) -> Verdict {
         if self.address == to.address {
             Verdict::Itself
+        } else if self.is_script && to.scope.is_some() {
+            Verdict::RecipientExcludes
         } else if self.address.is_human() || (to.address.is_own() && to.address.is_human()) {
             Verdict::Person
         } else if to.ancestors.contains(self.address.name()) {

@@ -121,7 +121,7 @@ pub(crate) async fn post(
     let digest = first.as_ref().map(|sent| &sent.digest).or(digests.first()).cloned();
 
     let causal_hop = broker.live(&me.id, |live| live.causal_hop(wall()));
-    let hop = causal_hop.max(parent_hop).filter(|_| !me.is_human()).map_or(0, |hop| hop + 1);
+    let hop = causal_hop.max(parent_hop).filter(|_| !me.is_at_terminal()).map_or(0, |hop| hop + 1);
     if first.is_none() && (hop > HOP_MAX || broker.db.thread_length(&thread)? >= THREAD_MAX) {
         return Err(Kind::LoopGuard.error(format!(
             "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"

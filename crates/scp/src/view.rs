@@ -214,13 +214,18 @@ impl Fleet {
         self.at(&Address::Local(name.clone())).map(|peer| &peer.node).ok_or_else(Error::not_found)
     }
 
+    /// Returns the node from which a caller sees and writes.
+    pub(crate) fn caller(&self, me: &Endpoint) -> Result<Node> {
+        Ok(Node { is_script: me.is_script, ..self.node(&me.handle)?.clone() })
+    }
+
     /// Returns the sessions that an endpoint may see: those that it may write to.
     pub(crate) fn seen_by(
         &self,
         viewer: &Endpoint,
     ) -> Result<impl Iterator<Item = &Peer> + use<'_>> {
-        let viewer = self.node(&viewer.handle)?;
-        Ok(self.0.iter().filter(|peer| viewer.reaches(&peer.node)))
+        let viewer = self.caller(viewer)?;
+        Ok(self.0.iter().filter(move |peer| viewer.reaches(&peer.node)))
     }
 
     /// Finds a session that an endpoint may see.

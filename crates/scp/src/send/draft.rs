@@ -124,6 +124,7 @@ impl Draft {
             attachments,
             harness: claims.harness,
             model: claims.model,
+            tty: claims.tty,
             hop: None,
             reply_to: None,
         };

@@ -42,6 +42,7 @@ pub(super) async fn resolve(
 ) -> Result<Vec<Recipient>> {
     // The common case needs no list from the daemon, which checks the scopes itself.
     if let [only] = to
+        && !me.is_script
         && let Ok(row) = broker.find(only)
     {
         let node = Node::of(broker, &row);
@@ -50,7 +51,7 @@ pub(super) async fn resolve(
     }
 
     let fleet = Fleet::fetch(broker).await?;
-    let sender = fleet.node(&me.handle)?;
+    let sender = fleet.caller(me)?;
     let reach = |address: Address| {
         let peer = fleet.at(&address);
         // An agent on another device may be unknown here. That device's daemon accepts or refuses

@@ -62,6 +62,9 @@ pub(crate) struct Endpoint {
     pub(crate) last_seen: Ms,
     pub(crate) hook_at: Option<Ms>,
     pub(crate) budgets: Budgets,
+    /// Set on a caller's copy of the person's endpoint, if that caller has no terminal.
+    #[serde(skip)]
+    pub(crate) is_script: bool,
 }
 
 impl Endpoint {
@@ -92,11 +95,16 @@ impl Endpoint {
             last_seen: Ms(0),
             hook_at: None,
             budgets: Budgets::default(),
+            is_script: false,
         })
     }
 
     pub(crate) fn is_human(&self) -> bool {
         self.id == HUMAN
+    }
+
+    pub(crate) fn is_at_terminal(&self) -> bool {
+        self.is_human() && !self.is_script
     }
 
     pub(crate) fn is_subagent(&self) -> bool {
@@ -121,6 +129,7 @@ impl Endpoint {
         Claims {
             harness: (!self.is_human()).then(|| self.harness.clone()),
             model: self.model.clone(),
+            tty: self.is_script.then_some(false),
         }
     }
 

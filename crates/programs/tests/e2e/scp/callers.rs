@@ -42,3 +42,39 @@ fn a_hook_of_another_process_learns_nothing_of_workers_or_mail() {
     assert_eq!(look(), before);
     assert_eq!(lead.call("stop_wait", json!({}))["workers"], json!(["me/w"]));
 }
+
+#[test]
+fn a_human_without_a_terminal_is_labelled_and_has_none_of_the_persons_powers() {
+    let (_house, _alice, server) = alone();
+    let mut lead = server.claim("lead");
+    let (grant, mut worker) = spawn(&server, &mut lead, "scoped");
+    let [mut person, mut script] =
+        [true, false].map(|tty| server.hello(json!({"human": true, "tty": tty})));
+    script.call("watch", json!({}));
+    script.send("lead", "x");
+    assert_eq!(lead.receive()["from"]["claims"]["tty"], false);
+    person.send("scoped", "x");
+    assert_eq!(worker.receive()["from"]["claims"]["tty"], json!(null));
+
+    for to in [json!("scoped"), json!(["lead", "scoped"])] {
+        assert_eq!(script.refusal("send", json!({"to": to, "body": "x"})), "not_found");
+    }
+    for method in ["list", "peers", "snapshot", "log"] {
+        assert!(person.call(method, json!({})).to_string().contains("me/scoped"), "{method}");
+        assert!(!script.call(method, json!({})).to_string().contains("me/scoped"), "{method}");
+    }
+    assert!(!json!(script.events).to_string().contains("me/scoped"));
+
+    let params =
+        json!({"endpoint": "lead", "action": "create", "name": "n", "grant": grant["token"]});
+    let powers = "grant group rules_set rules_widen rules_lift spawn_exit spawn_steers peek peek_set \
+                  peek_who holds hold_show hold_release hold_refuse";
+    for method in powers.split(' ') {
+        assert_eq!(script.refusal(method, params.clone()), "scope_refused", "{method}");
+    }
+
+    let question = worker.send("me/", "well?");
+    let reply =
+        script.call("send", json!({"to": "scoped", "body": "x", "reply_to": question["id"]}));
+    assert_eq!(reply["hop"], question["hop"].as_u64().unwrap() + 1);
+}

@@ -62,7 +62,7 @@ fn envelope() -> Value {
         "seq?": 0, "id": "", "thread": "", "reply_to~": "", "kind": "", "to": "", "body": {"text": "", "mime": ""}, "data_class": "",
         "from": {
             "address": "", "endpoint": "", "user": "", "auth": "", "machine?": "", "account?": "", "human?": true,
-            "claims": {"harness~": "", "model~": ""},
+            "claims": {"harness~": "", "model~": "", "tty?": true},
         },
         "attachments": [{"kind": "", "path": ""}], "hop": 0, "created_at": "", "expires_at": "", "require_reply?": true, "shown_at?": "",
         "relation?": "", "parent_key?": "",

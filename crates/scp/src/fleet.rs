@@ -12,6 +12,7 @@ use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
 use crate::activity::{Activity, ActivityKind};
+use crate::address::Address;
 use crate::broker::{About, Broker, Presence};
 use crate::envelope::MessageKind;
 use crate::error::{Error, Result};
@@ -73,13 +74,29 @@ impl<'a> Notification<'a> {
 
 /// Tells the watchers that may see `about`.
 pub(crate) fn notify(broker: &Broker, about: &Endpoint, event: &Event<'_>) {
+    notify_if(broker, event, |viewer| Node::of(broker, viewer).reaches(&Node::of(broker, about)));
+}
+
+/// Tells the watchers that see both ends of a message whose recipient is no endpoint of this server.
+pub(crate) async fn notify_sent(broker: &Broker, from: &Endpoint, to: &Address, event: &Event<'_>) {
+    if broker.watchers.borrow().is_empty() {
+        return;
+    }
+    // The message is sent, so a failure here must not become the sender's error.
+    let Ok(fleet) = Fleet::fetch(broker).await else { return };
+    let Ok(from) = fleet.node(&from.handle) else { return };
+    let to = fleet.at(to).map_or_else(|| Node::at(to.clone()), |peer| peer.node.clone());
+    notify_if(broker, event, |viewer| {
+        fleet.caller(viewer).is_ok_and(|viewer| viewer.reaches(from) && viewer.reaches(&to))
+    });
+}
+
+fn notify_if(broker: &Broker, event: &Event<'_>, sees: impl Fn(&Endpoint) -> bool) {
     broker.watchers.borrow_mut().retain(|watcher| {
         let Some(watcher) = watcher.upgrade() else { return false };
         let viewer =
             watcher.binding.borrow().as_ref().and_then(|binding| binding.caller(broker).ok());
-        let sees = viewer
-            .is_some_and(|viewer| Node::of(broker, &viewer).reaches(&Node::of(broker, about)));
-        !sees || watcher.notify(event)
+        !viewer.as_ref().is_some_and(&sees) || watcher.notify(event)
     });
 }
 

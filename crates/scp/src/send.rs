@@ -26,7 +26,7 @@ use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::Call;
 use crate::protocol::{Timestamp, hash, new_id};
 use crate::store::{self, Delivery, Endpoint, Mark, Sent};
-use crate::{inbox, policy};
+use crate::{fleet, inbox, policy};
 
 pub(crate) use draft::Params;
 
@@ -191,10 +191,10 @@ impl Outgoing<'_> {
         for (number, Recipient { address, is_offline, last_seen }) in recipients.iter().enumerate()
         {
             let shown = self.broker.show(address);
-            let copied = self
-                .send_copy(number, address, &outcome.id)
-                .await
-                .and_then(|result| self.record(address, result));
+            let copied = match self.send_copy(number, address, &outcome.id).await {
+                Ok(result) => self.record(address, result).await,
+                Err(error) => Err(error),
+            };
             let (id, seq) = match copied {
                 Ok(copied) => copied,
                 // Once one recipient has the message, returning an error would make the client send
@@ -279,7 +279,7 @@ impl Outgoing<'_> {
     }
 
     /// Stores a copy that the daemon has accepted, and its delivery if the recipient is an endpoint. Returns its id and `seq`.
-    fn record(&self, to: &Address, result: SendResult) -> Result<(String, i64)> {
+    async fn record(&self, to: &Address, result: SendResult) -> Result<(String, i64)> {
         let Self { broker, sender, draft, .. } = self;
         let sent = broker.db.copy(&sender.id, &result.envelope_id)?.unwrap_or_else(|| Sent {
             envelope: result.envelope_id,
@@ -330,6 +330,16 @@ impl Outgoing<'_> {
 
         if let (Some(one), Some((_, true))) = (&delivery, numbered) {
             delivery::announce(broker, one);
+        } else if delivery.is_none() && sent.id == self.new_id {
+            let event = fleet::Event::Message {
+                id: &sent.id,
+                thread: &sent.thread,
+                kind: draft.extension.kind.unwrap_or_default(),
+                from: &sender.address(),
+                to: [&sent.address],
+                hop: sent.hop,
+            };
+            fleet::notify_sent(broker, sender, to, &event).await;
         }
         Ok((sent.id, numbered.map_or(0, |(seq, _)| seq)))
     }

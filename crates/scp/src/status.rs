@@ -33,7 +33,7 @@ const DIFFERENCES: &[&str] = &[
     "10.5: Groups have no rules or pins, widen no scope, and are not dropped when idle. A claim or a grant creates a group that does not exist.",
     "10.6: There are no admins. rules_widen also adds to an endpoint's own rules, and is clipped when it is called, not at each send. Narrowing an endpoint removes the selectors of its whole tree. rules_lift lifts both directions, and no inherited cap.",
     "10.9: The policy file is not read. While it exists, the server does not start and refuses every send, unless --ignore-policy is given.",
-    "10.10, 11: why checks guards only for a sender that is a present endpoint, and its pair has only paused_until. Views have no peekable, and whoami has no peeks. watch tells of this server's endpoints, not of native agents, and ignores ep: selectors.",
+    "10.10, 11: why checks guards only for a sender that is a present endpoint, and its pair has only paused_until. Views have no peekable, and whoami has no peeks. watch tells of this server's endpoints and of the messages that they send or receive, once for each recipient. It leaves out an endpoint that the viewer sees only through a selector.",
     "13: Only the endpoint, its ancestors and the person can peek. Peeks have no rate limit, and turns list no tools.",
     "14: No hub method is served. Other devices and people are reached through the messaging relay, end-to-end encrypted; seq is 0 for them and for native agents.",
     "15: The judge is the daemon's, and sees only mail to and from other people. Holds are requests that wait for this device's person; none is kept once answered, and hold_refuse sends no reason.",

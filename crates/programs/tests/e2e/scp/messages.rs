@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use super::client::column;
 use super::{alone, spawn};
 
 #[test]
@@ -71,5 +72,26 @@ fn a_repeat_is_recognized_by_its_meaning_and_not_by_its_spelling() {
         let again = person.call("send", with(same));
         assert_eq!((&again["id"], &again["duplicate"]), (&sent["id"], &json!(true)), "{member}");
         assert_eq!(person.refusal("send", with(other)), "invalid_params", "{member}");
+    }
+}
+
+#[test]
+fn a_watcher_hears_once_of_each_recipient_that_it_sees_native_or_not() {
+    let (_house, alice, server) = alone();
+    let _native = alice.agent("web");
+    let [mut lead, _api] = ["lead", "api"].map(|name| server.claim(name));
+    let (_, mut worker) = spawn(&server, &mut lead, "w");
+    let mut observer = server.hello(json!({"observe": true}));
+    observer.call("watch", json!({}));
+    worker.call("watch", json!({}));
+    for _ in 0..2 {
+        lead.call("send", json!({"to": ["api", "w", "web"], "body": "x", "client_id": "c"}));
+    }
+
+    for (mut watcher, seen) in [(observer, &["me/api", "me/w", "me/web"][..]), (worker, &["me/w"])]
+    {
+        watcher.call("list", json!({}));
+        watcher.events.retain(|event| event["type"] == "message");
+        assert_eq!(column(&json!(watcher.events), "/to/0"), seen);
     }
 }

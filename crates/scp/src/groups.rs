@@ -145,6 +145,16 @@ pub(crate) async fn leave_all(broker: &Broker, row: &Endpoint) -> Result<()> {
     Ok(())
 }
 
+/// Gives the groups that `owner` owns to `heir`.
+pub(crate) fn pass_on(broker: &Broker, owner: &str, heir: &str) -> Result<()> {
+    for group in broker.db.groups()?.into_iter().filter(|group| group.owner == owner) {
+        broker
+            .db
+            .write(|tx| store::put_group(tx, &OwnedGroup { owner: heir.to_owned(), ..group }))?;
+    }
+    Ok(())
+}
+
 fn create(broker: &Broker, count: usize, name: &GroupName, owner: &str) -> Result<()> {
     check_name(name)?;
     if count >= MAX_GROUPS {

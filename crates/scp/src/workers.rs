@@ -25,7 +25,7 @@ use crate::protocol::{derived_id, hash};
 use crate::reach::Node;
 use crate::store::{self, Delivery, Endpoint, Grant};
 use crate::view::{Status, View};
-use crate::{delivery, inbox, link, origin};
+use crate::{delivery, groups, inbox, link, origin};
 
 /// Creates the worker of a spawn grant, and returns the spent grant. The caller holds `claiming`.
 pub(crate) async fn spawn(
@@ -266,6 +266,7 @@ async fn hand_back(
         .await?;
 
     let issuer = broker.endpoint(&grant.issuer)?;
+    groups::pass_on(broker, &row.id, &issuer.id)?;
     let last = broker.db.newest_from(&issuer.id, &row.id)?;
     let unread = broker.db.unread(&row.id)?;
     let late: Vec<&str> = unread

@@ -67,7 +67,7 @@ pub(super) async fn place(
         groups::check_join(broker, &old, wanted.groups).await?;
         let id = old.id.clone();
         if is_vacant {
-            take_over(broker, old, wish).await?;
+            take_over(broker, old, wish, wanted).await?;
         } else {
             origin.check_asserted(&old)?;
             super::join(broker, old, &Endpoint { process: None, session: None, ..wish }).await?;
@@ -88,8 +88,18 @@ fn is_vacant(broker: &Broker, row: &Endpoint) -> bool {
 }
 
 /// Gives an offline endpoint to a new claim, together with its mail and its caps (scope limits).
-async fn take_over(broker: &Broker, old: Endpoint, wish: Endpoint) -> Result<()> {
-    let is_incarnation = old.process != wish.process;
+async fn take_over(
+    broker: &Broker,
+    old: Endpoint,
+    wish: Endpoint,
+    wanted: &Wanted<'_>,
+) -> Result<()> {
+    let is_incarnation = old.process != wish.process || wanted.grant.is_some();
+    if is_incarnation {
+        // Do this first, so that a crash cannot leave the groups to the new holder.
+        groups::pass_on(broker, &old.id, wanted.grant.map_or(HUMAN, |grant| &grant.issuer))?;
+    }
+
     let mut row = Endpoint {
         id: old.id,
         key: old.key,

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::client::column;
 use super::{alone, spawn};
+use crate::harness::wait;
 
 #[test]
 fn a_hook_confirms_only_what_its_own_hold_reserves() {
@@ -77,4 +78,38 @@ fn a_human_without_a_terminal_is_labelled_and_has_none_of_the_persons_powers() {
     let reply =
         script.call("send", json!({"to": "scoped", "body": "x", "reply_to": question["id"]}));
     assert_eq!(reply["hop"], question["hop"].as_u64().unwrap() + 1);
+}
+
+#[test]
+fn a_new_holder_of_a_name_does_not_own_the_old_ones_groups() {
+    let (_house, _alice, server) = alone();
+    let mut person = server.hello(json!({"human": true}));
+    let mut lead = server.claim("lead");
+    for (name, pid, is_granted, owner) in [
+        ("same", 9_000_001, false, "me/same"),
+        ("other", 9_000_002, false, "me/"),
+        ("granted", 9_000_002, true, "me/lead"),
+    ] {
+        let mut claim = |pid: u32| {
+            let grant = is_granted.then(|| lead.call("grant", json!({}))["token"].take());
+            let process = format!("pid:{pid}:{name}");
+            server.hello(json!({"claim": {"handle": name, "process": process, "grant": grant}}))
+        };
+        let group = |action| json!({"action": action, "name": name});
+        let address = claim(9_000_001).call("group", group("create"))["owner"].take();
+        wait("its leaving", || {
+            let offline = person.call("list", json!({"presence": "offline"}));
+            column(&offline["endpoints"], "/address").contains(&address.as_str()?).then_some(())
+        });
+
+        let mut holder = claim(pid);
+        assert_eq!(holder.address(), address);
+        assert_eq!(person.call("group", group("show"))["owner"], owner);
+        assert_eq!(holder.try_call("group", group("drop")).is_ok(), owner == address);
+    }
+
+    let (grant, mut worker) = spawn(&server, &mut lead, "w");
+    worker.call("group", json!({"action": "create", "name": "crew"}));
+    lead.call("spawn_exit", json!({"grant": grant["token"], "code": 0}));
+    assert_eq!(person.call("group", json!({"action": "show", "name": "crew"}))["owner"], "me/lead");
 }

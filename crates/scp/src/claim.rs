@@ -17,7 +17,7 @@ use crate::limits::HOOK_ENDED_GRACE_S;
 use crate::origin::{self, Origin};
 use crate::params::{self, Labels, Unsupported};
 use crate::protocol::hash;
-use crate::rules::{self, Cap, Preset, Selectors};
+use crate::rules::{self, Cap, Preset, Selectors, standing};
 use crate::store::{Endpoint, Grant};
 use crate::{grants, groups, link};
 
@@ -239,7 +239,7 @@ async fn create(
     let granted = grant.as_ref().map_or(&[][..], |grant| &grant.groups);
     let asked: Vec<GroupName> =
         claim.groups.iter().filter(|name| !granted.contains(name)).cloned().collect();
-    let allowed = wish.allowances(claim.allow.names()?, grant.as_ref());
+    let allowed = wish.allowances(claim.allow.all()?, grant.as_ref());
     if grant.is_none() {
         rules::check_exist(broker, &allowed).await?;
     }
@@ -250,8 +250,11 @@ async fn create(
     if let Some(grant) = &grant {
         grants::redeem(broker, &row, grant).await?;
     }
-    let actor = grant.map_or_else(|| broker.human(), |grant| broker.endpoint(&grant.issuer))?;
-    rules::allow_reachable(broker, &actor, &row, allowed).await?;
+
+    let by = grant.as_ref().map_or(&id, |grant| &grant.issuer);
+    standing::give(broker, &id, by, allowed)?;
+    standing::prune(broker).await?;
+    standing::fill(broker, &row.handle).await?;
     Ok(Claimed { id, is_foreign: false })
 }
 

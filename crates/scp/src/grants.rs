@@ -15,7 +15,7 @@ use crate::limits::WEEK_S;
 use crate::methods::Call;
 use crate::params::{self, Labels, Unsupported};
 use crate::protocol::{hash, secret};
-use crate::rules::{Preset, Selectors};
+use crate::rules::{Preset, Selectors, standing};
 use crate::store::{self, Endpoint, Grant};
 use crate::titles::{self, TITLE_CHARS};
 use crate::{groups, origin, peek};
@@ -87,6 +87,7 @@ impl Params {
             scope: preset.and_then(Preset::scope),
             preset,
             allow: if may_widen { self.allow.names()? } else { Vec::new() },
+            patterns: if may_widen { self.allow.patterns()? } else { Vec::new() },
             groups: if may_widen { self.groups.into_vec() } else { Vec::new() },
             expires: wall().plus(ttl_s * 1_000),
             bind_process: self.bind_process,
@@ -166,5 +167,6 @@ pub(crate) async fn redeem(broker: &Broker, row: &Endpoint, grant: &Grant) -> Re
             peek::switch(broker, row, row.handle.clone(), Some(true)).await?;
         }
     }
-    groups::join(broker, row, &grant.issuer, &grant.groups).await
+    groups::join(broker, row, &grant.issuer, &grant.groups).await?;
+    standing::give_groups(broker, row, &grant.issuer, &grant.groups)
 }

@@ -13,8 +13,10 @@ use serde::{Deserialize, Serialize};
 use crate::address;
 use crate::broker::Broker;
 use crate::error::{Error, Kind, Result};
+use crate::hello::Mode;
 use crate::methods::Call;
 use crate::params::Unsupported;
+use crate::rules::standing;
 use crate::store::{self, Endpoint, HUMAN, OwnedGroup};
 
 const MAX_GROUPS: usize = 1_000;
@@ -51,6 +53,10 @@ async fn all(broker: &Broker) -> Result<BTreeMap<GroupName, Group>> {
         groups.entry(native.name).or_insert(unowned).members = native.members;
     }
     Ok(groups)
+}
+
+pub(crate) async fn members(broker: &Broker) -> Result<BTreeMap<GroupName, Vec<SessionName>>> {
+    Ok(all(broker).await?.into_iter().map(|(name, group)| (name, group.members)).collect())
 }
 
 /// Returns the groups of a session that `viewer` may see.
@@ -282,6 +288,7 @@ pub(crate) async fn group(
         return Err(Error::no_terminal());
     }
 
+    let _claiming = broker.claiming.lock().await;
     let groups = all(broker).await?;
     let name = params.name.ok_or_else(|| Error::invalid("name is required"));
     let visible = |name: &GroupName| {
@@ -320,6 +327,7 @@ pub(crate) async fn group(
                     .await?;
             }
             broker.db.write(|tx| store::delete_group(tx, &name))?;
+            standing::forget_group(broker, &name).await?;
             Ok(Outcome::Dropped { name, dropped: true })
         }
         Action::Add | Action::Remove => {
@@ -335,15 +343,26 @@ pub(crate) async fn group(
                 ));
             }
             let endpoint = address::local(&agent);
-            change(
-                broker,
-                me,
-                if member { GroupAction::Add } else { GroupAction::Remove },
-                &name,
-                vec![agent],
-            )
-            .await?;
+            if member {
+                add(call, &name, &agent).await?;
+            } else {
+                change(broker, me, GroupAction::Remove, &name, vec![agent]).await?;
+                standing::prune(broker).await?;
+            }
             Ok(Outcome::Membership { name, endpoint, member })
         }
     }
+}
+
+/// Adds a member, and introduces it to the others. The daemon checks that the caller controls it.
+async fn add(
+    Call { broker, me, mode, .. }: &Call<'_>,
+    name: &GroupName,
+    agent: &SessionName,
+) -> Result<()> {
+    change(broker, me, GroupAction::Add, name, vec![agent.clone()]).await?;
+    if let Some(row) = broker.named(agent).filter(|_| *mode != Mode::Lineage) {
+        standing::give_groups(broker, &row, &me.id, std::slice::from_ref(name))?;
+    }
+    standing::fill(broker, agent).await
 }

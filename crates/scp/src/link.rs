@@ -25,6 +25,7 @@ use crate::address::{Device, MAILBOX};
 use crate::broker::{Broker, Link, Presence};
 use crate::error::{Error, Kind, Result};
 use crate::limits::MONTH_S;
+use crate::rules::standing;
 use crate::store::{Endpoint, HUMAN};
 use crate::{ask, delivery, fleet, workers};
 
@@ -251,6 +252,10 @@ pub(crate) async fn tend(broker: &Rc<Broker>) -> Infallible {
             let _ = settle(broker, &row.id).await;
         }
         let _ = workers::end_orphans(broker).await;
+        // Catches up with `messaging group remove`, of which the daemon sends no event.
+        let claiming = broker.claiming.lock().await;
+        let _ = standing::prune(broker).await;
+        drop(claiming);
         broker.offers.borrow_mut().retain(|_, hold| hold.is_live());
         if round.is_multiple_of(120) {
             let _ = broker.db.sweep();

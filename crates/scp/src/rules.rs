@@ -4,6 +4,8 @@
 //! scope and the allow list. This server stores who set each cap.
 
 mod caps;
+mod selectors;
+pub(crate) mod standing;
 mod view;
 
 use messaging_core::ids::SessionName;
@@ -23,18 +25,18 @@ use crate::params::{ByEndpoint, Unsupported};
 use crate::store::Endpoint;
 use crate::view::Fleet;
 
-pub(crate) use caps::{Cap, Preset, Selectors, change, inherit, limiting};
+pub(crate) use caps::{Cap, Preset, change, inherit, limiting};
+pub(crate) use selectors::{Selector, Selectors};
 pub(crate) use view::preset_name;
 use view::{Direction, ScopeView};
 
-/// Errors: `not_found` for the first name that no agent has. An allow list holds existing sessions,
-/// so it cannot name an agent that has not joined yet.
-pub(crate) async fn check_exist(broker: &Broker, names: &[SessionName]) -> Result<()> {
-    if names.is_empty() {
+/// Errors: `not_found` for the first `ep:` selector that names no agent.
+pub(crate) async fn check_exist(broker: &Broker, selectors: &[Selector]) -> Result<()> {
+    if selectors.is_empty() {
         return Ok(());
     }
     let fleet = Fleet::fetch(broker).await?;
-    match names.iter().find(|name| fleet.node(name).is_err()) {
+    match selectors.iter().filter_map(Selector::name).find(|name| fleet.node(name).is_err()) {
         Some(name) => {
             Err(Kind::NotFound.error(format!("allow names {name}, which has not joined")))
         }
@@ -42,17 +44,31 @@ pub(crate) async fn check_exist(broker: &Broker, names: &[SessionName]) -> Resul
     }
 }
 
-/// Puts agents on an endpoint's allow list, skipping those that do not exist or that `actor` does not reach.
-pub(crate) async fn allow_reachable(
+/// Does as [`allow`], for an agent that was named: its entry stays when it leaves a group.
+async fn allow_named(
     broker: &Broker,
     actor: &Endpoint,
-    row: &Endpoint,
-    others: Vec<SessionName>,
-) -> Result<()> {
-    for other in others {
-        allow(broker, actor, &row.handle, other).await?;
+    agent: &SessionName,
+    other: &SessionName,
+) -> Result<bool> {
+    let is_allowed = allow(broker, actor, agent, other.clone()).await?;
+    if is_allowed {
+        standing::release(broker, agent, other)?;
     }
-    Ok(())
+    Ok(is_allowed)
+}
+
+/// Takes one agent off the allow lists of another and of its descendants.
+async fn disallow(broker: &Broker, agent: &SessionName, other: SessionName) -> Result<()> {
+    let others = List::new(vec![other])?;
+    let remove = Allow {
+        key: broker.human()?.key,
+        agent: agent.clone(),
+        others,
+        mutual: false,
+        remove: true,
+    };
+    if_found(broker.call::<ipc::ScopeAllow>(&remove).await).map(drop)
 }
 
 /// Puts one agent on another's allow list. Returns `false` if the daemon finds that `actor` may not.
@@ -150,15 +166,18 @@ pub(crate) async fn set(
     if old.is_some_and(|old| cap.as_ref().is_none_or(|new| new.scope > old.scope)) {
         check_widener(call, &row)?;
     }
+    let patterns = params.allow.patterns()?;
+    let mut adds = row.scope.is_some() && !patterns.is_empty();
     for other in &others {
-        let other = fleet.find(me, &Address::Local(other.clone()))?;
-        if !fleet.node(&row.handle)?.admits(other) {
-            check_widener(call, &row)?;
-            if is_capped_above(broker, me, &row) {
-                return Err(refused("a cap from further up excludes an agent in allow"));
-            }
+        adds |= !fleet.node(&row.handle)?.admits(fleet.find(me, &Address::Local(other.clone()))?);
+    }
+    if adds {
+        check_widener(call, &row)?;
+        if is_capped_above(broker, me, &row) {
+            return Err(refused("a cap from further up excludes an agent in allow"));
         }
     }
+
     change(broker, &row.id, |row| match cap {
         Some(cap) => row.set_cap(cap),
         None => row.remove_cap(&me.id),
@@ -166,9 +185,20 @@ pub(crate) async fn set(
     .await?;
     // Permission was checked above. Act as the person, because the daemon does not let an endpoint
     // change its own allow list.
-    allow_reachable(broker, &broker.human()?, &row, others).await?;
+    for other in &others {
+        allow_named(broker, &broker.human()?, &row.handle, other).await?;
+    }
+    give_patterns(call, &row, patterns).await?;
     broker.audit(&Entry::new("scope_set", row.address(), Detail::by(me)))?;
     ScopeView::fetch(broker, me, row.handle).await
+}
+
+async fn give_patterns(call: &Call<'_>, row: &Endpoint, patterns: Vec<Selector>) -> Result<()> {
+    if patterns.is_empty() {
+        return Ok(());
+    }
+    standing::give(call.broker, &row.id, &call.me.id, patterns)?;
+    standing::fill(call.broker, &row.handle).await
 }
 
 #[derive(Deserialize)]
@@ -252,18 +282,21 @@ pub(crate) async fn widen(
     let node = fleet.node(&row.handle)?;
     let mut result = Widened::default();
     for name in others {
-        if row.scope.is_none() || !allow(broker, me, &row.handle, name.clone()).await? {
+        if row.scope.is_none() || !allow_named(broker, me, &row.handle, &name).await? {
             result.clipped.push(view::selector(&name));
             continue;
         }
         result.added.push(view::selector(&name));
+        let is_capped =
+            broker.named(&name).is_some_and(|other| is_capped_above(broker, me, &other));
         if fleet.node(&name)?.admits(node) {
+            if fleet.node(&name)?.is_below(me) && !is_capped {
+                standing::release(broker, &name, &row.handle)?;
+            }
             continue;
         }
         let endpoint = address::local(&name);
         let dir = if outgoing.contains(&name) { Direction::In } else { Direction::Out };
-        let is_capped =
-            broker.named(&name).is_some_and(|other| is_capped_above(broker, me, &other));
         if !is_capped && allow(broker, me, &name, row.handle.clone()).await? {
             result.mirrored.push(Mirrored { endpoint, dir, added: [view::selector(&row.handle)] });
         } else {
@@ -275,6 +308,14 @@ pub(crate) async fn widen(
         }
     }
 
+    if row.scope.is_some() {
+        let mut patterns = params.out.patterns()?;
+        let incoming = params.r#in.patterns()?;
+        patterns.retain(|pattern| !incoming.contains(pattern));
+        patterns.extend(incoming);
+        result.added.extend(patterns.iter().map(ToString::to_string));
+        give_patterns(call, &row, patterns).await?;
+    }
     if result.added.is_empty() {
         return Err(refused(
             "nothing to widen: the endpoint is open, or you reach none of these agents",

@@ -3,6 +3,7 @@
 mod callers;
 pub(crate) mod client;
 mod guards;
+mod introductions;
 mod lineage;
 mod messages;
 mod rules;

@@ -106,8 +106,10 @@ async fn take_over(
         is_present: old.is_present,
         scope: old.scope,
         caps: old.caps,
+        standing: old.standing,
         ..wish.clone()
     };
+    row.standing.allowances.retain(|one| !is_incarnation && one.by != row.id);
     if !is_incarnation {
         row.budgets = old.budgets;
         row.token = old.token;

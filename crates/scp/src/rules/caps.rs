@@ -1,13 +1,13 @@
 //! Caps, which record who has limited an endpoint to which scope. This module keeps the endpoint's
 //! scope in the daemon equal to its narrowest cap.
 
-use messaging_core::ids::SessionName;
 use messaging_ipc::call as ipc;
-use messaging_ipc::params::scope::{ALLOWED_AGENTS, SetAgentScope};
-use messaging_ipc::scalars::List;
+use messaging_ipc::params::scope::SetAgentScope;
 use messaging_ipc::shapes::WorkerScope;
 use serde::{Deserialize, Serialize};
 
+use super::standing::Standing;
+use super::{Selector, Selectors};
 use crate::broker::Broker;
 use crate::error::{Error, Result, if_found};
 use crate::store::{Endpoint, Grant, HUMAN};
@@ -38,30 +38,10 @@ impl Preset {
     /// Returns the preset to which `allow` adds: `scope`, or `none` if `allow` is given alone.
     pub(crate) fn with_allow(scope: Option<Self>, allow: &Selectors) -> Result<Option<Self>> {
         match scope {
-            _ if allow.names()?.is_empty() => Ok(scope),
+            _ if allow.all()?.is_empty() => Ok(scope),
             Some(Self::Open) => Err(Error::invalid("allow needs the scope none, parent or tree")),
             scope => Ok(scope.or(Some(Self::None))),
         }
-    }
-}
-
-/// A list of selectors. Only `ep:<handle>` can be enforced.
-#[derive(Default, Deserialize)]
-#[serde(transparent)]
-pub(crate) struct Selectors(List<String, 0, ALLOWED_AGENTS>);
-
-impl Selectors {
-    pub(crate) fn names(&self) -> Result<Vec<SessionName>> {
-        let name = |selector: &String| {
-            let address = selector.strip_prefix("ep:")?;
-            SessionName::parse(address.strip_prefix("me/").unwrap_or(address)).ok()
-        };
-        let names: Option<Vec<_>> = self.0.iter().map(name).collect();
-        names.ok_or_else(|| {
-            Error::invalid(
-                "only selectors of the form ep:<handle> are supported, for agents of this device",
-            )
-        })
     }
 }
 
@@ -90,6 +70,11 @@ impl Cap {
 /// Returns a scope of the daemon, unless it limits nothing.
 pub(crate) fn limiting(scope: WorkerScope) -> Option<WorkerScope> {
     (scope != WorkerScope::Team).then_some(scope)
+}
+
+/// Whether the daemon keeps the allow lists at this change of scope.
+fn is_widened(old: Option<WorkerScope>, new: Option<WorkerScope>) -> bool {
+    old.is_some_and(|old| new.is_none_or(|new| old < new))
 }
 
 impl Endpoint {
@@ -122,6 +107,9 @@ impl Endpoint {
         if enforced == self.narrowest() {
             return false;
         }
+        if !is_widened(self.scope, enforced) {
+            self.standing = Standing::default();
+        }
         self.caps.retain(|cap| enforced.is_some_and(|scope| cap.scope >= scope));
         match enforced {
             Some(scope) => self.set_cap(Cap { by: HUMAN.to_owned(), scope, preset: None }),
@@ -130,18 +118,18 @@ impl Endpoint {
         true
     }
 
-    /// Returns the allow list of a new endpoint: the agents that both its own rules and the caps from above admit.
+    /// Returns the selectors of a new endpoint: those that both its own rules and the caps from above admit.
     pub(crate) fn allowances(
         &self,
-        claimed: Vec<SessionName>,
+        claimed: Vec<Selector>,
         grant: Option<&Grant>,
-    ) -> Vec<SessionName> {
+    ) -> Vec<Selector> {
         let has_rules = self.caps.iter().any(|cap| cap.by == self.id);
         if self.caps.iter().all(|cap| cap.by == self.id) {
             return claimed;
         }
-        let granted = grant.into_iter().flat_map(|grant| &grant.allow);
-        granted.filter(|name| !has_rules || claimed.contains(name)).cloned().collect()
+        let granted = grant.into_iter().flat_map(Grant::selectors);
+        granted.filter(|selector| !has_rules || claimed.contains(selector)).collect()
     }
 }
 
@@ -191,6 +179,15 @@ pub(crate) async fn change(
 }
 
 async fn apply(broker: &Broker, row: &Endpoint) -> Result<()> {
+    if !is_widened(broker.endpoint(&row.id)?.scope, row.scope) {
+        let is_emptied = |below: &Endpoint| {
+            below.standing != Standing::default() && broker.is_within(below, &row.id)
+        };
+        for below in broker.endpoints(is_emptied) {
+            broker.update(&below.id, |below| below.standing = Standing::default())?;
+        }
+    }
+
     let set =
         SetAgentScope { agent: row.handle.clone(), scope: row.scope.unwrap_or(WorkerScope::Team) };
     // A session that has expired gets the scope when it is registered again.
@@ -230,9 +227,12 @@ mod tests {
     #[test]
     fn a_claim_allows_itself_nothing_that_a_cap_from_above_excludes() {
         let names = |text: &str| {
-            text.split(' ').map(|name| name.parse().unwrap()).collect::<Vec<SessionName>>()
+            text.split(' ').map(|name| Selector::Agent(name.parse().unwrap())).collect::<Vec<_>>()
         };
-        let grant = Grant { allow: names("b c"), ..Grant::default() };
+        let grant = Grant {
+            allow: ["b", "c"].map(|name| name.parse().unwrap()).into(),
+            ..Grant::default()
+        };
         let own = ("own", Preset::None);
         let above = ("lead", Preset::Parent);
         assert_eq!(endpoint(&[own]).allowances(names("a b"), None), names("a b"));

@@ -121,12 +121,14 @@ impl ScopeView {
             ),
         };
 
+        let standing = broker.named(&name).map(|row| row.standing).unwrap_or_default();
         let entries = |cap: &Cap| {
             let base =
                 selectors(cap).iter().map(|sel| Entry { sel: (*sel).to_owned(), base: Some(True) });
             let allowed = node.allowed.iter().filter(|name| shown(name).is_some());
-            base.chain(allowed.map(|name| Entry { sel: selector(name), base: None }))
-                .collect::<Vec<_>>()
+            let patterns = standing.allowances.iter().filter(|one| one.selector.name().is_none());
+            let further = patterns.map(|one| one.selector.to_string()).chain(allowed.map(selector));
+            base.chain(further.map(|sel| Entry { sel, base: None })).collect::<Vec<_>>()
         };
         let setter = |cap: &Cap| match broker.endpoint(&cap.by) {
             _ if cap.is_inherited() => cap.by.clone(),

@@ -14,7 +14,8 @@ use crate::envelope::{Claims, Envelope, Sender};
 use crate::error::{Error, Result};
 use crate::params::Labels;
 use crate::protocol::new_id;
-use crate::rules::{Cap, Preset};
+use crate::rules::standing::Standing;
+use crate::rules::{Cap, Preset, Selector};
 
 /// The id of the person's endpoint.
 pub(crate) const HUMAN: &str = "ep_0000000000000000000000001";
@@ -47,6 +48,8 @@ pub(crate) struct Endpoint {
     pub(crate) scope: Option<WorkerScope>,
     #[serde(default)]
     pub(crate) caps: Vec<Cap>,
+    #[serde(default)]
+    pub(crate) standing: Standing,
     /// The hash of its resume token.
     pub(crate) token: Option<String>,
     /// The hash of the grant that it spent.
@@ -86,6 +89,7 @@ impl Endpoint {
             parent: None,
             scope: None,
             caps: Vec::new(),
+            standing: Standing::default(),
             token: None,
             grant: None,
             keeper: None,
@@ -170,6 +174,8 @@ pub(crate) struct Grant {
     /// The preset that `scope` stands for.
     pub(crate) preset: Option<Preset>,
     pub(crate) allow: Vec<SessionName>,
+    /// The selectors of `allow` other than `ep:`.
+    pub(crate) patterns: Vec<Selector>,
     pub(crate) groups: Vec<GroupName>,
     pub(crate) expires: Ms,
     pub(crate) bind_process: Option<String>,
@@ -184,6 +190,10 @@ pub(crate) struct Grant {
 }
 
 impl Grant {
+    pub(crate) fn selectors(&self) -> impl Iterator<Item = Selector> {
+        self.allow.iter().cloned().map(Selector::Agent).chain(self.patterns.clone())
+    }
+
     pub(crate) fn is_spawn(&self) -> bool {
         self.steer_key.is_some()
     }

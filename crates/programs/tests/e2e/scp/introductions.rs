@@ -1,0 +1,106 @@
+//! Tests the selectors and groups through which two workers reach each other.
+
+use serde_json::{Value, json};
+
+use super::alone;
+use super::client::{Client, Server};
+use crate::harness::wait;
+
+fn worker(server: &Server, lead: &mut Client, name: &str, mut grant: Value) -> Client {
+    grant["spawn"] = json!(true);
+    grant["name"] = json!(name);
+    server.hello(json!({"claim": {"grant": lead.call("grant", grant)["token"]}}))
+}
+
+/// Whether two endpoints can write to each other. Both directions must agree.
+#[track_caller]
+fn talk(a: &mut Client, b: &mut Client) -> bool {
+    let there = a.try_call("send", json!({"to": b.address(), "body": "x"})).err();
+    let back = b.try_call("send", json!({"to": a.address(), "body": "x"})).err();
+    assert_eq!(there, back);
+    assert!(matches!(there.as_deref(), None | Some("not_found")), "{there:?}");
+    there.is_none()
+}
+
+#[test]
+fn two_workers_talk_once_the_second_joins_if_both_grants_allow_it() {
+    for grant in [
+        json!({"groups": ["crew"]}),
+        json!({"allow": ["tree:siblings"]}),
+        json!({"allow": ["ep:a", "ep:b", "ep:plain"]}),
+    ] {
+        let (_house, _alice, mut server) = alone();
+        let mut lead = server.claim("lead");
+        let a = worker(&server, &mut lead, "a", grant.clone());
+        server.kill_and_start();
+        let [mut lead, mut a] = [lead, a].map(|old| {
+            wait("a hello", || server.try_hello(json!({"resume": old.hello["token"]})).ok())
+        });
+
+        assert!(talk(&mut a, &mut worker(&server, &mut lead, "b", grant.clone())), "{grant}");
+        assert!(!talk(&mut a, &mut worker(&server, &mut lead, "plain", json!({}))), "{grant}");
+        assert!(!talk(&mut a, &mut server.claim("outsider")), "{grant}");
+    }
+}
+
+#[test]
+fn a_group_connects_only_those_whom_an_ancestor_added_and_only_while_they_are_members() {
+    let (_house, alice, server) = alone();
+    let mut lead = server.claim("lead");
+    let mut a = worker(&server, &mut lead, "a", json!({"groups": ["crew"]}));
+    let mut b = worker(&server, &mut lead, "b", json!({}));
+    let change = |action| json!({"action": action, "name": "crew", "endpoint": "b"});
+    for (action, talks) in [("add", true), ("remove", false)] {
+        lead.call("group", change(action));
+        assert_eq!(talk(&mut a, &mut b), talks, "{action}");
+    }
+    b.call("group", change("add"));
+    assert!(!talk(&mut a, &mut b), "joining by itself widens nothing");
+
+    lead.call("group", change("add"));
+    assert_eq!(a.send("group:crew", "x")["deliveries"][0]["address"], "me/b");
+    alice.ok(&["group", "remove", "crew", "b"]);
+    wait("the removal", || {
+        (lead.call("why", json!({"from": "a", "to": "b"}))["allowed"] == false).then_some(())
+    });
+
+    lead.call("group", change("add"));
+    let mut named = worker(&server, &mut lead, "named", json!({"groups": ["crew"]}));
+    lead.call("rules_widen", json!({"endpoint": "a", "out": ["ep:named"]}));
+    lead.call("group", change("drop"));
+    assert_eq!([talk(&mut a, &mut b), talk(&mut a, &mut named)], [false, true]);
+}
+
+#[test]
+fn a_later_join_undoes_no_narrowing() {
+    let (_house, alice, server) = alone();
+    let mut lead = server.claim("lead");
+    let siblings = json!({"scope": "parent", "allow": ["tree:siblings"]});
+    let mut early =
+        ["a", "b", "c", "d"].map(|name| worker(&server, &mut lead, name, siblings.clone()));
+    early[0].call("rules_set", json!({"scope": "parent"}));
+    lead.call("rules_set", json!({"endpoint": "b", "scope": "parent"}));
+    alice.ok(&["workers", "scope", "c", "none", "--yes"]);
+    assert_eq!(early[1].refusal("rules_set", siblings.clone()), "scope_refused");
+
+    let mut late = worker(&server, &mut lead, "late", siblings);
+    assert_eq!(early.each_mut().map(|one| talk(one, &mut late)), [false, false, false, true]);
+    lead.call("rules_widen", json!({"endpoint": "b", "out": ["tree:siblings"]}));
+    assert!(talk(&mut early[1], &mut late));
+}
+
+#[test]
+fn a_group_selector_admits_no_other_tree_and_no_later_group_of_its_name() {
+    let (_house, _alice, server) = alone();
+    let mut lead = server.hello(json!({"claim": {"handle": "lead", "groups": ["crew"]}}));
+    let mut outsider = server.claim("outsider");
+    let mut a = worker(&server, &mut lead, "a", json!({"allow": ["group:crew"]}));
+    let add = json!({"action": "add", "name": "crew", "endpoint": "outsider"});
+    server.hello(json!({"human": true})).call("group", add);
+    assert!(!talk(&mut a, &mut outsider));
+
+    let member = json!({"scope": "open", "groups": ["crew"]});
+    assert!(talk(&mut a, &mut worker(&server, &mut lead, "b", member.clone())));
+    lead.call("group", json!({"action": "drop", "name": "crew"}));
+    assert!(!talk(&mut a, &mut worker(&server, &mut lead, "c", member)));
+}

@@ -1,0 +1,217 @@
+//! Keeps the daemon's allow lists, which hold only existing agents, in step with selectors: adds an
+//! agent when it joins, and removes it when it no longer matches. Every caller holds `claiming`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use messaging_core::ids::{GroupName, SessionName};
+use messaging_ipc::params::scope::ALLOWED_AGENTS;
+use serde::{Deserialize, Serialize};
+
+use super::{Selector, allow, caps, disallow, is_capped_above};
+use crate::broker::Broker;
+use crate::error::{Kind, Result};
+use crate::groups;
+use crate::reach::Node;
+use crate::store::{Endpoint, HUMAN};
+use crate::view::Fleet;
+
+/// The most selectors of one endpoint: a full `allow`, and as many again from groups and widening.
+const MAX_SELECTORS: usize = 2 * ALLOWED_AGENTS;
+
+/// An endpoint's selectors that also apply to agents that join later.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Standing {
+    pub(crate) allowances: Vec<Allowance>,
+    /// The agents that are on its allow list only because of these selectors.
+    pub(super) added: BTreeSet<SessionName>,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Allowance {
+    pub(super) selector: Selector,
+    /// The id of the endpoint that gave it. It admits only agents which that endpoint reaches.
+    pub(crate) by: String,
+}
+
+impl Allowance {
+    /// Returns who adds its matches in the daemon; nobody if its giver has ended or a cap overrules them.
+    fn actor(&self, broker: &Broker, row: &Endpoint) -> Option<Endpoint> {
+        if self.by == row.id {
+            // The daemon does not let an endpoint change its own allow list.
+            return broker.human().ok().filter(|_| row.caps.iter().all(|cap| cap.by == row.id));
+        }
+        broker.endpoint(&self.by).ok().filter(|by| !by.is_gone && !is_capped_above(broker, by, row))
+    }
+}
+
+/// The sessions and groups that selectors are matched against.
+struct Matcher<'a> {
+    broker: &'a Broker,
+    fleet: Fleet,
+    groups: BTreeMap<GroupName, Vec<SessionName>>,
+}
+
+impl<'a> Matcher<'a> {
+    async fn fetch(broker: &'a Broker) -> Result<Self> {
+        caps::adopt_daemons(broker).await?;
+        Ok(Self {
+            broker,
+            fleet: Fleet::fetch(broker).await?,
+            groups: groups::members(broker).await?,
+        })
+    }
+
+    fn is_member(&self, group: &GroupName, name: &SessionName) -> bool {
+        self.groups.get(group).is_some_and(|members| members.contains(name))
+    }
+
+    fn matches(&self, allowance: &Allowance, own: &Node, name: &SessionName) -> bool {
+        let Ok(other) = self.fleet.node(name) else { return false };
+        match &allowance.selector {
+            Selector::Agent(named) => named == name,
+            // Subagents are left out, because their number would fill the list.
+            Selector::Siblings => {
+                !own.ancestors.is_empty()
+                    && own.ancestors == other.ancestors
+                    && !self.broker.named(name).is_some_and(|row| row.is_subagent())
+            }
+            Selector::Group(group) | Selector::Membership(group) => {
+                self.is_member(group, name) && (allowance.by == HUMAN || own.root() == other.root())
+            }
+        }
+    }
+
+    /// Puts an agent on an endpoint's allow list, if one of its selectors admits that agent.
+    async fn admit(&self, row: &Endpoint, name: &SessionName) -> Result<()> {
+        let own = self.fleet.node(&row.handle)?;
+        let matching = row.standing.allowances.iter().filter(|one| self.matches(one, own, name));
+        for actor in matching.filter_map(|one| one.actor(self.broker, row)) {
+            // Record it first, so that a crash leaves no entry that would never be removed.
+            self.broker.update(&row.id, |row| row.standing.added.extend([name.clone()]))?;
+            match allow(self.broker, &actor, &row.handle, name.clone()).await {
+                Ok(true) => break,
+                Err(error) if matches!(error.kind, Kind::Unavailable | Kind::Internal) => {
+                    return Err(error);
+                }
+                // One endpoint's full list must not keep another from joining.
+                _ => release(self.broker, &row.handle, name)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes an endpoint's lapsed memberships, and the entries that no selector admits any more.
+    async fn prune(&self, row: &Endpoint) -> Result<()> {
+        let own = self.fleet.node(&row.handle)?;
+        let Standing { mut allowances, mut added } = row.standing.clone();
+        allowances.retain(|one| match &one.selector {
+            Selector::Membership(group) => self.is_member(group, &row.handle),
+            _ => true,
+        });
+        added.retain(|name| allowances.iter().any(|one| self.matches(one, own, name)));
+
+        for name in row.standing.added.difference(&added) {
+            disallow(self.broker, &row.handle, name.clone()).await?;
+            // The daemon also removes the entry from descendants, which may have it in their own right.
+            let had_it = |below: &Endpoint| {
+                below.standing.added.contains(name)
+                    && self.broker.ancestors(below).contains(&row.id)
+            };
+            for below in self.broker.endpoints(had_it) {
+                self.admit(&below, name).await?;
+            }
+        }
+
+        let standing = Standing { allowances, added };
+        if standing == row.standing {
+            return Ok(());
+        }
+        self.broker.update(&row.id, |row| row.standing = standing)
+    }
+}
+
+fn holders(broker: &Broker) -> Vec<Endpoint> {
+    broker.endpoints(|row| row.standing != Standing::default())
+}
+
+/// Gives selectors to an endpoint, unless it is open. They take effect with [`fill`].
+pub(crate) fn give(broker: &Broker, id: &str, by: &str, selectors: Vec<Selector>) -> Result<()> {
+    let mut row = broker.endpoint(id)?;
+    if selectors.is_empty() || row.scope.is_none() {
+        return Ok(());
+    }
+
+    let allowances = &mut row.standing.allowances;
+    for selector in selectors {
+        let new = Allowance { selector, by: by.to_owned() };
+        if !allowances.contains(&new) {
+            allowances.push(new);
+        }
+    }
+    if allowances.len() > MAX_SELECTORS {
+        return Err(
+            Kind::TooLarge.error(format!("an endpoint has at most {MAX_SELECTORS} selectors"))
+        );
+    }
+    broker.save(&row)
+}
+
+/// Lets an endpoint reach the members of groups that `by` put it in, unless it has rules of its own.
+pub(crate) fn give_groups(
+    broker: &Broker,
+    row: &Endpoint,
+    by: &str,
+    names: &[GroupName],
+) -> Result<()> {
+    if row.id == by || row.caps.iter().any(|cap| cap.by == row.id) {
+        return Ok(());
+    }
+    give(broker, &row.id, by, names.iter().cloned().map(Selector::Membership).collect())
+}
+
+/// Removes the selectors of a dropped group, so that they do not match a new group of its name.
+pub(crate) async fn forget_group(broker: &Broker, name: &GroupName) -> Result<()> {
+    let selector = Selector::Group(name.clone());
+    for row in holders(broker) {
+        broker.update(&row.id, |row| {
+            row.standing.allowances.retain(|one| one.selector != selector)
+        })?;
+    }
+    prune(broker).await
+}
+
+/// Makes the entry for `other` on an agent's allow list independent of its selectors.
+pub(super) fn release(broker: &Broker, agent: &SessionName, other: &SessionName) -> Result<()> {
+    let Some(mut row) = broker.named(agent) else { return Ok(()) };
+    if row.standing.added.remove(other) { broker.save(&row) } else { Ok(()) }
+}
+
+/// Adds the entries between one agent and all others. Other pairs stay as the person may have left them.
+pub(crate) async fn fill(broker: &Broker, agent: &SessionName) -> Result<()> {
+    if holders(broker).is_empty() {
+        return Ok(());
+    }
+    let matcher = Matcher::fetch(broker).await?;
+    for row in holders(broker) {
+        let own = matcher.fleet.node(&row.handle)?;
+        let excluded = matcher.fleet.0.iter().filter(|peer| !own.admits(&peer.node));
+        for name in excluded.filter_map(|peer| peer.node.address.local_name()) {
+            if (row.handle == *agent) != (name == agent) {
+                matcher.admit(&row, name).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Removes the entries that no selector admits any more.
+pub(crate) async fn prune(broker: &Broker) -> Result<()> {
+    if holders(broker).is_empty() {
+        return Ok(());
+    }
+    let matcher = Matcher::fetch(broker).await?;
+    for row in holders(broker) {
+        matcher.prune(&broker.endpoint(&row.id)?).await?;
+    }
+    Ok(())
+}

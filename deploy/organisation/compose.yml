@@ -2,9 +2,15 @@
 # On one computer it survives the loss of a relay. See docs/operators/sign-in.md, and docs/operators/recovery.md for the loss of the computer.
 name: messaging-organisation
 
+# Docker's default log grows until the disk is full.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 20m, max-file: "5"}
+
 x-program: &program
   build: {context: ../.., dockerfile: deploy/relay/Dockerfile}
   restart: unless-stopped
+  logging: *logging
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -25,6 +31,7 @@ x-relay: &relay
     MESSAGING_RELAY_ORG_DOMAINS: ${DOMAINS:?your email domains}
     MESSAGING_RELAY_SIGN_INS_PER_HOUR: ${SIGN_INS_PER_HOUR:-200}
     MESSAGING_RELAY_MAX_SIGN_IN_DAYS: ${MAX_SIGN_IN_DAYS:-45}
+    MESSAGING_RELAY_SEEN_ROWS: ${SEEN_ROWS:-60000000}
     MESSAGING_RELAY_TRUSTED_PROXY: 172.31.251.0/28
     MESSAGING_RELAY_METRICS: 0.0.0.0:9464
   stop_grace_period: 20s
@@ -36,6 +43,7 @@ x-relay: &relay
 x-backup: &backup
   image: docker.io/library/postgres:17
   init: true
+  logging: *logging
   environment: {PGHOST: postgres, PGUSER: relay, PGPASSWORD: "${POSTGRES_PASSWORD}"}
   networks: [database]
 
@@ -66,6 +74,7 @@ services:
   postgres:
     image: docker.io/library/postgres:17
     restart: unless-stopped
+    logging: *logging
     environment:
       POSTGRES_USER: relay
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD}
@@ -89,6 +98,7 @@ services:
   caddy:
     image: docker.io/library/caddy:2
     restart: unless-stopped
+    logging: *logging
     environment:
       RELAY_HOST: ${RELAY_HOST}
       ISSUER_HOST: ${ISSUER_HOST}
@@ -102,6 +112,7 @@ services:
         aliases: ["${RELAY_HOST}", "${ISSUER_HOST}"]
       public: {}
 
+# Docker 26 has no pool of IPv6 subnets, so a network with IPv6 names its own.
 networks:
   proxied:
     internal: true
@@ -111,6 +122,8 @@ networks:
   outside: {}
   public:
     enable_ipv6: ${IPV6:-true}
+    ipam:
+      config: [{subnet: "fd6b:91c4:27e3:2::/64"}]
 
 volumes:
   # Keys, files and the witness. Never restore it from a snapshot that is as old as the database's.

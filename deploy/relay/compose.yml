@@ -5,6 +5,11 @@
 #   docker compose -f deploy/relay/compose.yml exec relay messaging-relay stats
 name: messaging-relay
 
+# Docker's default log grows until the disk is full.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 20m, max-file: "5"}
+
 services:
   relay:
     build:
@@ -12,6 +17,7 @@ services:
       dockerfile: deploy/relay/Dockerfile
     image: messaging-relay
     restart: unless-stopped
+    logging: *logging
     environment:
       # The origin that clients dial, to the letter. Another one, and every client hangs up.
       MESSAGING_RELAY_RELAY_ID: wss://${RELAY_HOST:?the name under which clients reach the relay}
@@ -36,6 +42,7 @@ services:
   caddy:
     image: docker.io/library/caddy:2
     restart: unless-stopped
+    logging: *logging
     environment:
       RELAY_HOST: ${RELAY_HOST:?the name under which clients reach the relay}
       RELAY: relay:8080
@@ -52,6 +59,7 @@ services:
     # Not before 0.5.15: earlier ones can miss a commit that meets their checkpoint, and say nothing.
     image: docker.io/litestream/litestream:0.5.17
     restart: unless-stopped
+    logging: *logging
     # The relay's own user: the database is readable to nobody else.
     user: "65532:65532"
     entrypoint: [/bin/sh, /etc/litestream-start]
@@ -82,6 +90,7 @@ services:
       relay:
         condition: service_healthy
 
+# Docker 26 has no pool of IPv6 subnets, so a network with IPv6 names its own.
 networks:
   # Only Caddy and the relay: any other container on this network could spoof a client address.
   proxied:
@@ -94,6 +103,8 @@ networks:
   # Without IPv6 here, Docker proxies every IPv6 client from one IPv4 address, and they all share its limits.
   outside:
     enable_ipv6: ${IPV6:-true}
+    ipam:
+      config: [{subnet: "fd6b:91c4:27e3:1::/64"}]
 
 volumes:
   data: {}

@@ -4,6 +4,11 @@
 #   docker compose -f deploy/tau/compose.yml up --detach --build
 name: messaging-tau
 
+# Docker's default log grows until the disk is full.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 20m, max-file: "5"}
+
 services:
   spine:
     build:
@@ -11,6 +16,7 @@ services:
       dockerfile: deploy/tau/Dockerfile
     image: messaging-tau-spine
     restart: unless-stopped
+    logging: *logging
     command: [--listen, "0.0.0.0:8787", --db, /data/spine.db, --trusted-proxy, 172.31.251.0/28]
     environment:
       ADDRESS: ${TAU_HOST:?your tau address, such as tau.example.com}
@@ -28,6 +34,7 @@ services:
   caddy:
     image: docker.io/library/caddy:2
     restart: unless-stopped
+    logging: *logging
     command: [caddy, reverse-proxy, --from, "${TAU_HOST}", --to, "spine:8787"]
     cap_drop: [ALL]
     cap_add: [NET_BIND_SERVICE]
@@ -36,6 +43,7 @@ services:
     networks: [proxied, outside]
     depends_on: [spine]
 
+# Docker 26 has no pool of IPv6 subnets, so a network with IPv6 names its own.
 networks:
   # Only Caddy and the spine: any other container here could spoof a client address.
   proxied:
@@ -44,8 +52,12 @@ networks:
       config: [{subnet: 172.31.251.0/28}]
   cards:
     enable_ipv6: ${IPV6:-true}
+    ipam:
+      config: [{subnet: "fd6b:91c4:27e3:3::/64"}]
   outside:
     enable_ipv6: ${IPV6:-true}
+    ipam:
+      config: [{subnet: "fd6b:91c4:27e3:4::/64"}]
 
 volumes:
   data: {}

@@ -6,6 +6,7 @@
 //! object store is the only record: `index` is rebuilt from a listing at each start. `routes` is
 //! the HTTP side, and `objects` the store.
 
+mod caps;
 mod index;
 mod objects;
 mod routes;
@@ -25,6 +26,7 @@ use tokio::sync::watch;
 
 use crate::inbox::Inbox;
 use crate::throttle::Throttle;
+use caps::Warnings;
 use index::{Index, Name};
 
 pub(crate) use index::Owner;
@@ -51,6 +53,7 @@ pub(crate) struct Files {
     failures: Throttle,
     misses: Throttle,
     pub(crate) counts: Counts,
+    pub(crate) warnings: Warnings,
 }
 
 /// Counters for the metrics.
@@ -83,10 +86,11 @@ impl Files {
             failures: Throttle::default(),
             misses: Throttle::default(),
             counts: Counts::default(),
+            warnings: Warnings::new(),
         }
     }
 
-    /// Returns the number of files, and the bytes that count against the quota.
+    /// Returns the number of files, and their stored and reserved bytes.
     pub(crate) fn usage(&self) -> (usize, u64) {
         self.index().usage()
     }

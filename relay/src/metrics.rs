@@ -178,7 +178,14 @@ fn files(page: &mut Text, files: &Files) {
     let counts = &files.counts;
     let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
     page.one("relay_files", Kind::Gauge, "Stored files, unfinished uploads included.", count);
-    page.one("relay_file_bytes", Kind::Gauge, "Bytes that count against --file-bytes.", bytes);
+    page.one("relay_file_bytes", Kind::Gauge, "Bytes of files, stored or reserved.", bytes);
+    page.each(
+        "relay_file_warnings_total",
+        Kind::Counter,
+        "Requests that needed at least 80% of a limit on files.",
+        "cap",
+        files.warnings.counts(),
+    );
     let moved = [("in", read(&counts.bytes_in)), ("out", read(&counts.bytes_out))];
     page.each(
         "relay_file_transfer_bytes_total",

@@ -166,6 +166,13 @@ fn setback(reply: &Reply, size: u64) -> Setback {
         (_, "not_found") => Setback::Unknown,
         (_, "incomplete") => Setback::Later("the sender has not finished the upload"),
         (_, "expired") => Setback::Later("this device's clock differs from the relay's"),
+        (_, "busy") if body["cause"] == "paused" => {
+            Setback::Later("this device is suspended, or its sign-in has lapsed")
+        }
+        (_, "busy") if body["cause"] == "uploads" => {
+            Setback::Later("this device has too many unfinished uploads")
+        }
+        (_, "storage") if body["cause"] == "full" => Setback::Later("the relay's storage is full"),
         (_, "storage") => Setback::Later("the relay's storage is failing or full"),
         (_, "too_large") => Setback::Final(too_large(
             size,

@@ -1,5 +1,8 @@
 //! The index of stored files, with their owners and quota usage.
 //! Spec: §6.10
+//!
+//! A reservation costs its sender nothing, so it counts only against the sender's own team or
+//! person. Others see only stored bytes, and each segment is checked again before it is written.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
@@ -10,6 +13,7 @@ use messaging_core::limits::TTL_MS;
 use messaging_core::time::Ms;
 
 use super::FileSettings;
+use super::caps::{Cap, Demand};
 
 /// How long an unfinished upload may be idle.
 const UNFINISHED_MS: u64 = 24 * 3_600_000;
@@ -23,6 +27,8 @@ const LEAST_BYTES: u64 = 64 * 1_024;
 /// The limits on the number of segments being transferred (and so held in memory): per device, and
 /// in total.
 const TRANSFERS: (usize, usize) = (12, 128);
+/// The limit on one device's unfinished uploads, which take memory even while they are empty.
+const UPLOADS: u64 = 1_024;
 
 /// A device in its realm.
 pub(crate) type Owner = (Hash, MachineId);
@@ -39,16 +45,10 @@ pub(super) struct Name {
 pub(super) struct Entry {
     pub(super) name: Name,
     pub(super) segments: BTreeSet<u32>,
+    /// The cost of the stored segments.
+    written: u64,
     /// The time of the last write, or `None` once the file is awaiting deletion.
     written_at: Option<Ms>,
-}
-
-/// A limit that a file would exceed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Over {
-    pub(super) which: &'static str,
-    pub(super) limit: u64,
-    pub(super) used: u64,
 }
 
 #[derive(Debug)]
@@ -57,6 +57,10 @@ pub(super) struct Index {
     files: HashMap<FileId, Entry>,
     used: HashMap<Owner, u64>,
     total: u64,
+    /// The part of `total` that is stored.
+    written: u64,
+    /// The cost of the segments that are being written.
+    writing: u64,
     transfers: Vec<Owner>,
 }
 
@@ -74,6 +78,12 @@ impl Name {
 
     fn cost(&self) -> u64 {
         self.layout.0.max(LEAST_BYTES)
+    }
+
+    /// Returns a segment's part of the cost.
+    fn segment_cost(&self, segment: u32) -> u64 {
+        let padding = if segment == 0 { self.cost() - self.layout.0 } else { 0 };
+        self.layout.offset(segment.saturating_add(1)) - self.layout.offset(segment) + padding
     }
 }
 
@@ -107,6 +117,8 @@ impl Index {
             files: HashMap::new(),
             used: HashMap::new(),
             total: 0,
+            written: 0,
+            writing: 0,
             transfers: Vec::new(),
         }
     }
@@ -122,70 +134,86 @@ impl Index {
 
     /// Reserves space for a new file, unless its id is taken. `free` is the free disk space, if
     /// known. `siblings` are the devices of the owner's person, which share a quota; if it is
-    /// `None`, the whole team shares the quota.
+    /// `None`, the whole team shares the quota. Returns the demands on all limits, or the one that
+    /// is too high.
     pub(super) fn reserve(
         &mut self,
         name: Name,
         siblings: Option<&[MachineId]>,
         free: Option<u64>,
         now: Ms,
-    ) -> Result<(), Over> {
+    ) -> Result<Vec<Demand>, Demand> {
         if self.files.contains_key(&name.id) {
-            return Ok(());
+            return Ok(Vec::new());
         }
 
-        let unfinished = self.files.values().filter(|entry| !entry.is_whole());
-        let promised: u64 = unfinished
-            .map(|entry| entry.name.layout.0 - entry.name.layout.offset(entry.next()))
-            .sum();
         let is_shared = |(realm, device): &Owner| {
             *realm == name.owner.0 && siblings.is_none_or(|all| all.contains(device))
         };
+        let unfinished =
+            self.files.values().filter(|it| !it.is_whole() && is_shared(&it.name.owner));
+        let promised = unfinished.clone().map(|entry| entry.name.cost() - entry.written).sum();
+        let uploads = unfinished.filter(|entry| entry.name.owner == name.owner).count() as u64;
+        let own = self.used.get(&name.owner).copied().unwrap_or(0);
         let shared =
             self.used.iter().filter(|(owner, _)| is_shared(owner)).map(|(_, used)| used).sum();
 
-        for (which, limit, used, more) in [
-            ("too_large", self.settings.max_bytes, 0, name.layout.0),
-            (
-                "device_quota",
-                self.settings.device_bytes,
-                self.used.get(&name.owner).copied().unwrap_or(0),
-                name.cost(),
-            ),
-            ("total_quota", self.settings.total_bytes, self.total, name.cost()),
-            (
-                if siblings.is_some() { "person_quota" } else { "team_quota" },
-                self.settings.team_bytes,
-                shared,
-                name.cost(),
-            ),
-            (
-                "no_space",
-                free.map_or(u64::MAX, |free| free.saturating_sub(promised)),
-                0,
-                name.cost(),
-            ),
-        ] {
-            if used.saturating_add(more) > limit {
-                return Err(Over { which, limit, used });
-            }
+        let more = name.cost();
+        let [total, disk] = self.space(free, promised, more);
+        let group = if siblings.is_some() { Cap::Person } else { Cap::Team };
+        let share = if self.settings.team_follows_disk { disk.limit / 2 } else { u64::MAX };
+        let demands = [
+            Demand { cap: Cap::Size, limit: self.settings.max_bytes, used: 0, more: name.layout.0 },
+            Demand { cap: Cap::Device, limit: self.settings.device_bytes, used: own, more },
+            total,
+            disk,
+            Demand { cap: group, limit: self.settings.team_bytes.min(share), used: shared, more },
+            Demand { cap: Cap::Uploads, limit: UPLOADS, used: uploads, more: 1 },
+        ];
+        if let Some(over) = demands.into_iter().find(Demand::is_over) {
+            return Err(over);
         }
 
         self.insert(name).written_at = Some(now);
-        Ok(())
+        Ok(demands.into())
+    }
+
+    /// Claims the space for a segment until its transfer ends. Returns the claimed bytes.
+    pub(super) fn begin_write(
+        &mut self,
+        name: &Name,
+        segment: u32,
+        free: Option<u64>,
+    ) -> Result<u64, Demand> {
+        let more = name.segment_cost(segment);
+        if let Some(over) = self.space(free, self.writing, more).into_iter().find(Demand::is_over) {
+            return Err(over);
+        }
+
+        self.writing += more;
+        Ok(more)
+    }
+
+    /// Returns the demands on the total and on the disk. `pending` bytes count as if stored.
+    fn space(&self, free: Option<u64>, pending: u64, more: u64) -> [Demand; 2] {
+        let disk = free.map_or(u64::MAX, |free| free.saturating_add(self.written));
+        [(Cap::Total, self.settings.total_bytes), (Cap::Disk, disk)].map(|(cap, limit)| Demand {
+            cap,
+            limit,
+            used: self.written + pending,
+            more,
+        })
     }
 
     /// Records a stored segment. A file that was deleted meanwhile is added again as expired.
     pub(super) fn stored(&mut self, name: Name, segment: u32, now: Ms) {
-        let entry = self.insert(name);
-        entry.segments.insert(segment);
+        let entry = self.insert_segment(name, segment);
         entry.written_at = entry.written_at.map(|_| now);
     }
 
     /// Records a segment that was found when listing the store.
     pub(super) fn restore(&mut self, name: Name, segment: u32, at: Ms) {
-        let entry = self.insert(name);
-        entry.segments.insert(segment);
+        let entry = self.insert_segment(name, segment);
         entry.written_at = entry.written_at.max(Some(at));
     }
 
@@ -217,8 +245,9 @@ impl Index {
     }
 
     pub(super) fn remove(&mut self, id: FileId) {
-        let Some(Entry { name, .. }) = self.files.remove(&id) else { return };
+        let Some(Entry { name, written, .. }) = self.files.remove(&id) else { return };
         self.total -= name.cost();
+        self.written -= written;
         if let Some(left) =
             self.used.remove(&name.owner).map(|used| used - name.cost()).filter(|left| *left > 0)
         {
@@ -236,107 +265,37 @@ impl Index {
         has_room
     }
 
-    pub(super) fn end_transfer(&mut self, by: Owner) {
+    /// Returns the demand of one more transfer on the limit for all devices.
+    pub(super) fn transfer_demand(&self) -> Demand {
+        let used = self.transfers.len() as u64;
+        Demand { cap: Cap::Transfers, limit: TRANSFERS.1 as u64, used, more: 1 }
+    }
+
+    pub(super) fn end_transfer(&mut self, by: Owner, claimed: u64) {
+        self.writing -= claimed;
         if let Some(at) = self.transfers.iter().position(|other| *other == by) {
             self.transfers.swap_remove(at);
         }
+    }
+
+    fn insert_segment(&mut self, name: Name, segment: u32) -> &mut Entry {
+        let entry = self.insert(name);
+        if entry.segments.insert(segment) {
+            let cost = entry.name.segment_cost(segment);
+            entry.written += cost;
+            self.written += cost;
+        }
+        self.insert(name)
     }
 
     fn insert(&mut self, name: Name) -> &mut Entry {
         self.files.entry(name.id).or_insert_with(|| {
             self.total += name.cost();
             *self.used.entry(name.owner).or_default() += name.cost();
-            Entry { name, segments: BTreeSet::new(), written_at: None }
+            Entry { name, segments: BTreeSet::new(), written: 0, written_at: None }
         })
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use messaging_core::file::{Hex, SEGMENT_BYTES};
-
-    use super::*;
-
-    fn name(id: u8, segments: u64, device: u8) -> Name {
-        Name {
-            id: Hex([id; 16]),
-            layout: Layout(segments * SEGMENT_BYTES),
-            owner: (Hash::from_bytes(&[0; 32]), MachineId::from_bytes(&[device; 32])),
-        }
-    }
-
-    #[test]
-    fn a_team_or_a_person_cannot_take_all_room_and_idle_uploads_give_theirs_up() {
-        let settings =
-            FileSettings { team_bytes: 2 * SEGMENT_BYTES, ..FileSettings::beside("x".as_ref()) };
-        let mut index = Index::new(&settings);
-        let mut refusal = |name, siblings: Option<&[MachineId]>| {
-            index.reserve(name, siblings, None, Ms(0)).err().map_or("", |over| over.which)
-        };
-        let [first, second, third] = [1, 2, 3].map(|number| name(number, 1, number));
-        assert_eq!([first, second, third].map(|name| refusal(name, None)), ["", "", "team_quota"]);
-        assert_eq!(refusal(third, Some(&[first.owner.1, second.owner.1])), "person_quota");
-        assert_eq!(refusal(third, Some(&[first.owner.1])), "");
-        assert_eq!(
-            refusal(
-                Name { owner: (Hash::from_bytes(&[1; 32]), first.owner.1), ..name(4, 2, 1) },
-                None
-            ),
-            ""
-        );
-
-        index.stored(first, 0, Ms(0));
-        index.expire_idle(Ms(IDLE_MS - 1));
-        assert_eq!(index.expired(Ms(IDLE_MS)), []);
-        index.expire_idle(Ms(IDLE_MS));
-        assert_eq!(index.expired(Ms(IDLE_MS)).len(), 3);
-        assert!(index.get(first.id, Ms(IDLE_MS)).is_some());
-    }
-
-    #[test]
-    fn each_limit_refuses_until_older_files_expire() {
-        let [max_bytes, device_bytes, total_bytes] =
-            [2, 3, 5].map(|segments| segments * SEGMENT_BYTES);
-        let mut index = Index::new(&FileSettings {
-            max_bytes,
-            device_bytes,
-            total_bytes,
-            ..FileSettings::beside("x".as_ref())
-        });
-        let names = [
-            name(1, 3, 1),
-            name(1, 2, 1),
-            name(1, 2, 1),
-            name(2, 2, 1),
-            name(2, 2, 2),
-            name(3, 2, 3),
-            name(3, 1, 3),
-        ];
-        let refusals = names.map(|name| {
-            index
-                .reserve(name, None, Some(4 * SEGMENT_BYTES), Ms(0))
-                .err()
-                .map_or("", |over| over.which)
-        });
-        assert_eq!(refusals, ["too_large", "", "", "device_quota", "", "total_quota", "no_space"]);
-
-        let whole = name(1, 2, 1);
-        let unfinished = name(2, 2, 2);
-        [(whole, 1), (whole, 0), (unfinished, 1)]
-            .into_iter()
-            .for_each(|(name, segment)| index.stored(name, segment, Ms(5)));
-        assert_eq!(index.expired(Ms(UNFINISHED_MS + 4)), []);
-        assert_eq!(index.expired(Ms(TTL_MS + 5)), [(unfinished.id, unfinished)]);
-        assert!(index.get(whole.id, Ms(TTL_MS + GRACE_MS + 5)).is_none());
-        [whole.id, unfinished.id].into_iter().for_each(|id| index.remove(id));
-        assert_eq!((index.usage(), index.owners()), ((0, 0), vec![]));
-
-        // A segment that arrives after its file was deleted is not served, and the next sweep
-        // deletes it.
-        index.stored(whole, 0, Ms(9));
-        assert_eq!(
-            (index.expired(Ms(9)), Name::parse(&whole.to_string())),
-            (vec![(whole.id, whole)], Some(whole))
-        );
-    }
-}
+mod tests;

@@ -18,7 +18,8 @@ use messaging_runtime::clock::wall;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::index::{Name, Over};
+use super::caps::{Cap, Demand};
+use super::index::{Index, Name};
 use super::{Files, Objects, Owner};
 use crate::http::{self, Reply};
 
@@ -37,19 +38,30 @@ const NOT_FOUND: Refusal = Refusal(StatusCode::NOT_FOUND, "not_found");
 const INVALID: Refusal = Refusal(StatusCode::BAD_REQUEST, "invalid_request");
 const BUSY: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "busy");
 const STORAGE: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "storage");
+const FULL: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "full");
+const PAUSED: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "paused");
+const UPLOADS: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "uploads");
 
 /// A segment in memory, which counts against the transfer limits until it is dropped.
 struct Transfer {
     files: Arc<Files>,
     by: Owner,
     bytes: Bytes,
+    /// The space that is claimed for writing the segment.
+    claimed: u64,
 }
 
 impl Files {
     /// Answers a request whose path starts with [`PATH`].
     pub(crate) async fn answer(self: &Arc<Self>, request: Request<Incoming>) -> Reply {
         let mut reply = self.route(request).await.unwrap_or_else(|Refusal(status, error)| {
-            http::json(status, json!({"error": error}).to_string())
+            // Older daemons know only the broader words.
+            let body = match error {
+                "paused" | "uploads" => json!({"error": BUSY.1, "cause": error}),
+                "full" => json!({"error": STORAGE.1, "cause": error}),
+                _ => json!({"error": error}),
+            };
+            http::json(status, body.to_string())
         });
         reply.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         reply
@@ -117,7 +129,7 @@ impl Files {
             [Standing::Current] => Ok(by),
             // Answer with a temporary error, so that the device tries again later and its upload is
             // not lost.
-            [Standing::Paused] => Err(BUSY),
+            [Standing::Paused] => Err(PAUSED),
             _ => Err(refused(StatusCode::FORBIDDEN, Code::NotMember.as_str())),
         }
     }
@@ -125,30 +137,38 @@ impl Files {
     async fn reserve(&self, objects: &Objects, name: Name) -> Result<Reply, Refusal> {
         let siblings = self.inbox.siblings(name.owner.1).await.map_err(|_| BUSY)?;
         let now = wall();
-        let attempt = || {
-            let room = self.checked(objects.room()).ok_or(STORAGE)?;
-            Ok(self.index().reserve(name, siblings.as_deref(), room, now))
-        };
-        let mut reserved = attempt()?;
-        if reserved.is_err_and(|over| over.which != "too_large") {
-            self.index().expire_idle(now);
-            self.delete_expired(objects).await;
-            reserved = attempt()?;
+        let reserve = |index: &mut Index, free| index.reserve(name, siblings.as_deref(), free, now);
+        match self.claim(objects, reserve).await? {
+            Ok(demands) => demands.into_iter().for_each(|it| self.warnings.note(it, &self.log)),
+            Err(over) => return refuse(over),
         }
-        if let Err(Over { which, limit, used }) = reserved {
-            self.counts.over_limit.fetch_add(1, Ordering::Relaxed);
-            let refusal = match which {
-                // Older daemons know only the code `total_quota`.
-                "team_quota" | "person_quota" => {
-                    json!({"error": "total_quota", "quota": which, "limit": limit, "used": used})
-                }
-                _ => json!({"error": which, "limit": limit, "used": used}),
-            };
-            return Ok(http::json(StatusCode::PAYLOAD_TOO_LARGE, refusal.to_string()));
-        }
+
         let index = self.index();
         let entry = index.get(name.id, now).filter(|entry| entry.name == name).ok_or(NOT_FOUND)?;
         Ok(http::json(StatusCode::OK, json!({"next": entry.next()}).to_string()))
+    }
+
+    /// Claims space, if necessary after deleting idle uploads. Counts and logs a refusal.
+    async fn claim<T>(
+        &self,
+        objects: &Objects,
+        claim: impl Fn(&mut Index, Option<u64>) -> Result<T, Demand>,
+    ) -> Result<Result<T, Demand>, Refusal> {
+        let attempt = || {
+            let free = self.checked(objects.room()).ok_or(STORAGE)?;
+            Ok(claim(&mut self.index(), free))
+        };
+        let mut claimed = attempt()?;
+        if claimed.as_ref().is_err_and(|over| over.cap != Cap::Size) {
+            self.index().expire_idle(wall());
+            self.delete_expired(objects).await;
+            claimed = attempt()?;
+        }
+
+        Ok(claimed.inspect_err(|over| {
+            self.counts.over_limit.fetch_add(1, Ordering::Relaxed);
+            self.warnings.note(*over, &self.log);
+        }))
     }
 
     /// Stores a segment. A stored segment is never replaced, so a captured token cannot alter a
@@ -162,13 +182,15 @@ impl Files {
         body: Incoming,
     ) -> Result<Reply, Refusal> {
         let (name, is_stored) = self.find(id, segment, |name| name.owner == by)?;
-        let _transfer = self.begin_transfer(by)?;
+        let mut transfer = self.begin_transfer(by)?;
         let bytes = timeout(SEGMENT_TIME, read_exactly(body, name.layout.sealed_length(segment)))
             .await
             .map_err(|_| BUSY)?
             .ok_or(INVALID)?;
         self.counts.bytes_in.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         if !is_stored {
+            let write = |index: &mut Index, free| index.begin_write(&name, segment, free);
+            transfer.claimed = self.claim(objects, write).await?.map_err(|_| FULL)?;
             self.checked(objects.put(&name, segment, bytes).await).ok_or(STORAGE)?;
             self.index().stored(name, segment, wall());
             // A file that was deleted meanwhile must not use the quota until the next sweep.
@@ -216,9 +238,29 @@ impl Files {
     }
 
     fn begin_transfer(self: &Arc<Self>, by: Owner) -> Result<Transfer, Refusal> {
+        let demand = self.index().transfer_demand();
+        self.warnings.note(demand, &self.log);
+
         let has_room = self.index().begin_transfer(by);
-        has_room.then(|| Transfer { files: Arc::clone(self), by, bytes: Bytes::new() }).ok_or(BUSY)
+        has_room
+            .then(|| Transfer { files: Arc::clone(self), by, bytes: Bytes::new(), claimed: 0 })
+            .ok_or(BUSY)
     }
+}
+
+/// Tells a sender which limit refuses a reservation.
+fn refuse(Demand { cap, limit, used, .. }: Demand) -> Result<Reply, Refusal> {
+    let which = cap.as_str();
+    let body = match cap {
+        Cap::Uploads => return Err(UPLOADS),
+        // Older daemons know only the code `total_quota`.
+        Cap::Team | Cap::Person => {
+            json!({"error": "total_quota", "quota": which, "limit": limit, "used": used})
+        }
+        Cap::Disk => json!({"error": which, "limit": limit.saturating_sub(used), "used": 0}),
+        _ => json!({"error": which, "limit": limit, "used": used}),
+    };
+    Ok(http::json(StatusCode::PAYLOAD_TOO_LARGE, body.to_string()))
 }
 
 async fn read_exactly(mut body: Incoming, length: usize) -> Option<Vec<u8>> {
@@ -238,6 +280,6 @@ impl AsRef<[u8]> for Transfer {
 
 impl Drop for Transfer {
     fn drop(&mut self) {
-        self.files.index().end_transfer(self.by);
+        self.files.index().end_transfer(self.by, self.claimed);
     }
 }

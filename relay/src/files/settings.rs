@@ -25,6 +25,8 @@ pub struct FileSettings {
     pub device_bytes: u64,
     /// The quota of one team, or of one person in a directory.
     pub team_bytes: u64,
+    /// Whether that quota is lowered to half of the disk space that files can use.
+    pub team_follows_disk: bool,
     /// The quota of all devices together.
     pub total_bytes: u64,
 }
@@ -56,6 +58,7 @@ impl FileSettings {
             max_bytes: DEFAULT_MAX_BYTES,
             device_bytes: DEVICE_BYTES,
             team_bytes: TOTAL_BYTES / 2,
+            team_follows_disk: true,
             total_bytes: TOTAL_BYTES,
         }
     }
@@ -123,7 +126,7 @@ pub(crate) struct FileFlags {
     #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_FILE_BYTES_PER_DEVICE", default_value_t = DEVICE_BYTES, value_parser = at_least_1)]
     file_bytes_per_device: u64,
 
-    /// Limit the bytes of stored files per team, or per person in a directory [default: half of --file-bytes, and at least one device's limit]
+    /// Limit the bytes of stored files per team, or per person in a directory [default: half of --file-bytes, and at least one device's limit, but at most half of the disk's room]
     #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_FILE_BYTES_PER_TEAM", value_parser = at_least_1)]
     file_bytes_per_team: Option<u64>,
 
@@ -141,6 +144,7 @@ impl FileFlags {
             team_bytes: self
                 .file_bytes_per_team
                 .unwrap_or(self.file_bytes_per_device.max(self.file_bytes / 2)),
+            team_follows_disk: self.file_bytes_per_team.is_none(),
             total_bytes: self.file_bytes,
         }
     }

@@ -339,6 +339,59 @@ fn every_altered_truncated_or_swapped_segment_is_refused() {
     assert!(saved(&bob, id.as_str().unwrap(), "part-1.bin") == bytes);
 }
 
+/// Makes a request as `machine`, in the team of `team`. Returns the status and the body.
+fn signed(
+    house: &House,
+    machine: &Machine,
+    team: &Machine,
+    method: &str,
+    target: &str,
+    body: &str,
+) -> (u16, Value) {
+    let json_of = |machine: &Machine, name: &str| {
+        serde_json::from_slice::<Value>(&fs::read(machine.home().join(name)).unwrap()).unwrap()
+    };
+    let key = SigningKey::from_seed(
+        &b64::decode_array(json_of(machine, "identity.json")["signingKey"].as_str().unwrap())
+            .unwrap(),
+    );
+    let realm = wait("a team id", || json_of(team, "config.json")["teamId"].as_str()?.parse().ok());
+    let ts = Ms(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap());
+    let token = Token {
+        relay: format!("ws://{}", house.relay.host()),
+        realm,
+        device: *key.machine(),
+        ts,
+        request: format!("{method} {target}"),
+    };
+    let header = format!("Authorization: Bearer {}\r\n", token.sign(&key).unwrap());
+    let reply = Http::connect(&house.relay.host())
+        .unwrap()
+        .ask(&format!("{method} /v1/files/{target}"), &header, body)
+        .unwrap();
+    (reply.status, reply.body)
+}
+
+#[test]
+fn an_empty_reservation_blocks_no_other_team_and_its_upload_waits_for_room() {
+    let house = House::with(&["--file-bytes", "500000"]);
+    let (alice, bob) = two(&house);
+    let eve = house.founder("eve", "desk");
+    let put = |rest: &str, body: &str| {
+        signed(&house, &eve, &eve, "PUT", &format!("{}{rest}", Hex([7; 16])), body)
+    };
+    assert_eq!(put("?size=500000", "").0, 200);
+
+    let (path, bytes) = sample(house.path(), "big", 400_000);
+    let sent = send(&alice, "bob/cli", &path);
+    assert!(saved(&bob, &sent, "big") == bytes);
+
+    let segment = "x".repeat(500_016);
+    assert_eq!(put("/0", &segment), (503, json!({"error": "storage", "cause": "full"})));
+    signed(&house, &alice, &alice, "DELETE", &stored(&bob, &sent).id.to_string(), "");
+    assert_eq!(put("/0", &segment).0, 204);
+}
+
 #[test]
 fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
     let house = House::new();
@@ -348,30 +401,8 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
     let (path, bytes) = sample(house.path(), "big", 400_000);
     let sent = send(&alice, "bob/cli", &path);
     let id = stored(&bob, &sent).id;
-    let json_of = |machine: &Machine, name: &str| {
-        serde_json::from_slice::<Value>(&fs::read(machine.home().join(name)).unwrap()).unwrap()
-    };
     let ask = |machine: &Machine, team: &Machine, method: &str, target: &str, body: &str| {
-        let key = SigningKey::from_seed(
-            &b64::decode_array(json_of(machine, "identity.json")["signingKey"].as_str().unwrap())
-                .unwrap(),
-        );
-        let realm =
-            wait("a team id", || json_of(team, "config.json")["teamId"].as_str()?.parse().ok());
-        let ts = Ms(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap());
-        let token = Token {
-            relay: format!("ws://{}", house.relay.host()),
-            realm,
-            device: *key.machine(),
-            ts,
-            request: format!("{method} {target}"),
-        };
-        let header = format!("Authorization: Bearer {}\r\n", token.sign(&key).unwrap());
-        Http::connect(&house.relay.host())
-            .unwrap()
-            .ask(&format!("{method} /v1/files/{target}"), &header, body)
-            .unwrap()
-            .status
+        signed(&house, machine, team, method, target, body).0
     };
     let segment = format!("{id}/0");
     let new = format!("{}?size=1", Hex([7; 16]));
@@ -426,6 +457,33 @@ fn the_devices_own_key_leaves_in_no_text_or_file_even_if_credentials_may() {
     }
     assert_eq!(alice.fails(&["send", "bob", &format!("It is {key}.")]).1, "secret_refused");
     alice.ok(&["send", "bob", &format!("AKIA{}", "Q7".repeat(8))]);
+}
+
+#[test]
+fn each_quota_warns_before_it_refuses_and_the_sender_is_told_which() {
+    for (flag, cap, whose) in [
+        ("--file-bytes-per-device", "device_quota", "this device's files"),
+        ("--file-bytes-per-team", "team_quota", "your team's files"),
+        ("--file-bytes", "total_quota", "all files"),
+    ] {
+        let mut house = House::with(&[flag, "1200000", "--metrics", "127.0.0.1:0"]);
+        let (alice, _bob) = two(&house);
+        let (path, _) = sample(house.path(), "part", 500_000);
+        let send = ["send", "bob", "x", "--file", &path];
+        let counter = format!("relay_file_warnings_total{{cap=\"{cap}\"}}");
+
+        for warnings in [0, 1] {
+            alice.ok(&send);
+            assert_eq!(metric(&mut house, &counter), warnings, "{cap}");
+        }
+        wait("the warning", || {
+            let log = house.relay.process().unwrap().words().concat();
+            (log.contains("files.nearly_full") && log.contains(cap)).then_some(())
+        });
+
+        let refused = alice.run(&send);
+        assert!(refused.status != 0 && refused.stderr.contains(whose), "{refused:?}");
+    }
 }
 
 #[test]

@@ -1,0 +1,96 @@
+//! The limits that uploads fill, and the warnings before one is reached.
+//! Spec: §6.10
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use messaging_runtime::log::{Level, Logger};
+
+use crate::throttle::Throttle;
+
+/// A limit of the file store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cap {
+    Size,
+    Device,
+    Team,
+    Person,
+    Total,
+    Disk,
+    /// The number of one device's unfinished uploads.
+    Uploads,
+    /// The number of segments in memory.
+    Transfers,
+}
+
+/// A limit, its use, and what a request would add.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Demand {
+    pub(super) cap: Cap,
+    pub(super) limit: u64,
+    pub(super) used: u64,
+    pub(super) more: u64,
+}
+
+/// Counts and logs the requests that find a limit nearly reached.
+#[derive(Debug)]
+pub(crate) struct Warnings([(Cap, AtomicU64, Throttle); 7]);
+
+impl Cap {
+    /// The limit's name in refusals, logs and metrics.
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Size => "too_large",
+            Self::Device => "device_quota",
+            Self::Team => "team_quota",
+            Self::Person => "person_quota",
+            Self::Total => "total_quota",
+            Self::Disk => "no_space",
+            Self::Uploads => "uploads",
+            Self::Transfers => "transfers",
+        }
+    }
+}
+
+impl Demand {
+    pub(super) fn is_over(&self) -> bool {
+        self.wanted() > self.limit
+    }
+
+    fn is_near(&self) -> bool {
+        self.wanted() >= self.limit - self.limit / 5
+    }
+
+    fn wanted(&self) -> u64 {
+        self.used.saturating_add(self.more)
+    }
+}
+
+impl Warnings {
+    pub(super) fn new() -> Self {
+        use Cap::{Device, Disk, Person, Team, Total, Transfers, Uploads};
+        let caps = [Device, Team, Person, Total, Disk, Uploads, Transfers];
+        Self(caps.map(|cap| (cap, AtomicU64::new(0), Throttle::default())))
+    }
+
+    /// Warns if a request needs at least 80% of a limit.
+    pub(super) fn note(&self, demand: Demand, log: &Logger) {
+        let found = self.0.iter().find(|(cap, ..)| *cap == demand.cap && demand.is_near());
+        let Some((cap, count, throttle)) = found else { return };
+
+        count.fetch_add(1, Ordering::Relaxed);
+        if throttle.passes(Instant::now()) {
+            let fields = [
+                ("cap", cap.as_str().into()),
+                ("wanted", demand.wanted().into()),
+                ("limit", demand.limit.into()),
+            ];
+            log.write(Level::Warn, "files.nearly_full", &fields);
+        }
+    }
+
+    /// Returns the number of warnings for each limit.
+    pub(crate) fn counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.0.iter().map(|(cap, count, _)| (cap.as_str(), count.load(Ordering::Relaxed)))
+    }
+}

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: ["", long, platforms]
+        step: ["", long, platforms, systemd]
     env:
       CI_SEEDS: "60"
     steps:

@@ -21,7 +21,7 @@ use messaging_core::relay_auth::HostedHello;
 use messaging_dev_issuer::DevIssuer;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_wire::directory::{DirAsk, DirReply, DirRequest, SthAsk};
-use messaging_wire::{ClientFrame, RelayFrame};
+use messaging_wire::{Challenge, ClientFrame, RelayFrame};
 use serde_json::{Value, json};
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
@@ -63,10 +63,10 @@ const LOOKUPS_PER_DEVICE: usize = 100;
 const DEVICES_PER_ADDRESS: usize = 16;
 
 /// A person and their device, with its signed binding entry.
-struct Resident {
+pub(crate) struct Resident {
     number: usize,
-    person: HostedPerson,
-    device: Identity,
+    pub(crate) person: HostedPerson,
+    pub(crate) device: Identity,
     entry: Value,
 }
 
@@ -153,14 +153,8 @@ async fn bind_all(
         let (took, (mut socket, challenge)) = resident.bind(url).await?;
         times.push(took);
         if resident.number < stay {
-            let person = &resident.person;
-            let key = &resident.device.signing;
-            let hello = HostedHello::sign(&challenge, &realm, person, now()?, key)?;
-            socket.send(Message::text(ClientFrame::HostedHello(hello).print())).await?;
-            match next(&mut socket).await? {
-                RelayFrame::Directory(_) => open.push(socket),
-                other => return Err(format!("a hello was answered with {}", other.t()).into()),
-            }
+            resident.hello(&mut socket, &challenge, &realm).await?;
+            open.push(socket);
         }
     }
     Ok((times, open))
@@ -196,13 +190,14 @@ fn nanos(since: Instant) -> Result<u64, Problem> {
     Ok(since.elapsed().as_nanos().try_into()?)
 }
 
-/// Sends a request and returns its reply, skipping change notifications.
-async fn ask(socket: &mut Socket, ask: DirAsk) -> Result<DirReply, Problem> {
+/// Sends a request and returns its reply, skipping change notifications and deliveries.
+pub(crate) async fn ask(socket: &mut Socket, ask: DirAsk) -> Result<DirReply, Problem> {
     let frame = ClientFrame::Directory(Box::new(DirRequest { req: Req::parse("r")?, ask }));
     socket.send(Message::text(frame.print())).await?;
     loop {
         match next(socket).await? {
             RelayFrame::Directory(reply) if matches!(*reply, DirReply::Changed(_)) => {}
+            RelayFrame::Deliver(_) => {}
             RelayFrame::Directory(reply) => return Ok(*reply),
             RelayFrame::Nack(nack) => return Err(format!("refused: {}", nack.code).into()),
             other => return Err(format!("a request was answered with {}", other.t()).into()),
@@ -211,7 +206,7 @@ async fn ask(socket: &mut Socket, ask: DirAsk) -> Result<DirReply, Problem> {
 }
 
 impl Resident {
-    fn new(number: usize, issuer: &DevIssuer, realm: &Hash) -> Result<Self, Problem> {
+    pub(crate) fn new(number: usize, issuer: &DevIssuer, realm: &Hash) -> Result<Self, Problem> {
         let device = Identity::generate(&mut SystemRandom);
         let account = format!("load{number}");
         let person = person_id(issuer.url(), &format!("acc_{account}"))?;
@@ -223,9 +218,25 @@ impl Resident {
         Ok(Self { number, person, device, entry })
     }
 
+    /// Authenticates a connection.
+    pub(crate) async fn hello(
+        &self,
+        socket: &mut Socket,
+        challenge: &Challenge,
+        realm: &Hash,
+    ) -> Result<(), Problem> {
+        let hello =
+            HostedHello::sign(challenge, realm, &self.person, now()?, &self.device.signing)?;
+        socket.send(Message::text(ClientFrame::HostedHello(hello).print())).await?;
+        match next(socket).await? {
+            RelayFrame::Directory(_) => Ok(()),
+            other => Err(format!("a hello was answered with {}", other.t()).into()),
+        }
+    }
+
     /// Binds the device over its own connection, like a real device. Returns the time taken,
     /// excluding connection setup.
-    async fn bind(&self, url: &str) -> Result<(u64, (Socket, messaging_wire::Challenge)), Problem> {
+    pub(crate) async fn bind(&self, url: &str) -> Result<(u64, (Socket, Challenge)), Problem> {
         let mut request = url.into_client_request()?;
         let [.., b, c, d] = (self.number / DEVICES_PER_ADDRESS).to_be_bytes();
         let address = format!("10.{b}.{c}.{d}");

@@ -15,7 +15,7 @@
 //! relay, so the relay's own CPU time is read from the system, and ratios to the baselines
 //! (yardsticks) mean more than absolute rates.
 //!
-//! `directory` load-tests a key directory instead. It exists only in development builds.
+//! `directory` and `organisation` load-test a key directory instead. They exist only in development builds.
 //!
 //! [`party`], [`skeleton`], [`steal`] and [`yardsticks`] are also used by tests and other
 //! benchmarks.
@@ -27,6 +27,8 @@ mod directory;
 mod goals;
 mod idle;
 mod load;
+#[cfg(feature = "dev")]
+mod organisation;
 pub mod party;
 mod process;
 mod program;

@@ -132,9 +132,13 @@ enum Other {
         #[arg(long)]
         json: bool,
     },
+    /// Load-test a temporary key directory in the database of `MESSAGING_LOADGEN_POSTGRES`
+    #[cfg(feature = "dev")]
+    #[command(hide = true)]
+    Organisation(crate::organisation::Plan),
     /// Run the temporary relay of a load test
     #[command(name = relay::WORD, hide = true)]
-    Serve { db: PathBuf, issuer: Option<String> },
+    Serve { db: PathBuf, issuer: Option<String>, port: Option<u16> },
 }
 
 /// Runs the load generator. `args` begins with the program's name.
@@ -151,7 +155,11 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     let done = match flags.other {
-        Some(Other::Serve { db, issuer }) => return relay::serve(&db, issuer.as_deref()),
+        Some(Other::Serve { db, issuer, port }) => {
+            return relay::serve(&db, issuer.as_deref(), port.unwrap_or(0));
+        }
+        #[cfg(feature = "dev")]
+        Some(Other::Organisation(plan)) => run(crate::organisation::run(plan, ".".as_ref())),
         #[cfg(feature = "dev")]
         Some(Other::Directory { persons, lookups, folder, json }) => {
             let plan = crate::directory::Plan { persons, lookups };

@@ -31,7 +31,8 @@ pub(crate) struct OwnRelay {
     child: Child,
     url: String,
     metrics: SocketAddr,
-    _folder: TempDir,
+    #[cfg_attr(not(feature = "dev"), expect(dead_code, reason = "it is deleted on drop"))]
+    folder: TempDir,
 }
 
 impl OwnRelay {
@@ -48,23 +49,30 @@ impl OwnRelay {
 
     fn start_with(folder: &Path, issuer: Option<&str>) -> Result<Self, Problem> {
         let folder = tempfile::Builder::new().prefix("loadgen-").tempdir_in(folder)?;
-        let mut child = Command::new(std::env::current_exe()?)
-            .arg(WORD)
-            .arg(folder.path().join("relay.db"))
-            .args(issuer)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()?;
-        let stdout = child.stdout.take().ok_or("no stdout")?;
-        let mut lines = BufReader::new(stdout).lines();
-        let (url, metrics) = match (lines.next(), lines.next()) {
-            (Some(url), Some(metrics)) => (url?, metrics?.parse()?),
-            _ => {
-                let _ = child.wait();
-                return Err("the relay did not start".into());
-            }
-        };
-        Ok(Self { child, url, metrics, _folder: folder })
+        let db = folder.path().join("relay.db");
+        let (child, url, metrics) = spawn(&db, issuer.as_slice())?;
+        Ok(Self { child, url, metrics, folder })
+    }
+
+    /// Kills a directory's process, and starts another with its database and port.
+    #[cfg(feature = "dev")]
+    pub(crate) fn restart(&mut self, issuer: &str) -> Result<(), Problem> {
+        self.kill();
+        let port = self.url.split([':', '/']).nth(4).ok_or("no port")?;
+        let db = self.folder.path().join("relay.db");
+        (self.child, self.url, self.metrics) = spawn(&db, &[issuer, port])?;
+        Ok(())
+    }
+
+    /// Returns the relay's shard, if it is on PostgreSQL.
+    #[cfg(feature = "dev")]
+    pub(crate) fn database(&self) -> Result<Option<Database>, Problem> {
+        database(self.folder.path())
+    }
+
+    pub(crate) fn kill(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 
     /// Returns the relay's URL.
@@ -90,15 +98,40 @@ impl OwnRelay {
 impl Drop for OwnRelay {
     fn drop(&mut self) {
         // The database is deleted with the folder, so no clean shutdown is needed.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.kill();
     }
+}
+
+/// Starts a relay process. Returns it with its URL and its metrics address.
+fn spawn(db: &Path, args: &[&str]) -> Result<(Child, String, SocketAddr), Problem> {
+    let mut child = Command::new(std::env::current_exe()?)
+        .arg(WORD)
+        .arg(db)
+        .args(args)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()?;
+
+    let stdout = child.stdout.take().ok_or("no stdout")?;
+    let mut lines = BufReader::new(stdout).lines();
+    let (Some(url), Some(metrics)) = (lines.next(), lines.next()) else {
+        let _ = child.wait();
+        return Err("the relay did not start".into());
+    };
+    Ok((child, url?, metrics?.parse()?))
+}
+
+/// Returns the shard that is named after a relay's folder, if the run is on PostgreSQL.
+fn database(folder: &Path) -> Result<Option<Database>, Problem> {
+    let Ok(url) = std::env::var("MESSAGING_LOADGEN_POSTGRES") else { return Ok(None) };
+    let shard = folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    Ok(Some(Database::new(&url, shard.parse()?, None)?))
 }
 
 /// Runs the relay: prints its addresses, and serves until stdin closes, which happens when the
 /// parent exits.
-pub(crate) fn serve(db: &Path, issuer: Option<&str>) -> ExitCode {
-    match run(db, issuer) {
+pub(crate) fn serve(db: &Path, issuer: Option<&str>, port: u16) -> ExitCode {
+    match run(db, issuer, port) {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
             let _ = writeln!(std::io::stderr(), "messaging-loadgen: relay: {problem}");
@@ -107,23 +140,29 @@ pub(crate) fn serve(db: &Path, issuer: Option<&str>) -> ExitCode {
     }
 }
 
-fn run(db: &Path, issuer: Option<&str>) -> Result<(), Problem> {
+fn run(db: &Path, issuer: Option<&str>, port: u16) -> Result<(), Problem> {
+    let postgres = database(db.parent().unwrap_or(db))?;
+    if let Some(database) = &postgres {
+        // Wait until a killed relay's lease is free, so that this one does not start on standby.
+        let _ = database.lease_within(10, None);
+    }
+
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let served = runtime.block_on(async {
         let mut config = Config::loopback(db.to_owned());
         config.genesis = GenesisPolicy::Any;
-        if let Ok(url) = std::env::var("MESSAGING_LOADGEN_POSTGRES") {
-            config.postgres =
-                Some(Database::new(&url, format!("load-{}", std::process::id()).parse()?, None)?);
-        }
+        config.listen.port = port;
+        config.postgres = postgres;
         config.metrics = Some(Listen { host: "127.0.0.1".to_owned(), port: 0 });
-        // Lift the per-device limits, because they are not what is measured here.
+        // Lift the limits, because they are not what is measured here.
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
         config.limits.queue_per_sender = 1 << 40;
         config.limits.queue_per_machine = 1 << 40;
         config.limits.queue_bytes_per_machine = 1 << 40;
         config.limits.seen_per_sender = 1 << 40;
+        config.limits.seen_total = 1 << 40;
+        config.limits.connections = 1 << 16;
         config.limits.team_creates_per_hour = 1 << 40;
         if let Some(issuer) = issuer {
             config.directory = Some(directory(issuer, db));

@@ -1,0 +1,153 @@
+//! Load-tests a key directory on PostgreSQL at an organisation's size, against an empty one.
+//! Spec: §15.10
+
+mod fleet;
+
+use std::fmt::Write as _;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use futures_util::TryStreamExt as _;
+use futures_util::future::try_join3;
+use futures_util::stream::{self, StreamExt as _};
+use messaging_core::directory::directory_realm_id;
+use messaging_core::ids::Hash;
+use messaging_core::limits::{PRESENCE_HEARTBEAT_MS, TTL_MS};
+use messaging_dev_issuer::DevIssuer;
+use messaging_relay::Database;
+use messaging_runtime::files;
+use messaging_store::Remote as _;
+
+use crate::directory::Resident;
+use crate::party::{Problem, now};
+use crate::relay::{OwnRelay, RESOURCE, epoch_key};
+use crate::report::ms;
+use crate::sheet::Spread;
+use fleet::Fleet;
+
+/// The size of the test.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub(crate) struct Plan {
+    /// Connect this many people, with one device each
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u16).range(FEW as i64..))]
+    devices: u16,
+
+    /// Store this many envelope ids first
+    #[arg(long, value_name = "N", default_value_t = 10_000_000)]
+    ids: u32,
+
+    /// Send this many envelopes per second
+    #[arg(long, value_name = "N", default_value_t = 300, value_parser = clap::value_parser!(u16).range(1..))]
+    rate: u16,
+
+    /// Send to each relay for this many seconds
+    #[arg(long, value_name = "N", default_value_t = 60, value_parser = clap::value_parser!(u16).range(1..))]
+    seconds: u16,
+}
+
+/// The devices of the empty relay.
+const FEW: usize = 32;
+/// The people that each device watches, and so the watchers of each.
+const WATCHED: usize = 30;
+/// The pause between two first sign-ins.
+const SIGN_IN_EVERY: Duration = Duration::from_millis(500);
+/// The ids that one statement stores.
+const IDS_AT_ONCE: usize = 250_000;
+
+/// Runs the test, and returns its report. Errors: a refusal, or a broken connection.
+pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<String, Problem> {
+    let devices = usize::from(plan.devices);
+    let time = Duration::from_secs(plan.seconds.into());
+    let pause = Duration::from_secs(1) / u32::from(plan.rate);
+    let wanted = u64::from(plan.devices) + 512;
+    if files::allow(wanted) < wanted {
+        return Err(format!("the system allows fewer than {wanted} open files").into());
+    }
+
+    let issuer = DevIssuer::start(RESOURCE).await?;
+    let mut relay = OwnRelay::start_directory(folder, issuer.url())?;
+    let database = relay.database()?.ok_or("MESSAGING_LOADGEN_POSTGRES names no database")?;
+    let url = relay.url().to_owned();
+    let realm = directory_realm_id(&url, issuer.url(), epoch_key().machine())?;
+    let sign_in = async |number| {
+        let resident = Resident::new(number, &issuer, &realm)?;
+        resident.bind(&url).await.map(|_| resident)
+    };
+    let sign_in_all = |numbers| stream::iter(numbers).map(|number| sign_in(number)).buffered(16);
+
+    let mut residents: Vec<Resident> = sign_in_all(0..FEW).try_collect().await?;
+    let fleet = Fleet::connect(&url, realm, &residents, 0).await?;
+    let sent = repeat(pause, time, async |number| fleet.send(number)).await?;
+    let empty = fleet.finish(sent).await?;
+
+    residents.append(&mut sign_in_all(FEW..devices).try_collect().await?);
+    relay.kill();
+    tokio::task::spawn_blocking(move || store_ids(&database, realm, plan)).await??;
+    relay.restart(issuer.url())?;
+
+    let fleet = Fleet::connect(&url, realm, &residents, WATCHED).await?;
+    let heartbeat = Duration::from_millis(PRESENCE_HEARTBEAT_MS) / u32::from(plan.devices);
+    let cpu = relay.process().cpu();
+    let (sent, ..) = try_join3(
+        repeat(pause, time, async |number| fleet.send(number)),
+        repeat(heartbeat, time, async |number| fleet.announce(number)),
+        repeat(SIGN_IN_EVERY, time, async |number| sign_in(devices + number).await.map(drop)),
+    )
+    .await?;
+    let cores = relay.process().cpu().saturating_sub(cpu).div_duration_f64(time);
+    let resident_mib = relay.process().resident() >> 20;
+    let full = fleet.finish(sent).await?;
+
+    let killed = Instant::now();
+    relay.restart(issuer.url())?;
+    let serves = killed.elapsed();
+    Fleet::connect(&url, realm, &residents, WATCHED).await?;
+    let all_back = killed.elapsed();
+
+    let mut text = String::new();
+    for (name, Spread { p50, p99, max, .. }) in [("empty", empty), ("full", full)] {
+        let [p50, p99, max] = [p50, p99, max].map(ms);
+        writeln!(
+            text,
+            "{name}: acknowledged p50 {p50:.1} ms, p99 {p99:.1} ms, longest {max:.0} ms"
+        )?;
+    }
+    writeln!(text, "p99, full to empty: {:.2} x", full.p99.div_duration_f64(empty.p99))?;
+    writeln!(text, "relay: {resident_mib} MiB, {cores:.2} cores")?;
+    writeln!(text, "after a kill: serving in {serves:.1?}, all devices back in {all_back:.1?}")?;
+    Ok(text)
+}
+
+/// Calls `act` with 0, 1, 2 and so on, on a fixed schedule. Returns the number of calls.
+async fn repeat(
+    pause: Duration,
+    time: Duration,
+    act: impl AsyncFn(usize) -> Result<(), Problem>,
+) -> Result<usize, Problem> {
+    let calls = usize::try_from(time.as_nanos() / pause.as_nanos())?;
+    let mut ticks = tokio::time::interval(pause);
+    for number in 0..calls {
+        ticks.tick().await;
+        act(number).await?;
+    }
+    Ok(calls)
+}
+
+/// Stores a week of ids from all devices. They expire evenly, so that the purge has its usual work.
+fn store_ids(database: &Database, realm: Hash, plan: Plan) -> Result<(), Problem> {
+    let session = database.lease_within(10, None)?;
+    let Plan { ids, devices, .. } = plan;
+    let now = now()?.0;
+    let insert = format!(
+        "WITH senders AS (SELECT device, row_number() OVER () - 1 AS number FROM dir_devices)
+         INSERT INTO seen(realm, sender, id, digest, until)
+         SELECT '{realm}', device, lpad(n::text, 26, '0'), sha256(''), {now} + n * {TTL_MS} / {ids}
+         FROM generate_series(?1::bigint, least(?1 + {IDS_AT_ONCE}, {ids}) - 1) AS n
+         JOIN senders ON number = n % {devices} ORDER BY n"
+    );
+    for first in (0..ids).step_by(IDS_AT_ONCE) {
+        session.execute(&insert, vec![first.into()])?;
+    }
+    session.execute("VACUUM ANALYZE seen", Vec::new())?;
+    Ok(())
+}

@@ -1,0 +1,203 @@
+//! The connected devices of a key directory. They watch each other, announce themselves, and send
+//! and acknowledge mail, as daemons do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures_util::stream::{self, StreamExt as _};
+use futures_util::{SinkExt as _, TryStreamExt as _};
+use messaging_core::envelope::End;
+use messaging_core::ids::{Hash, HostedPerson, PersonId, Ulid};
+use messaging_core::limits::FRAME_BYTES;
+use messaging_core::random;
+use messaging_core::realm::Anchor;
+use messaging_core::seal::{self, PresenceRequest};
+use messaging_runtime::entropy::SystemRandom;
+use messaging_wire::directory::{DirAsk, DirReply, SthAsk};
+use messaging_wire::{RelayFrame, text};
+use serde_json::json;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::Message;
+
+use crate::directory::{Resident, ask};
+use crate::party::{Problem, Socket, dial, letter, now};
+use crate::report::BODY;
+use crate::sheet::Spread;
+
+/// The devices that connect at one time. One address may have 128 connections before `hello`.
+const AT_ONCE: usize = 64;
+/// How long the next acknowledgement may take.
+const ACK_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Dropping it disconnects the devices.
+pub(super) struct Fleet<'a> {
+    realm: Hash,
+    devices: Vec<Device<'a>>,
+    latencies: UnboundedReceiver<Latency>,
+}
+
+struct Device<'a> {
+    resident: &'a Resident,
+    anchor: Anchor,
+    frames: UnboundedSender<Outgoing>,
+}
+
+struct Outgoing {
+    frame: String,
+    /// The id and the send time of an envelope that the relay acknowledges.
+    timed: Option<(Ulid, Instant)>,
+}
+
+/// The time that an acknowledgement took, or why a device stopped.
+type Latency = Result<Duration, Problem>;
+
+impl<'a> Fleet<'a> {
+    /// Connects all residents. Each watches the `watched` ones after it.
+    pub(super) async fn connect(
+        url: &str,
+        realm: Hash,
+        residents: &'a [Resident],
+        watched: usize,
+    ) -> Result<Self, Problem> {
+        let (report, latencies) = unbounded_channel();
+        let devices = stream::iter(residents.iter().enumerate()).map(|(number, resident)| {
+            let others =
+                (1..=watched).filter_map(|n| residents.get((number + n) % residents.len()));
+            let others = others.map(|other| other.person.clone()).collect();
+            Device::connect(url, realm, resident, others, report.clone())
+        });
+        let devices = devices.buffered(AT_ONCE).try_collect().await?;
+        Ok(Self { realm, devices, latencies })
+    }
+
+    /// Sends a message from the device whose turn it is to another one.
+    pub(super) fn send(&self, turn: usize) -> Result<(), Problem> {
+        let from = self.device(turn)?;
+        let to = self.device(turn + 1 + turn % 7)?;
+        let end = |device: &Device<'_>| End { agent: "api".parse().ok(), ..device.end() };
+        let (id, frame) = letter(
+            (self.realm, from.anchor),
+            (&end(from), &from.resident.device.signing),
+            (&end(to), *to.resident.device.enc.public()),
+            &"x".repeat(BODY),
+            &mut SystemRandom,
+        )?;
+        from.queue(Outgoing { frame, timed: Some((id, Instant::now())) });
+        Ok(())
+    }
+
+    /// Sends the presence of the device whose turn it is.
+    pub(super) fn announce(&self, turn: usize) -> Result<(), Problem> {
+        self.device(turn)?.announce(self.realm)
+    }
+
+    /// Waits until `sent` envelopes are acknowledged, and returns their latencies.
+    pub(super) async fn finish(mut self, sent: usize) -> Result<Spread, Problem> {
+        let mut nanos = Vec::with_capacity(sent);
+        while nanos.len() < sent {
+            let latency =
+                timeout(ACK_TIMEOUT, self.latencies.recv()).await?.ok_or("no device")??;
+            nanos.push(latency.as_nanos().try_into()?);
+        }
+        Ok(Spread::of(nanos))
+    }
+
+    fn device(&self, turn: usize) -> Result<&Device<'a>, Problem> {
+        Ok(self.devices.get(turn % self.devices.len()).ok_or("no device")?)
+    }
+}
+
+impl<'a> Device<'a> {
+    async fn connect(
+        url: &str,
+        realm: Hash,
+        resident: &'a Resident,
+        watched: BTreeSet<HostedPerson>,
+        report: UnboundedSender<Latency>,
+    ) -> Result<Self, Problem> {
+        let (mut socket, challenge) = dial(url).await?;
+        resident.hello(&mut socket, &challenge, &realm).await?;
+        let DirReply::SthIs(latest) = ask(&mut socket, DirAsk::Sth(SthAsk::default())).await?
+        else {
+            return Err("no tree head".into());
+        };
+        ask(&mut socket, DirAsk::Watch(watched.clone())).await?;
+        ask(&mut socket, DirAsk::WatchPresence(watched)).await?;
+
+        let (frames, outgoing) = unbounded_channel();
+        tokio::spawn(async move {
+            if let Err(problem) = serve(socket, outgoing, &report).await {
+                let _ = report.send(Err(problem));
+            }
+        });
+        let device = Self { resident, anchor: latest.sth.anchor(), frames };
+        device.announce(realm).map(|()| device)
+    }
+
+    fn announce(&self, realm: Hash) -> Result<(), Problem> {
+        let ts = now()?;
+        let payload =
+            json!({"kind": "presence", "seq": ts, "label": "desk", "sessions": [], "features": []});
+        let request = PresenceRequest {
+            id: random::ulid(ts, &mut SystemRandom),
+            realm,
+            from: &self.end(),
+            ts,
+            exp: ts.plus(180_000),
+            anchor: self.anchor,
+            payload: &serde_json::from_value(payload)?,
+        };
+        let signed = seal::presence(&request, &self.resident.device.signing)?;
+        self.queue(Outgoing { frame: text::presence(signed.text.as_str()), timed: None });
+        Ok(())
+    }
+
+    fn end(&self) -> End {
+        let Resident { person, device, .. } = self.resident;
+        End { person: PersonId::from(person), device: *device.machine(), agent: None }
+    }
+
+    fn queue(&self, outgoing: Outgoing) {
+        // A device that has stopped has reported why.
+        let _ = self.frames.send(outgoing);
+    }
+}
+
+/// Writes a device's frames, and reads the relay's, until the device is dropped.
+async fn serve(
+    mut socket: Socket,
+    mut outgoing: UnboundedReceiver<Outgoing>,
+    report: &UnboundedSender<Latency>,
+) -> Result<(), Problem> {
+    let mut unanswered = BTreeMap::new();
+    loop {
+        let message = tokio::select! {
+            next = outgoing.recv() => {
+                let Some(Outgoing { frame, timed }) = next else { return Ok(()) };
+                unanswered.extend(timed);
+                socket.send(Message::text(frame)).await?;
+                continue;
+            }
+            message = socket.next() => message.ok_or("the relay hung up")??,
+        };
+
+        // Skip presences unparsed, because the load shares its cores with the relay.
+        let Message::Text(frame) = message else { continue };
+        if frame.contains(r#""type":"presence""#) {
+            continue;
+        }
+        match RelayFrame::parse(frame.as_bytes(), FRAME_BYTES)? {
+            RelayFrame::Ack(id) => {
+                let sent = unanswered.remove(&id).ok_or("an unknown id was acknowledged")?;
+                let _ = report.send(Ok(sent.elapsed()));
+            }
+            RelayFrame::Deliver(deliver) => {
+                let head = deliver.head().map_err(|_| "a delivery has no id")?;
+                socket.send(Message::text(text::recv_ack(&head.id, head.from.as_ref()))).await?;
+            }
+            RelayFrame::Nack(nack) => return Err(format!("refused: {}", nack.code).into()),
+            _ => {}
+        }
+    }
+}

@@ -93,6 +93,7 @@ pub(crate) struct Directory {
     leaving: BTreeMap<MachineId, Leaving>,
     /// The email domains whose persons form an organisation.
     org_domains: Vec<String>,
+    pub(crate) orgs: audience::Orgs,
     pub(crate) budgets: DirBudgets,
     /// The persons that each connection watches for changes.
     pub(crate) watches: Watches,

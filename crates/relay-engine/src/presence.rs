@@ -42,7 +42,7 @@ impl RelayEngine {
         }
         let text = env.deliver.env();
         store::presence::put(&mut turn.tx, party, &env.from.person, seq.0, text, env.exp)?;
-        let audience = match self.realms.directory.as_deref() {
+        let audience = match self.realms.directory.as_deref_mut() {
             Some(directory) => {
                 let sender = self.conns.online(party);
                 Some(directory.audience(&turn.tx, env, sender, turn.now.wall)?)

@@ -301,5 +301,8 @@ impl RelayEngine {
     pub(crate) fn failed(&mut self, error: StoreError) {
         self.metrics.store_errors += 1;
         self.health.failed(error);
+        if let Some(directory) = self.realms.directory.as_deref_mut() {
+            directory.orgs.clear();
+        }
     }
 }

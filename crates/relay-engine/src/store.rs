@@ -153,6 +153,19 @@ impl<T: core::str::FromStr> FromSql for Id<T> {
     }
 }
 
+/// The most keys that one statement looks up. On PostgreSQL each statement is a round trip.
+pub(crate) const KEYS_AT_ONCE: usize = 32;
+
+/// Returns the parameters of an `IN` list of [`KEYS_AT_ONCE`] keys, numbered from `first`.
+fn key_marks(first: usize) -> String {
+    Vec::from_iter((first..).take(KEYS_AT_ONCE).map(|n| format!("?{n}"))).join(", ")
+}
+
+/// Fills that list by repeating `keys`, so that one prepared statement serves any number of them.
+fn key_values<'a>(keys: impl Iterator<Item = &'a str> + Clone) -> impl Iterator<Item = &'a str> {
+    keys.cycle().take(KEYS_AT_ONCE)
+}
+
 /// Reads a count column. A negative number counts as 0.
 pub(crate) fn count(row: &Row<'_>, index: usize) -> Result<u64, rusqlite::Error> {
     row.get::<_, i64>(index).map(|n| u64::try_from(n).unwrap_or(0))

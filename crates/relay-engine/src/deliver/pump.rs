@@ -15,7 +15,7 @@ use crate::conns::Link;
 use crate::engine::RelayEngine;
 use crate::events::{Event, Place};
 use crate::input::{ConnId, Out};
-use crate::store::{Party, presence, queue};
+use crate::store::{KEYS_AT_ONCE, presence, queue};
 
 /// Deliveries to a socket pause at this many buffered bytes, and resume at a quarter of it.
 const HIGH_WATER: usize = 4 * 1_048_576;
@@ -143,10 +143,15 @@ fn step(
     rows: View<'_>,
     load: &mut Load,
 ) -> Result<bool, StoreError> {
-    if let Some(machine) = link.presences.front().copied() {
-        let party = Party { realm: link.party.realm, machine };
-        presence::text(&rows, &party, now.wall, |env| load.put(env))?;
-        link.presences.pop_front();
+    if !link.presences.is_empty() {
+        let texts = presence::texts(&rows, &link.party.realm, &link.presences, now.wall)?;
+        for _ in 0..KEYS_AT_ONCE {
+            if !load.is_full()
+                && let Some(env) = link.presences.pop_front().and_then(|next| texts.get(&next))
+            {
+                load.put(env);
+            }
+        }
         return Ok(true);
     }
 

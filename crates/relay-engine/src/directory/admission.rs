@@ -204,6 +204,7 @@ impl RelayEngine {
 
         logs::append(&mut turn.tx, person, logged)?;
         if let Some(profile) = log.profile().filter(|_| claims.is_some()) {
+            directory.orgs.forget(person);
             profiles::keep(&mut turn.tx, person, profile, &directory.org_domains)?;
             profiles::active(&mut turn.tx, person, turn.now.wall)?;
         }

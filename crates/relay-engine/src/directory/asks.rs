@@ -11,15 +11,15 @@ use messaging_store::{Effects, StoreError, Turn, View};
 use messaging_wire::directory::{Arm, DirAsk, Resolve, text};
 
 use super::admission::Own;
-use super::audience::End;
+use super::audience::Audience;
 use super::budgets::Budget;
 use super::wake::{self, Armed};
-use super::{Directory, audience, profiles};
+use super::{Directory, profiles};
 use crate::engine::RelayEngine;
 use crate::halt::{Halt, refuse};
 use crate::input::{ConnId, Out};
 use crate::prepare::Ready;
-use crate::store::{devices, persons, presence, wakes};
+use crate::store::{devices, persons, wakes};
 
 impl RelayEngine {
     /// Answers everything but reads of logs and tree heads.
@@ -101,37 +101,39 @@ impl Directory {
     /// Returns the devices whose presence is sent in reply to a new watch list: those of the
     /// watched persons that the watcher may see.
     fn presences(
-        &self,
+        &mut self,
         rows: &View<'_>,
         own: &Own,
         watched: &BTreeSet<HostedPerson>,
         now: Now,
     ) -> Result<VecDeque<MachineId>, StoreError> {
-        let mut known = VecDeque::new();
-        let watcher = End::of(rows, &own.person)?;
+        let mut audience = Audience::of(&mut self.orgs, &own.person, now.wall);
+        let mut visible = Vec::new();
         for person in watched {
-            if audience::may_see(rows, &watcher, person, now.wall)? {
-                let devices = presence::of_person(rows, &self.realm.realm, person, now.wall)?;
-                known.extend(devices.into_iter().filter(|device| *device != own.device));
+            if audience.includes(rows, person)? {
+                visible.push(person);
             }
         }
-        Ok(known)
+
+        let mut known = devices::current_of(rows, &visible)?;
+        known.retain(|device| *device != own.device);
+        Ok(known.into())
     }
 
     /// Returns the connections to notify of a presence announcement: those that watch the person
     /// and may see them, except `sender`.
     pub(crate) fn audience(
-        &self,
+        &mut self,
         rows: &View<'_>,
         env: &Ready,
         sender: Option<ConnId>,
         now: Ms,
     ) -> Result<Vec<ConnId>, Halt> {
         let person = HostedPerson::parse(env.from.person.as_str())?;
-        let end = End::of(rows, &person)?;
+        let mut audience = Audience::of(&mut self.orgs, &person, now);
         let mut conns = Vec::new();
         for (conn, watcher) in self.presence_watches.of(&person) {
-            if Some(conn) != sender && audience::may_see(rows, &end, watcher, now)? {
+            if Some(conn) != sender && audience.includes(rows, watcher)? {
                 conns.push(conn);
             }
         }

@@ -1,6 +1,9 @@
 //! Who may learn of a person's presence.
 //! Spec: §15.10 "Presence"
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
@@ -8,39 +11,75 @@ use messaging_store::{StoreError, View};
 use super::pacing::MEMORY_MS;
 use crate::store::{pairs, persons};
 
-/// One side of a visibility check, with its organisation read once for all checks.
+/// The most persons in [`Orgs`], about 15 MB. Watch lists may name persons who do not exist.
+const CACHED_PERSONS: usize = 100_000;
+
+/// A cache of each person's organisation. PostgreSQL's session cannot keep them, because every
+/// sign-in empties its cache of that table.
+#[derive(Debug, Default)]
+pub(crate) struct Orgs(BTreeMap<HostedPerson, Option<Arc<str>>>);
+
+impl Orgs {
+    /// Drops a person whose profile is about to change.
+    pub(crate) fn forget(&mut self, person: &HostedPerson) {
+        self.0.remove(person);
+    }
+
+    /// Drops everybody, because a profile that was read may have been rolled back.
+    pub(crate) fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    fn get(
+        &mut self,
+        rows: &View<'_>,
+        person: &HostedPerson,
+    ) -> Result<Option<Arc<str>>, StoreError> {
+        if let Some(org) = self.0.get(person) {
+            return Ok(org.clone());
+        }
+        if self.0.len() >= CACHED_PERSONS {
+            self.clear();
+        }
+
+        let org = persons::org(rows, person)?.map(Arc::from);
+        self.0.insert(person.clone(), org.clone());
+        Ok(org)
+    }
+}
+
+/// The persons who see one person, and whom that person sees: themselves, their organisation, and
+/// those with whom they exchanged messages within 30 days. Receipts do not count.
 #[derive(Debug)]
-pub(crate) struct End<'a> {
+pub(crate) struct Audience<'a> {
+    orgs: &'a mut Orgs,
     person: &'a HostedPerson,
-    org: Option<String>,
-}
-
-impl<'a> End<'a> {
-    pub(crate) fn of(rows: &View<'_>, person: &'a HostedPerson) -> Result<Self, StoreError> {
-        Ok(Self { person, org: persons::org(rows, person)? })
-    }
-}
-
-/// Whether `other` and `end` may see each other: they are the same person, are in the same
-/// organisation, or wrote to each other within 30 days. Receipts do not count as writing.
-pub(crate) fn may_see(
-    rows: &View<'_>,
-    end: &End<'_>,
-    other: &HostedPerson,
     now: Ms,
-) -> Result<bool, StoreError> {
-    let person = end.person;
-    if other == person {
-        return Ok(true);
+    /// Read for the first person from outside the organisation.
+    correspondents: Option<BTreeSet<HostedPerson>>,
+}
+
+impl<'a> Audience<'a> {
+    pub(crate) fn of(orgs: &'a mut Orgs, person: &'a HostedPerson, now: Ms) -> Self {
+        Self { orgs, person, now, correspondents: None }
     }
-    if end.org.is_some() && end.org == persons::org(rows, other)? {
-        return Ok(true);
+
+    pub(crate) fn includes(
+        &mut self,
+        rows: &View<'_>,
+        other: &HostedPerson,
+    ) -> Result<bool, StoreError> {
+        let org = self.orgs.get(rows, self.person)?;
+        if other == self.person || (org.is_some() && org == self.orgs.get(rows, other)?) {
+            return Ok(true);
+        }
+
+        let correspondents = match &mut self.correspondents {
+            Some(known) => known,
+            unread => unread.insert(pairs::mutual(rows, self.person, self.now.minus(MEMORY_MS))?),
+        };
+        Ok(correspondents.contains(other))
     }
-    let wrote = |sender: &HostedPerson, target: &HostedPerson| {
-        let line_at = pairs::get(rows, sender, target)?.and_then(|pair| pair.line_at);
-        Ok::<_, StoreError>(line_at.is_some_and(|at| now.since(at) < MEMORY_MS))
-    };
-    Ok(wrote(other, person)? && wrote(person, other)?)
 }
 
 #[cfg(test)]
@@ -74,7 +113,8 @@ mod tests {
             let watcher = person(watcher);
             let of = person(of);
             let rows = store.view();
-            let one = |end, other| may_see(&rows, &End::of(&rows, end).unwrap(), other, now);
+            let one =
+                |end, other| Audience::of(&mut Orgs::default(), end, now).includes(&rows, other);
             let seen = one(&watcher, &of).unwrap();
             assert_eq!(seen, one(&of, &watcher).unwrap());
             seen

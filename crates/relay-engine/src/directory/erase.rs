@@ -130,6 +130,7 @@ impl RelayEngine {
         erasure::erase(&mut turn.tx, person, turn.now.wall)?;
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.persons.forget(person);
+            directory.orgs.forget(person);
         }
         self.staged.push(Staged::Marked { person: person.clone(), op: None });
         self.staged.push(Staged::Erased(by));

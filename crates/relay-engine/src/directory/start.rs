@@ -214,6 +214,7 @@ impl Directory {
             watches: Watches::default(),
             presence_watches: Watches::default(),
             pacing: Pacing::default(),
+            orgs: Default::default(),
             calls: Calls::new(),
             service_keys: directory.service_keys,
             feed: read.map(|place| Feed::new(place, now.mono)),

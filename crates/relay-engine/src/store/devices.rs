@@ -7,8 +7,9 @@
 use messaging_core::directory::{BoundDevice, DeviceKind, LogSeq, Vouch, leaf_hash};
 use messaging_core::ids::{HostId, HostedPerson, Label, MachineId};
 use messaging_store::{StoreError, Tx, View, params};
+use rusqlite::params_from_iter;
 
-use super::{Id, int};
+use super::{Id, KEYS_AT_ONCE, int, key_marks, key_values};
 
 /// A device as routing and admission see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +46,23 @@ pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<DeviceRo
             })
         },
     )
+}
+
+/// Returns the current devices of some persons.
+pub(crate) fn current_of(
+    view: &View<'_>,
+    persons: &[&HostedPerson],
+) -> Result<Vec<MachineId>, StoreError> {
+    let sql = format!(
+        "SELECT device FROM dir_devices WHERE person IN ({}) AND unbound_seq IS NULL ORDER BY person, device",
+        key_marks(1)
+    );
+    let mut found = Vec::new();
+    for chunk in persons.chunks(KEYS_AT_ONCE) {
+        let keys = params_from_iter(key_values(chunk.iter().map(|person| person.as_str())));
+        found.append(&mut view.rows(&sql, keys, |row| Ok(row.get::<_, Id<_>>(0)?.0))?);
+    }
+    Ok(found)
 }
 
 /// Stores a device's current state from its log. The stored host is kept if `host` is `None`.

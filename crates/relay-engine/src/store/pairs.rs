@@ -1,11 +1,13 @@
 //! The table `dir_pairs`: who wrote to whom, and when last.
 //! Spec: §15.10 "Pacing"
 
+use std::collections::BTreeSet;
+
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
 
-use super::int;
+use super::{Id, int};
 
 /// When one person last sent envelopes to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +36,21 @@ pub(crate) fn get(
             Ok(Pair { last_at: Ms::from_i64(row.get(0)?), line_at: time(1)?, request_at: time(2)? })
         },
     )
+}
+
+/// Returns the persons who wrote to `person` after `since`, and to whom `person` did too.
+pub(crate) fn mutual(
+    view: &View<'_>,
+    person: &HostedPerson,
+    since: Ms,
+) -> Result<BTreeSet<HostedPerson>, StoreError> {
+    let found = view.rows(
+        "SELECT target FROM dir_pairs AS ours WHERE sender = ?1 AND line_at > ?2
+         AND (SELECT line_at FROM dir_pairs WHERE sender = ours.target AND target = ?1) > ?2",
+        params![person.as_str(), since.as_i64()],
+        |row| Ok(row.get::<_, Id<_>>(0)?.0),
+    )?;
+    Ok(BTreeSet::from_iter(found))
 }
 
 pub(crate) fn put(

@@ -1,11 +1,14 @@
 //! The table `presence`: the latest presence of each device.
 //! Spec: §7 "presence"
 
-use messaging_core::ids::{Hash, HostedPerson, MachineId, PersonId};
+use std::collections::{BTreeMap, VecDeque};
+
+use messaging_core::ids::{Hash, MachineId, PersonId};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};
+use rusqlite::params_from_iter;
 
-use super::{Id, Party, count, int};
+use super::{Id, Party, count, int, key_marks, key_values};
 
 /// The `seq` of the presence that is kept.
 pub(crate) fn seq(view: &View<'_>, machine: &Party) -> Result<Option<u64>, StoreError> {
@@ -53,37 +56,27 @@ pub(crate) fn machines(
     )
 }
 
-/// Returns a hosted person's devices that have an unexpired presence.
-pub(crate) fn of_person(
+/// Returns the unexpired presences of the first [`KEYS_AT_ONCE`](super::KEYS_AT_ONCE) of `machines`,
+/// which must not be empty.
+pub(crate) fn texts(
     view: &View<'_>,
     realm: &Hash,
-    person: &HostedPerson,
+    machines: &VecDeque<MachineId>,
     now: Ms,
-) -> Result<Vec<MachineId>, StoreError> {
-    view.rows(
-        "SELECT p.machine FROM dir_devices AS d JOIN presence AS p ON p.realm = ?1 AND p.machine = d.device
-         WHERE d.person = ?2 AND p.exp > ?3 ORDER BY p.machine",
-        params![realm.as_str(), person.as_str(), now.as_i64()],
-        |row| Ok(row.get::<_, Id<_>>(0)?.0),
-    )
-}
-
-/// Passes the text of a device's presence to `see`, unless it has expired.
-pub(crate) fn text(
-    view: &View<'_>,
-    machine: &Party,
-    now: Ms,
-    see: impl FnOnce(&str),
-) -> Result<(), StoreError> {
-    view.row(
-        "SELECT env FROM presence WHERE realm = ?1 AND machine = ?2 AND exp > ?3",
-        params![machine.realm.as_str(), machine.machine.as_str(), now.as_i64()],
-        |row| {
-            see(row.get_ref(0)?.as_str()?);
-            Ok(())
-        },
-    )?;
-    Ok(())
+) -> Result<BTreeMap<MachineId, String>, StoreError> {
+    let sql = format!(
+        "SELECT machine, env, exp FROM presence WHERE realm = ?1 AND machine IN ({})",
+        key_marks(2)
+    );
+    let keys = key_values(machines.iter().map(MachineId::as_str));
+    let mut found = BTreeMap::new();
+    view.each(&sql, params_from_iter([realm.as_str()].into_iter().chain(keys)), |row| {
+        if Ms::from_i64(row.get(2)?) > now {
+            found.insert(row.get::<_, Id<_>>(0)?.0, row.get(1)?);
+        }
+        Ok(true)
+    })?;
+    Ok(found)
 }
 
 pub(crate) fn delete(tx: &mut Tx<'_>, machine: &Party) -> Result<(), StoreError> {

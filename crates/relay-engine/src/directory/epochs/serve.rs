@@ -156,6 +156,7 @@ impl RelayEngine {
         let realm = directory.realm.realm;
         logs::truncate(&mut turn.tx, &person, LogSeq(from))?;
         let freed = devices::truncate(&mut turn.tx, &person, LogSeq(from))?;
+        directory.orgs.forget(&person);
         // Rebuild the profile from the remaining log. If that does not verify, leave the profile
         // unchanged.
         match directory.verify(&turn.tx, &person, turn.now, out) {

@@ -256,3 +256,60 @@ fn budgets_are_spent_by_what_they_are_for() {
     let conn = rig.open_from("203.0.113.10");
     assert_eq!(rig.ask(conn, &read).last().unwrap()["t"], "dir.sthIs");
 }
+
+#[test]
+fn a_presence_reads_no_watchers_profile_after_another_person_signs_in() {
+    let mut rig = Rig::directory();
+    let alice = rig.join("alice", 1);
+    let watchers = Vec::from_iter((2..12).map(|n| rig.join(&format!("watcher{n}"), n)));
+    for conn in &watchers {
+        rig.done(*conn, &json!({"t": "presence.watch", "persons": [person("alice")]}));
+    }
+    rig.bind("newcomer", 12);
+
+    let hide = "ALTER TABLE dir_persons RENAME TO unreadable";
+    rig.relay.store().write(|tx| tx.execute(hide, ())).unwrap();
+    let here = rig.here("alice", 1, 1);
+    rig.say(alice, &json!({"t": "presence", "env": here}));
+    for conn in watchers {
+        assert_eq!(rig.frames(conn), [delivered(&here)]);
+    }
+}
+
+#[test]
+fn a_watcher_who_leaves_the_organisation_sees_no_further_presence() {
+    let mut rig = Rig::directory();
+    let bob = rig.join("bob", 2);
+    rig.done(bob, &json!({"t": "presence.watch", "persons": [person("alice")]}));
+    let alice = rig.join("alice", 1);
+    let seen_by_bob = |rig: &mut Rig, seq| {
+        let here = rig.here("alice", 1, seq);
+        rig.say(alice, &json!({"t": "presence", "env": here}));
+        rig.frames(bob).contains(&delivered(&here))
+    };
+    assert!(seen_by_bob(&mut rig, 1), "she joined the organisation after his list");
+
+    rig.pass(2_000);
+    rig.join_from_elsewhere("bob", 3);
+    assert!(!seen_by_bob(&mut rig, 2));
+}
+
+#[test]
+fn a_list_longer_than_one_lookup_is_answered_with_each_presence_once() {
+    let mut rig = Rig::directory();
+    rig.relay.machine_mut().limit_sign_ins(100);
+    let accounts = Vec::from_iter((0..35).map(|n| format!("colleague{n}")));
+    let mut expected = Vec::new();
+    for (account, number) in accounts.iter().zip(2..) {
+        let conn = rig.join(account, number);
+        let here = rig.here(account, number, 1);
+        rig.say(conn, &json!({"t": "presence", "env": here}));
+        expected.push(delivered(&here));
+    }
+
+    let alice = rig.join("alice", 1);
+    let persons = Vec::from_iter(accounts.iter().map(|account| person(account)));
+    let answer = rig.ask(alice, &json!({"t": "presence.watch", "req": "w", "persons": persons}));
+    assert_eq!(answer.len(), 1 + expected.len());
+    assert!(expected.iter().all(|presence| answer.contains(presence)));
+}

@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+from bench_organisation import measure
 from lab import BIN, Lab, free_port, listens, until
 from servers import PASSWORD, Postgres, Relay, balance, get, relay_command, start_debian
 
@@ -209,3 +210,26 @@ def test_check_config_refuses_a_transaction_pooler(lab):
     url = f"postgres://relay@127.0.0.1:{port}"
     assert relay_command("check-config", "--db", f"{url}/session").returncode == 0
     assert "pooler" in relay_command("check-config", "--db", f"{url}/transaction").stderr
+
+
+def test_the_benchmark_of_an_organisation_runs(lab):
+    assert "all devices back" in measure(lab, "--devices=40", "--ids=1000", "--rate=20", "--seconds=2")
+
+
+def test_a_starting_relay_counts_few_ids_and_estimates_many(lab):
+    server, metrics = Postgres(lab), free_port()
+    relay = Relay(lab, free_port(), f"--db={server.url}", f"--metrics=127.0.0.1:{metrics}")
+    schema = server.sql("SELECT schemaname FROM pg_tables WHERE tablename = 'seen'")
+    key = "'11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo'"
+    # Sparse pages make the table large with few rows.
+    server.sql(f"ALTER TABLE {schema}.seen SET (fillfactor = 10)")
+
+    for first, last, error in ((1, 1_000, 0), (1_001, 100_000, 0.1)):
+        relay.stop()
+        row = f"{key}, {key}, lpad(n::text, 26, '0'), sha256(''), 9e15"
+        server.sql(f"INSERT INTO {schema}.seen SELECT {row} FROM generate_series({first}, {last}) AS n")
+        relay.start()
+        assert until(lambda: not relay.why())
+        page = get(f"http://127.0.0.1:{metrics}/metrics")[1]
+        assert int(page.split("\nrelay_seen_rows ")[1].split()[0]) == pytest.approx(last, rel=error)
+    assert int(server.sql(f"SELECT pg_relation_size('{schema}.seen')")) > 128 << 20, "large enough to be sampled"

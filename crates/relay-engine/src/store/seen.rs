@@ -82,9 +82,24 @@ pub(crate) fn delete(tx: &mut Tx<'_>, sender: &Party, id: &Ulid) -> Result<(), S
     )
 }
 
-/// How many ids of each sender are remembered. Cost: the whole table is read.
+/// The least that is read of a table in PostgreSQL: about 370,000 ids.
+const SAMPLE_BYTES: u64 = 64 << 20;
+
+/// How many ids of each sender are remembered.
+///
+/// A large table in PostgreSQL is estimated from a sample of its pages, because a failover waits
+/// for this. The counts serve only limits and metrics, which an error of a few percent does not harm.
 pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(Party, u64)>, StoreError> {
-    view.rows("SELECT realm, sender, COUNT(*) FROM seen GROUP BY realm, sender", (), |row| {
+    let sql = if view.is_remote() {
+        let stride = format!("greatest(pg_relation_size('seen') / {SAMPLE_BYTES}, 1)");
+        &format!(
+            "SELECT realm, sender, COUNT(*) * (SELECT {stride}) FROM seen TABLESAMPLE SYSTEM (100.0 / {stride})
+             GROUP BY realm, sender"
+        )
+    } else {
+        "SELECT realm, sender, COUNT(*) FROM seen GROUP BY realm, sender"
+    };
+    view.rows(sql, (), |row| {
         let party = Party { realm: row.get::<_, Id<_>>(0)?.0, machine: row.get::<_, Id<_>>(1)?.0 };
         Ok((party, count(row, 2)?))
     })

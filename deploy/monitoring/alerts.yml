@@ -52,6 +52,23 @@ groups:
           summary: The relay at {{ $labels.instance }} was started {{ $value }} times within half an hour
           runbook: docs/operators/runbook.md#relayrestarts
 
+      - alert: RelayLimitNear
+        expr: relay_limit_used / relay_limit >= 0.8
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The relay at {{ $labels.instance }} has used over 80 % of {{ $labels.limit }}
+          runbook: docs/operators/runbook.md#relaylimitnear
+
+      # All mail waits then. RelaySeenFull also fires for a single sender.
+      - alert: RelayFull
+        expr: relay_limit_used{limit="seen-rows"} / relay_limit >= 0.99
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: The table of ids of the relay at {{ $labels.instance }} is full
+          runbook: docs/operators/runbook.md#relayfull
+
       - alert: RelayQueueFull
         expr: increase(relay_queue_full_total[10m]) > 0
         for: 5m

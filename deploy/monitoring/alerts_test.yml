@@ -99,6 +99,29 @@ tests:
               runbook: docs/operators/runbook.md#relayfilesfailing
   - interval: 1m
     input_series:
+      - series: 'relay_limit{instance="r", limit="seen-rows"}'
+        values: 100x40
+      - series: 'relay_limit_used{instance="r", limit="seen-rows"}'
+        values: 70+1x29 100x10
+    alert_rule_test:
+      - {alertname: RelayLimitNear, eval_time: 9m, exp_alerts: []}
+      - alertname: RelayLimitNear
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: r, limit: seen-rows, severity: ticket}
+            exp_annotations:
+              summary: The relay at r has used over 80 % of seen-rows
+              runbook: docs/operators/runbook.md#relaylimitnear
+      - {alertname: RelayFull, eval_time: 20m, exp_alerts: []}
+      - alertname: RelayFull
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: r, limit: seen-rows, severity: page}
+            exp_annotations:
+              summary: The table of ids of the relay at r is full
+              runbook: docs/operators/runbook.md#relayfull
+  - interval: 1m
+    input_series:
       - series: 'relay_seen_full_total{instance="r"}'
         values: 0+3x20
     alert_rule_test:

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use messaging_core::code::Code;
 use messaging_core::time::Ms;
-use messaging_relay_engine::{COMMIT_BUCKETS_NS, Metrics, Place, Slow, TEAM_RELAY};
+use messaging_relay_engine::{COMMIT_BUCKETS_NS, Metrics, Place, Slow, TEAM_RELAY, Usage};
 use messaging_runtime::{clock, process};
 use messaging_wire::directory::{REPLIES, REQUESTS};
 use messaging_wire::{ClientFrame, RelayFrame};
@@ -90,6 +90,7 @@ impl Watch {
         connections(&mut page, &survey, &self.tally);
         frames(&mut page, &survey);
         queue(&mut page, &survey);
+        limits(&mut page, &survey.usage);
         sockets(&mut page, &survey);
         store(&mut page, &survey);
         files(&mut page, &self.files);
@@ -247,7 +248,7 @@ fn frames(page: &mut Text, survey: &Survey) {
 }
 
 fn queue(page: &mut Text, survey: &Survey) {
-    let Survey { counts, gauges, store } = survey;
+    let Survey { counts, gauges, store, .. } = survey;
     let oldest_ms = store.as_ref().map_or(0, |store| store.oldest_ms);
     for (name, kind, help, value) in [
         (
@@ -283,6 +284,15 @@ fn queue(page: &mut Text, survey: &Survey) {
     );
 }
 
+fn limits(page: &mut Text, usage: &[Usage]) {
+    let sizes = usage.iter().map(|it| (it.name, it.limit));
+    page.each("relay_limit", Kind::Gauge, "The size of each limit.", "limit", sizes);
+
+    let help = "What counts against each limit; for a limit per device, the fullest device.";
+    let amounts = usage.iter().map(|it| (it.name, it.used));
+    page.each("relay_limit_used", Kind::Gauge, help, "limit", amounts);
+}
+
 fn sockets(page: &mut Text, survey: &Survey) {
     page.one(
         "relay_buffered_bytes",
@@ -301,7 +311,7 @@ fn sockets(page: &mut Text, survey: &Survey) {
 }
 
 fn store(page: &mut Text, survey: &Survey) {
-    let Survey { counts, gauges, store } = survey;
+    let Survey { counts, gauges, store, .. } = survey;
     let name = "relay_commit_seconds";
     page.family(name, Kind::Histogram, "Time in a commit, its sync included.");
     let mut below = 0;

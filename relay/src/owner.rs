@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use messaging_core::time::Now;
 use messaging_relay_engine::{
     ConnId, DIRECTORY_RELAY, Documents, Event, Field, In, Level as Loudness, Out, RelayEngine,
-    TEAM_RELAY,
+    TEAM_RELAY, Usage,
 };
 use messaging_runtime::clock::{self, SystemClock};
 use messaging_runtime::entropy::SystemRandom;
@@ -85,6 +85,7 @@ pub(crate) fn start(
         health: Arc::clone(health),
         log: log.clone(),
         links: HashMap::new(),
+        preauth_connections: config.preauth_connections as u64,
         must_look: false,
         errands,
         erasures: watch::Sender::new(0),
@@ -132,6 +133,8 @@ struct Owner {
     log: Logger,
     /// Every connection whose task has not ended.
     links: HashMap<ConnId, Link>,
+    /// The limit on connections before `hello`, which the engine does not know.
+    preauth_connections: u64,
     /// Whether paused deliveries may resume because of bytes that this thread wrote itself.
     must_look: bool,
     /// `None` for a team relay, which has no errands.
@@ -372,7 +375,15 @@ impl Owner {
             let log_bytes = rows.log_bytes();
             Ok::<_, StoreError>(StoreSurvey { oldest_ms, file, log_bytes })
         };
-        Survey { counts: engine.metrics().clone(), gauges: engine.gauges(), store: store().ok() }
+
+        let gauges = engine.gauges();
+        let mut usage = engine.usage(&rows).unwrap_or_default();
+        usage.push(Usage {
+            name: "preauth-connections",
+            used: gauges.connections_preauth,
+            limit: self.preauth_connections,
+        });
+        Survey { counts: engine.metrics().clone(), gauges, usage, store: store().ok() }
     }
 
     /// Puts the committed outputs into the mailboxes, then flushes or wakes each mailbox once.

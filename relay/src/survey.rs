@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use messaging_relay_engine::{Gauges, Metrics};
+use messaging_relay_engine::{Gauges, Metrics, Usage};
 use messaging_store::FileBytes;
 use tokio::time::timeout;
 
@@ -17,6 +17,8 @@ pub(crate) struct Survey {
     pub(crate) counts: Metrics,
     /// The gauges.
     pub(crate) gauges: Gauges,
+    /// How full each limit is.
+    pub(crate) usage: Vec<Usage>,
     /// The store's statistics, if the store responded.
     pub(crate) store: Option<StoreSurvey>,
 }

@@ -23,6 +23,7 @@ use crate::input::{ConnId, Out};
 use crate::metrics;
 use crate::prepare::Kind;
 use crate::store::{Party, blocks, devices, presence};
+use crate::usage::Cap;
 
 impl RelayEngine {
     /// Challenges a new connection.
@@ -92,8 +93,8 @@ impl RelayEngine {
             }
             Kind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
             Kind::Join(join) => self.join(turn, conn, &join, out),
-            Kind::Append { req, entry } => self.append_pre_auth(turn, conn, &req, &*entry?),
-            Kind::Return { req, entry: Ok(entry) } => self.take_team(turn, conn, &req, &entry),
+            Kind::Append { req, entry } => self.append_pre_auth(turn, conn, &req, &*entry?, out),
+            Kind::Return { req, entry: Ok(entry) } => self.take_team(turn, conn, &req, &entry, out),
             Kind::Ping(id) => {
                 self.send(conn, "pong", text::pong(id.as_deref()), out);
                 Ok(())
@@ -240,7 +241,8 @@ impl RelayEngine {
     ) -> Result<bool, Halt> {
         // A connection that replaces an older one is admitted even at the connection limit.
         let replaces = self.conns.online(party).is_some();
-        if !replaces && self.conns.linked() >= self.config.limits.connections {
+        let usage = Cap::Connections.usage(self.conns.linked() as u64 + 1, &self.config.limits);
+        if !replaces && !self.warnings.check(usage, turn.now.mono, out) {
             return refuse(Code::RateLimited, "connections");
         }
         let mut deliveries = Deliveries::default();

@@ -2,16 +2,21 @@
 //! limit is exceeded.
 //! Spec: §7 "Limits"
 
+use messaging_core::time::Mono;
 use messaging_store::Effects;
 
 use crate::engine::RelayEngine;
 use crate::events::{Event, Slow};
 use crate::input::{ConnId, Out};
 use crate::metrics;
+use crate::usage::Cap;
 
 impl RelayEngine {
     /// Drops the connections that have fallen behind.
-    pub(crate) fn drop_slow(&mut self, out: &mut Effects<Out>) {
+    pub(crate) fn drop_slow(&mut self, now: Mono, out: &mut Effects<Out>) {
+        let usage = Cap::BufferedBytes.usage(self.conns.buffered() as u64, &self.config.limits);
+        self.warnings.check(usage, now, out);
+
         while let Some(conn) = self.conns.next_over() {
             self.terminate(conn, Slow::Socket, out);
         }

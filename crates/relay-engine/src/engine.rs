@@ -32,6 +32,7 @@ use crate::staged::Staged;
 use crate::store::prefetch::Prefetched;
 use crate::store::queue::Pos;
 use crate::store::{self, Party};
+use crate::usage::Warnings;
 
 /// The relay engine. Drive it with a [`Loop`](messaging_store::Loop).
 #[derive(Debug)]
@@ -58,6 +59,7 @@ pub struct RelayEngine {
     pub(crate) purge_at: Mono,
     /// The whole queue was full at the last attempt to add an envelope.
     pub(crate) queue_full: bool,
+    pub(crate) warnings: Warnings,
     pub(crate) health: Health,
     pub(crate) stopping: bool,
     /// Whether deleted rows are overwritten.
@@ -106,6 +108,7 @@ impl RelayEngine {
             pump_again: None,
             purge_at: now.mono,
             queue_full: false,
+            warnings: Warnings::default(),
             health: Health::default(),
             stopping: false,
             overwriting: false,

@@ -8,6 +8,7 @@ use messaging_store::StoreError;
 use messaging_wire::CloseCode;
 
 use crate::directory::Why;
+use crate::usage::Usage;
 
 /// One line of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +84,10 @@ pub enum Event {
         /// The size of the jump, in ms.
         ahead_ms: u64,
     },
+    /// A limit is nearly used up.
+    LimitNear(Usage),
+    /// Something was refused at a limit.
+    LimitReached(Usage),
 }
 
 /// Where an internal failure happened, as labelled in `relay_internal_errors_total{where}`.
@@ -202,6 +207,8 @@ impl Event {
             Self::StoreRecovered => "store.recovered",
             Self::ConnSlow { .. } => "conn.slow",
             Self::QueueFull => "queue.full",
+            Self::LimitNear(_) => "limit.near",
+            Self::LimitReached(_) => "limit.reached",
             Self::ConnAuth => "conn.auth",
             Self::ConnClosed { .. } => "conn.closed",
             Self::AuthRefused { .. } => "auth.refused",
@@ -224,6 +231,8 @@ impl Event {
             | Self::FeedUnauthorized => Level::Error,
             Self::ConnSlow { .. }
             | Self::QueueFull
+            | Self::LimitNear(_)
+            | Self::LimitReached(_)
             | Self::PersonRefused { .. }
             | Self::TailDropped { .. } => Level::Warn,
             Self::StoreRecovered
@@ -244,6 +253,11 @@ impl Event {
             Self::StoreFailing { error, retry_ms } => {
                 vec![("error", Field::Word(error.name())), ("retryMs", Field::Number(*retry_ms))]
             }
+            Self::LimitNear(usage) | Self::LimitReached(usage) => vec![
+                ("limit", Field::Word(usage.name)),
+                ("used", Field::Number(usage.used.min(usage.limit))),
+                ("max", Field::Number(usage.limit)),
+            ],
             Self::ConnSlow { reason } => vec![("reason", Field::Word(reason.name()))],
             Self::ConnClosed { code } => vec![("code", Field::Number(code.number().into()))],
             Self::AuthRefused { code } => vec![("code", Field::Word(code.as_str()))],

@@ -48,6 +48,7 @@ mod staged;
 mod standing;
 mod store;
 mod teams;
+mod usage;
 
 pub use config::{Config, GenesisPolicy, RelayLimits};
 pub use directory::{
@@ -61,8 +62,9 @@ pub use health::Unready;
 pub use input::{ConnId, In, Out};
 pub use metrics::{COMMIT_BUCKETS_NS, DirectoryGauges, Gauges, Metrics};
 pub use prepare::{Prepared, Preparer};
+pub use standing::Standing;
 pub use store::{DIRECTORY_RELAY, TEAM_RELAY, first_records};
+pub use usage::Usage;
 
 #[cfg(test)]
 mod tests;
-pub use standing::Standing;

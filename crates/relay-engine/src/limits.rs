@@ -100,7 +100,7 @@ impl RelayEngine {
         let charged = self.budgets.frame(party, bytes, &self.config.limits, now.mono);
         charged.map_err(|wait| {
             self.metrics.rate_limited += 1;
-            Refusal::after(wait, "frames of this machine")
+            Refusal::after(wait, messaging_wire::refusals::SENDER_RATE)
         })
     }
 

@@ -1,5 +1,4 @@
-//! Quotas: counts queued envelopes and the envelope IDs remembered for deduplication, and checks
-//! whether another envelope fits.
+//! Quotas: counts queued envelopes and the envelope IDs remembered for deduplication.
 //! Spec: §7 "Queue size and fairness"
 //!
 //! The counts are a cache of the database. Remembered IDs are counted at startup, and a recipient's
@@ -7,13 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use messaging_core::code::{Code, Failure};
 use messaging_core::ids::MachineId;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 
-use crate::config::RelayLimits;
 use crate::store::{Party, queue, seen};
+use crate::usage::Cap;
 
 /// The counts.
 #[derive(Debug, Default)]
@@ -44,6 +42,10 @@ pub(crate) struct Held {
 }
 
 impl Held {
+    fn max(self, other: &Self) -> Self {
+        Self { rows: self.rows.max(other.rows), bytes: self.bytes.max(other.bytes) }
+    }
+
     fn add(&mut self, bytes: u64) {
         self.rows = self.rows.saturating_add(1);
         self.bytes = self.bytes.saturating_add(bytes);
@@ -55,29 +57,23 @@ impl Held {
     }
 }
 
-/// Why an envelope does not fit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Full {
-    /// The sender has reached its limit for this recipient.
-    Sender,
-    /// The recipient's queue is full.
-    Recipient,
-    /// The whole queue is full.
-    Queue,
-    /// Too many ids are remembered.
-    Seen,
-}
+/// What counts against each limit on envelopes.
+pub(crate) type Amounts = [(Cap, u64); 8];
 
-impl Full {
-    pub(crate) fn failure(self) -> Failure {
-        let at = match self {
-            Self::Sender => "envelopes of this sender",
-            Self::Recipient => "queue of this recipient",
-            Self::Queue => "queue",
-            Self::Seen => "remembered envelopes",
-        };
-        Failure::new(Code::RateLimited, at)
-    }
+/// Names the counts: of one sender in a recipient's queue, of that queue, and of all queues; and the
+/// remembered IDs of one sender and of all. The relay's own limits come first, so that a refusal
+/// blames no device while the relay is full.
+fn amounts([pair, recipient, queue]: [Held; 3], [sender, seen]: [u64; 2]) -> Amounts {
+    [
+        (Cap::QueueRows, queue.rows),
+        (Cap::QueueBytes, queue.bytes),
+        (Cap::SeenRows, seen),
+        (Cap::PairRows, pair.rows),
+        (Cap::PairBytes, pair.bytes),
+        (Cap::RecipientRows, recipient.rows),
+        (Cap::RecipientBytes, recipient.bytes),
+        (Cap::SeenPerSender, sender),
+    ]
 }
 
 impl Quotas {
@@ -88,40 +84,31 @@ impl Quotas {
         Ok(quotas)
     }
 
-    /// Checks that an envelope of `bytes` fits within every limit.
-    pub(crate) fn fits(
+    /// Returns the amounts with one more envelope of `bytes`.
+    pub(crate) fn with(
         &mut self,
         rows: &View<'_>,
-        limits: &RelayLimits,
         sender: &Party,
         recipient: &Party,
         bytes: u64,
-    ) -> Result<Result<(), Full>, StoreError> {
+    ) -> Result<Amounts, StoreError> {
         let inbox = self.inbox(rows, recipient)?;
-        let theirs = inbox.senders.get(&sender.machine).copied();
-        let held = inbox.total;
-        let theirs = theirs.unwrap_or_default();
-        let quarter = limits.queue_bytes_per_machine / 4;
-        let fits = if theirs.rows >= limits.queue_per_sender
-            || theirs.bytes.saturating_add(bytes) > quarter
-        {
-            Err(Full::Sender)
-        } else if held.rows >= limits.queue_per_machine
-            || held.bytes.saturating_add(bytes) > limits.queue_bytes_per_machine
-        {
-            Err(Full::Recipient)
-        } else if self.total.rows >= limits.queue_rows
-            || self.total.bytes.saturating_add(bytes) > limits.queue_bytes
-        {
-            Err(Full::Queue)
-        } else if self.seen_total >= limits.seen_total
-            || self.seen.get(sender).copied().unwrap_or(0) >= limits.seen_per_sender
-        {
-            Err(Full::Seen)
-        } else {
-            Ok(())
-        };
-        Ok(fits)
+        let pair = inbox.senders.get(&sender.machine).copied().unwrap_or_default();
+        let mut held = [pair, inbox.total, self.total];
+        held.iter_mut().for_each(|held| held.add(bytes));
+
+        let seen = [self.seen.get(sender).copied().unwrap_or(0), self.seen_total];
+        Ok(amounts(held, seen.map(|ids| ids.saturating_add(1))))
+    }
+
+    /// Returns the largest amounts, among the queues that have been used since the start.
+    pub(crate) fn fullest(&self) -> Amounts {
+        let pairs = self.inboxes.values().flat_map(|inbox| inbox.senders.values());
+        let pair = pairs.fold(Held::default(), Held::max);
+        let recipient =
+            self.inboxes.values().map(|inbox| &inbox.total).fold(Held::default(), Held::max);
+        let sender = self.seen.values().copied().max().unwrap_or(0);
+        amounts([pair, recipient, self.total], [sender, self.seen_total])
     }
 
     /// Whether any envelope queued for `recipient` may have expired.

@@ -8,19 +8,20 @@ use messaging_core::limits::{BODY_CHARS, CLOCK_SKEW_MS, HEADER_BYTES, TTL_MS};
 use messaging_core::realm::{RealmKind, RealmView, Relation};
 use messaging_core::time::Now;
 use messaging_store::{Effects, Turn};
-use messaging_wire::text;
+use messaging_wire::{refusals, text};
 
 use crate::deliver::First;
 use crate::engine::RelayEngine;
 use crate::events::Event;
 use crate::halt::{Halt, refuse};
 use crate::input::{ConnId, Out};
+use crate::metrics::Metrics;
 use crate::prepare::{Ready, Side};
-use crate::quota::Full;
 use crate::staged::Staged;
 use crate::store::queue::NewRow;
 use crate::store::seen::Seen;
 use crate::store::{Party, queue, seen};
+use crate::usage::Cap;
 
 impl RelayEngine {
     /// Checks the header, sender and recipient, signature, anchor, body size and time window, in
@@ -71,12 +72,12 @@ impl RelayEngine {
         };
 
         let staged_before = self.staged.len();
-        if let Err(full) = self.fits(turn, sender, recipient, bytes)? {
+        if let Some(cap) = self.exceeded(turn, sender, recipient, bytes, out)? {
             // A resend needs no space, so check for one before refusing.
             if self.seen_before(turn, sender, id, &env.digest)? {
                 return Ok(());
             }
-            return Err(self.full(full, out));
+            return Err(self.full(cap, out));
         }
         self.queue_full = false;
         let made_room = self.staged.len() > staged_before;
@@ -148,33 +149,45 @@ impl RelayEngine {
         }
     }
 
-    fn fits(
+    /// Returns the first limit that one more envelope would exceed.
+    fn exceeded(
         &mut self,
         turn: &mut Turn<'_>,
         sender: &Party,
         recipient: &Party,
         bytes: u64,
-    ) -> Result<Result<(), Full>, Halt> {
-        let limits = &self.config.limits;
-        let fits = self.quotas.fits(&turn.tx, limits, sender, recipient, bytes)?;
-        if fits.is_ok() || !self.quotas.may_have_expired(recipient, turn.now.wall) {
-            return Ok(fits);
+        out: &mut Effects<Out>,
+    ) -> Result<Option<Cap>, Halt> {
+        let mut amounts = self.quotas.with(&turn.tx, sender, recipient, bytes)?;
+        let fits = amounts.iter().all(|(cap, used)| cap.usage(*used, &self.config.limits).fits());
+        if !fits && self.quotas.may_have_expired(recipient, turn.now.wall) {
+            self.make_room(turn, recipient)?;
+            amounts = self.quotas.with(&turn.tx, sender, recipient, bytes)?;
         }
-        self.make_room(turn, recipient)?;
-        let limits = &self.config.limits;
-        Ok(self.quotas.fits(&turn.tx, limits, sender, recipient, bytes)?)
+
+        let exceeded = amounts.into_iter().find(|(cap, used)| {
+            !self.warnings.check(cap.usage(*used, &self.config.limits), turn.now.mono, out)
+        });
+        Ok(exceeded.map(|(cap, _)| cap))
     }
 
-    fn full(&mut self, full: Full, out: &mut Effects<Out>) -> Halt {
-        match full {
-            Full::Seen => self.metrics.seen_full += 1,
-            Full::Sender | Full::Recipient | Full::Queue => self.metrics.queue_full += 1,
-        }
-        if full == Full::Queue && !self.queue_full {
+    /// Counts and returns the refusal of an envelope at a limit.
+    fn full(&mut self, cap: Cap, out: &mut Effects<Out>) -> Halt {
+        let Metrics { queue_full, seen_full, .. } = &mut self.metrics;
+        let (count, message) = match cap {
+            Cap::PairRows | Cap::PairBytes => (queue_full, refusals::SENDER_QUEUE),
+            Cap::RecipientRows | Cap::RecipientBytes => (queue_full, refusals::RECIPIENT_QUEUE),
+            Cap::SeenRows => (seen_full, refusals::IDS),
+            Cap::SeenPerSender => (seen_full, refusals::SENDER_IDS),
+            _ => (queue_full, refusals::QUEUE),
+        };
+        *count += 1;
+
+        if message == refusals::QUEUE && !self.queue_full {
             self.queue_full = true;
             out.push(Out::Log(Event::QueueFull));
         }
-        full.failure().into()
+        Failure::new(Code::RateLimited, message).into()
     }
 }
 

@@ -53,7 +53,7 @@ impl RelayEngine {
         }
         self.close_late(now, out);
         self.pump_all(now, settled.rows, out);
-        self.drop_slow(out);
+        self.drop_slow(now.mono, out);
     }
 
     /// Reverts an in-memory change of an input that was rolled back.

@@ -15,6 +15,7 @@ mod client;
 mod close;
 pub mod directory;
 mod frame;
+pub mod refusals;
 mod relay;
 pub mod text;
 

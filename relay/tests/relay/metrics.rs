@@ -96,6 +96,8 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
         ("process_start_time_seconds", "gauge"),
         // Additional families, for the limits of the deduplication table.
         ("relay_seen_rows", "gauge"),
+        ("relay_limit", "gauge"),
+        ("relay_limit_used", "gauge"),
         ("relay_seen_full_total", "counter"),
     ] {
         assert_eq!(page.families.get(family).map(String::as_str), Some(kind), "{family}");
@@ -150,6 +152,8 @@ async fn what_happens_is_counted() {
         ("relay_frames_out_total{t=\"deliver\"}", 1.0),
         ("relay_queue_rows", 1.0),
         ("relay_seen_rows", 1.0),
+        (r#"relay_limit_used{limit="seen-rows"}"#, 1.0),
+        (r#"relay_limit{limit="seen-rows"}"#, 5e6),
         ("relay_store_failing", 0.0),
     ] {
         assert_eq!(page.get(series), value, "{series}");

@@ -9,7 +9,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::time::Ms;
 use messaging_store::{Effects, StoreError, Turn, View};
-use messaging_wire::CloseCode;
+use messaging_wire::{CloseCode, refusals};
 use serde_json::Value;
 
 use super::Directory;
@@ -152,7 +152,7 @@ impl RelayEngine {
     /// Refuses a link whose sign-in has lapsed, with a code that makes the device try again later.
     pub(crate) fn check_sign_in(&self, conn: ConnId, now: Ms) -> Result<(), Halt> {
         if self.conns.link(conn).is_some_and(|link| link.is_lapsed(now)) {
-            return refuse(Code::RelayUnavailable, "sign-in");
+            return refuse(Code::RelayUnavailable, refusals::SIGN_IN);
         }
         Ok(())
     }

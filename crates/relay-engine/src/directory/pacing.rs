@@ -19,6 +19,7 @@ use messaging_core::limits::{
 };
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View};
+use messaging_wire::refusals;
 
 use crate::halt::{Halt, Refusal};
 use crate::store::pairs::{self, Pair};
@@ -232,13 +233,10 @@ impl Pacing {
         let sent = self.today.get(sender).map(|sent| &sent.unsolicited);
         let to_them = sent.and_then(|sent| sent.get(target)).copied().unwrap_or(0);
         if to_them >= UNSOLICITED_PER_PAIR_PER_DAY {
-            return Err(Refusal::after(
-                until_midnight(now),
-                "unsolicited envelopes to this person",
-            ));
+            return Err(Refusal::after(until_midnight(now), refusals::UNANSWERED));
         }
         if to_them == 0 && sent.is_some_and(|sent| sent.len() >= UNSOLICITED_TARGETS_PER_DAY) {
-            return Err(Refusal::after(until_midnight(now), "persons who did not write"));
+            return Err(Refusal::after(until_midnight(now), refusals::STRANGERS));
         }
         Ok(Counts::Unsolicited { sender: sender.clone(), target: target.clone() })
     }

@@ -10,7 +10,7 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::roster::{Applied, Entry, HeadRelation, Live, Op, Role, Roster};
 use messaging_core::time::Ms;
 use messaging_store::{Effects, Turn};
-use messaging_wire::{CloseCode, text};
+use messaging_wire::{CloseCode, refusals, text};
 use serde_json::Value;
 
 use crate::engine::RelayEngine;
@@ -19,6 +19,7 @@ use crate::input::{ConnId, Out};
 use crate::prepare::Submitted;
 use crate::staged::{Appended, Staged};
 use crate::store::{self, Party, presence, queue};
+use crate::usage::Cap;
 
 impl RelayEngine {
     /// Appends an entry of a member.
@@ -83,11 +84,13 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         req: &Req,
-        Submitted { raw, entry }: &Submitted,
+        submitted: &Submitted,
+        out: &mut Effects<Out>,
     ) -> Result<(), Halt> {
+        let Submitted { raw, entry } = submitted;
         match (entry.op(), entry.team()) {
             (Op::Genesis { .. }, _) => {
-                self.found(turn, conn, req, raw, entry, Some(Live::append(turn.now.wall)))
+                self.found(turn, conn, req, submitted, Some(Live::append(turn.now.wall)), out)
             }
             (Op::InviteRedeem { .. }, Some(team)) => {
                 if self.realms.teams.roster(&turn.tx, team)?.is_none() {
@@ -109,15 +112,17 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         req: &Req,
-        Submitted { raw, entry }: &Submitted,
+        submitted: &Submitted,
+        out: &mut Effects<Out>,
     ) -> Result<(), Halt> {
+        let entry = &submitted.entry;
         if !matches!(entry.op(), Op::Genesis { .. }) {
             return refuse(Code::Forbidden, "before hello");
         }
         if entry.ts() > turn.now.wall.plus(CLOCK_SKEW_MS) {
             return refuse(Code::Expired, "ts");
         }
-        self.found(turn, conn, req, raw, entry, None)
+        self.found(turn, conn, req, submitted, None, out)
     }
 
     fn found(
@@ -125,16 +130,17 @@ impl RelayEngine {
         turn: &mut Turn<'_>,
         conn: ConnId,
         req: &Req,
-        raw: &Value,
-        entry: &Entry,
+        Submitted { raw, entry }: &Submitted,
         live: Option<Live>,
+        out: &mut Effects<Out>,
     ) -> Result<(), Halt> {
         let limits = &self.config.limits;
         if !self.config.genesis.allows(entry.by()) {
             return refuse(Code::Forbidden, "genesis");
         }
-        if store::teams::total(&turn.tx)? >= limits.max_teams {
-            return refuse(Code::Forbidden, "teams");
+        let usage = Cap::Teams.usage(store::teams::total(&turn.tx)? + 1, limits);
+        if !self.warnings.check(usage, turn.now.mono, out) {
+            return refuse(Code::Forbidden, refusals::TEAMS);
         }
         if let Some(known) = self.conns.get(conn) {
             self.budgets.founding(known.address, limits, turn.now.mono)?;

@@ -462,3 +462,59 @@ fn budgets_and_counts_are_forgotten_when_they_say_nothing() {
     assert_eq!(rig.relay.machine().quotas.held(), 0);
     assert_eq!(rig.relay.machine().gauges().queue_rows, 0);
 }
+
+/// Returns the names of the events that were logged about a limit.
+fn warnings(rig: &Rig, limit: &str) -> Vec<&'static str> {
+    let is_about = |event: &&Event| matches!(event, Event::LimitNear(it) | Event::LimitReached(it) if it.name == limit);
+    rig.logs.iter().filter(is_about).map(Event::name).collect()
+}
+
+#[test]
+fn each_limit_on_mail_warns_first_and_names_itself_in_its_refusal() {
+    use messaging_wire::refusals::*;
+    type Shrink = fn(&mut RelayLimits);
+    let cases: [(&str, &str, Shrink); 7] = [
+        ("pair-rows", SENDER_QUEUE, |it| it.queue_per_sender = 10),
+        ("pair-bytes", SENDER_QUEUE, |it| it.queue_bytes_per_machine = 40_000),
+        ("recipient-rows", RECIPIENT_QUEUE, |it| it.queue_per_machine = 10),
+        ("queue-rows", QUEUE, |it| it.queue_rows = 10),
+        ("queue-bytes", QUEUE, |it| it.queue_bytes = 10_000),
+        ("seen-rows", IDS, |it| it.seen_total = 10),
+        ("seen-per-sender", SENDER_IDS, |it| it.seen_per_sender = 10),
+    ];
+    for (limit, message, shrink) in cases {
+        let mut rig = small(shrink);
+        let team = rig.team();
+        let conn = rig.connect(&team.alice, &team.id);
+        let send_one = |rig: &mut Rig| {
+            let env = rig.mail(&team, &team.alice, &team.bob);
+            rig.ask(conn, &send(&env)).remove(0)
+        };
+        send_one(&mut rig);
+        assert!(warnings(&rig, limit).is_empty(), "{limit}");
+
+        let answers = Vec::from_iter((0..30).map(|_| send_one(&mut rig)));
+        assert_eq!(answers[29]["message"], message);
+        assert_eq!(warnings(&rig, limit), ["limit.near", "limit.reached"], "{limit}");
+        let usage = rig.relay.machine().usage(&rig.relay.view()).unwrap();
+        let near = usage.iter().filter(|it| it.used * 10 > it.limit * 8);
+        assert_eq!(Vec::from_iter(near.map(|it| it.name)), [limit]);
+
+        rig.pass(600_000);
+        send_one(&mut rig);
+        assert_eq!(warnings(&rig, limit).len(), 3, "it is repeated while it lasts");
+    }
+}
+
+#[test]
+fn connections_and_teams_warn_before_their_limits() {
+    let mut rig = small(|limits| (limits.connections, limits.max_teams) = (3, 1));
+    let team = rig.team();
+    for peer in [&team.alice, &team.bob, &team.carol] {
+        assert!(warnings(&rig, "max-connections").is_empty());
+        rig.connect(peer, &team.id);
+    }
+    for limit in ["max-connections", "max-teams"] {
+        assert_eq!(warnings(&rig, limit), ["limit.near"]);
+    }
+}

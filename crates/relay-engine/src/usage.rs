@@ -1,0 +1,108 @@
+//! How full each of the relay's limits is, and the warnings before it refuses.
+//! Spec: §7 "Limits"
+
+use std::collections::BTreeMap;
+
+use messaging_core::time::Mono;
+use messaging_store::{Effects, StoreError, View};
+
+use crate::config::RelayLimits;
+use crate::engine::RelayEngine;
+use crate::events::Event;
+use crate::input::Out;
+use crate::store::teams;
+
+/// The usage from which the log warns, in percent.
+const NEAR_PERCENT: u64 = 80;
+/// How often a warning is repeated at most, in ms.
+const REPEAT_MS: u64 = 600_000;
+
+/// A limit on something that accumulates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Cap {
+    PairRows,
+    PairBytes,
+    RecipientRows,
+    RecipientBytes,
+    QueueRows,
+    QueueBytes,
+    SeenRows,
+    SeenPerSender,
+    Connections,
+    BufferedBytes,
+    Teams,
+}
+
+impl Cap {
+    /// Pairs an amount with this limit's name and size.
+    pub(crate) fn usage(self, used: u64, limits: &RelayLimits) -> Usage {
+        let (name, limit) = match self {
+            Self::PairRows => ("pair-rows", limits.queue_per_sender),
+            Self::PairBytes => ("pair-bytes", limits.queue_bytes_per_machine / 4),
+            Self::RecipientRows => ("recipient-rows", limits.queue_per_machine),
+            Self::RecipientBytes => ("recipient-bytes", limits.queue_bytes_per_machine),
+            Self::QueueRows => ("queue-rows", limits.queue_rows),
+            Self::QueueBytes => ("queue-bytes", limits.queue_bytes),
+            Self::SeenRows => ("seen-rows", limits.seen_total),
+            Self::SeenPerSender => ("seen-per-sender", limits.seen_per_sender),
+            Self::Connections => ("max-connections", limits.connections as u64),
+            Self::BufferedBytes => ("max-buffered-bytes", limits.buffered_bytes as u64),
+            Self::Teams => ("max-teams", limits.max_teams),
+        };
+        Usage { name, used, limit }
+    }
+}
+
+/// How full a limit is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Usage {
+    /// The limit's name in logs and metrics. It is the name of its flag, if it has one.
+    pub name: &'static str,
+    /// The amount that is used or wanted.
+    pub used: u64,
+    /// The most that is allowed.
+    pub limit: u64,
+}
+
+impl Usage {
+    pub(crate) const fn fits(self) -> bool {
+        self.used <= self.limit
+    }
+}
+
+/// When each limit was last logged as near, and as reached.
+#[derive(Debug, Default)]
+pub(crate) struct Warnings(BTreeMap<(&'static str, bool), Mono>);
+
+impl Warnings {
+    /// Returns whether an amount fits its limit, and logs if it is near or over.
+    pub(crate) fn check(&mut self, usage: Usage, now: Mono, out: &mut Effects<Out>) -> bool {
+        let fits = usage.fits();
+        let is_near = usage.used.saturating_mul(100) >= usage.limit.saturating_mul(NEAR_PERCENT);
+        let key = (usage.name, fits);
+        if is_near && self.0.get(&key).is_none_or(|at| now.since(*at) >= REPEAT_MS) {
+            self.0.insert(key, now);
+            out.push(Out::Log(if fits {
+                Event::LimitNear(usage)
+            } else {
+                Event::LimitReached(usage)
+            }));
+        }
+        fits
+    }
+}
+
+impl RelayEngine {
+    /// Returns how full each limit is. A limit for each device gives its fullest device.
+    ///
+    /// Cost: linear in the devices, and a count of the teams.
+    pub fn usage(&self, rows: &View<'_>) -> Result<Vec<Usage>, StoreError> {
+        let mut amounts = Vec::from(self.quotas.fullest());
+        amounts.push((Cap::Connections, self.conns.linked() as u64));
+        amounts.push((Cap::BufferedBytes, self.conns.buffered() as u64));
+        if self.realms.directory.is_none() {
+            amounts.push((Cap::Teams, teams::total(rows)?));
+        }
+        Ok(amounts.into_iter().map(|(cap, used)| cap.usage(used, &self.config.limits)).collect())
+    }
+}

@@ -16,20 +16,23 @@ use crate::store::{Party, devices, pairs, persons, presence, seen, wakes};
 pub(crate) const PERIOD_MS: u64 = 60_000;
 /// Rows deleted per table per turn, which takes a few ms.
 const PIECE: usize = 1_000;
-/// How many connected directory devices are recorded as active per turn. At this rate all of them
-/// are covered within two hours.
+/// The same on PostgreSQL, where each row is a statement. Mail waits for the turn.
+const REMOTE_PIECE: usize = 25;
+/// How many connected directory devices are recorded as active per turn, at most. At this rate
+/// all of them are covered within hours.
 const GREETED: usize = 100;
 
 impl RelayEngine {
     /// Deletes a batch of expired rows.
     pub(crate) fn purge(&mut self, turn: &mut Turn<'_>) -> Result<(), StoreError> {
         let now = turn.now.wall;
-        let rows = queue::expired(&turn.tx, now, PIECE)?;
+        let piece = if turn.tx.is_remote() { REMOTE_PIECE } else { PIECE };
+        let rows = queue::expired(&turn.tx, now, piece)?;
         for (recipient, place) in &rows {
             queue::delete_known(&mut turn.tx, place.pos)?;
             self.leave(*recipient, place);
         }
-        let ids = seen::expired(&turn.tx, now, PIECE)?;
+        let ids = seen::expired(&turn.tx, now, piece)?;
         for (sender, id) in &ids {
             seen::delete(&mut turn.tx, sender, id)?;
             self.quotas.unremember(sender);
@@ -41,13 +44,13 @@ impl RelayEngine {
         if self.realms.directory.is_some() {
             pairs::purge(&mut turn.tx, now.minus(MEMORY_MS), PIECE)?;
             wakes::purge(&mut turn.tx, now)?;
-            more = self.record_activity(turn)?;
+            more = self.record_activity(turn, piece)?;
         }
         self.staged.push(Staged::Purged(Purged {
             queue: rows.len() as u64,
             seen: ids.len() as u64,
             presence: presences as u64,
-            again: more || rows.len() == PIECE || ids.len() == PIECE,
+            again: more || rows.len() == piece || ids.len() == piece,
         }));
         Ok(())
     }
@@ -55,9 +58,9 @@ impl RelayEngine {
     /// Records activity for a batch of newly connected persons. Also does so for the owners of a
     /// batch of connected devices, since some devices stay connected for months. Returns whether
     /// more newly connected persons remain.
-    fn record_activity(&mut self, turn: &mut Turn<'_>) -> Result<bool, StoreError> {
+    fn record_activity(&mut self, turn: &mut Turn<'_>, piece: usize) -> Result<bool, StoreError> {
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(false) };
-        let came: Vec<HostedPerson> = directory.came.iter().take(PIECE).cloned().collect();
+        let came: Vec<HostedPerson> = directory.came.iter().take(piece).cloned().collect();
         let more = directory.came.len() > came.len();
         for person in &came {
             persons::active(&mut turn.tx, person, turn.now.wall)?;
@@ -66,7 +69,7 @@ impl RelayEngine {
         let last = directory.greeted;
         let machines: Vec<MachineId> = linked
             .filter(|machine| last.is_none_or(|last| *machine > last))
-            .take(GREETED)
+            .take(piece.min(GREETED))
             .collect();
         for machine in &machines {
             if let Some(person) = devices::get(&turn.tx, machine)?.and_then(|known| known.person) {

@@ -85,6 +85,13 @@ groups:
           summary: The relay at {{ $labels.instance }} cannot use its store for files
           runbook: docs/operators/runbook.md#relayfilesfailing
 
+      - alert: RelayFilesNearlyFull
+        expr: increase(relay_file_warnings_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: Files at {{ $labels.instance }} need over 80 % of the limit {{ $labels.cap }}
+          runbook: docs/operators/runbook.md#relayfilesnearlyfull
+
       - alert: RelaySeenFull
         expr: increase(relay_seen_full_total[10m]) > 0
         for: 5m

@@ -122,6 +122,19 @@ tests:
               runbook: docs/operators/runbook.md#relayfull
   - interval: 1m
     input_series:
+      - series: 'relay_file_warnings_total{instance="r", cap="no_space"}'
+        values: 0x10 1x10
+    alert_rule_test:
+      - {alertname: RelayFilesNearlyFull, eval_time: 9m, exp_alerts: []}
+      - alertname: RelayFilesNearlyFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: r, cap: no_space, severity: ticket}
+            exp_annotations:
+              summary: Files at r need over 80 % of the limit no_space
+              runbook: docs/operators/runbook.md#relayfilesnearlyfull
+  - interval: 1m
+    input_series:
       - series: 'relay_seen_full_total{instance="r"}'
         values: 0+3x20
     alert_rule_test:

@@ -115,6 +115,7 @@ fn page(samples: &Samples, now: u64) -> String {
                 n("relay_internal_errors_total")
             ),
         ),
+        ("near a limit", near_limits(samples)),
     ];
     table(&rows.map(|(name, text)| [name.to_owned(), text]))
 }
@@ -130,6 +131,16 @@ fn words(samples: &Samples, name: &str, label: &str) -> String {
     let words: Vec<String> =
         words.iter().map(|(word, n)| format!("{} {word}", count(*n))).collect();
     if words.is_empty() { "none".to_owned() } else { words.join(", ") }
+}
+
+/// Lists the limits of which at least 80 % is used.
+fn near_limits(samples: &Samples) -> String {
+    let near = Vec::from_iter(samples.by("relay_limit", "limit").filter_map(|(name, limit)| {
+        let used = samples.count_of("relay_limit_used", "limit", name);
+        let percent = used.saturating_mul(100).checked_div(whole(limit))?;
+        (percent >= 80).then(|| format!("{name} at {percent} %"))
+    }));
+    if near.is_empty() { "none".to_owned() } else { near.join(", ") }
 }
 
 fn commits(samples: &Samples) -> String {
@@ -170,6 +181,10 @@ relay_frames_in_total{t=\"ping\"} 345
 relay_frames_out_total{t=\"deliver\"} 9
 relay_nacks_total{code=\"not_found\"} 2
 relay_nacks_total{code=\"rate_limited\"} 17
+relay_limit{limit=\"queue-rows\"} 1000000
+relay_limit{limit=\"seen-rows\"} 5000
+relay_limit_used{limit=\"queue-rows\"} 1204
+relay_limit_used{limit=\"seen-rows\"} 4500
 relay_queue_rows 1204
 relay_queue_bytes 3250000
 relay_queue_oldest_age_seconds 250
@@ -201,6 +216,7 @@ database      1.0 MiB used, 0 B free, 4.0 KiB of log
 process       40.0 MiB of memory, 1,430 open files
 slow clients  none
 faults        0 database, 0 internal
+near a limit  seen-rows at 90 %
 ";
         assert_eq!(page(&Samples::read(TEXT).unwrap(), 8_200), expected);
         let one = TEXT.replace("relay_queue_rows 1204", "relay_queue_rows 1");

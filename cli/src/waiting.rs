@@ -1,16 +1,17 @@
-//! Reports messages that wait on this device because of the relay's rate limit.
+//! Reports messages that wait on this device because the relay defers them.
 //! Spec: §15.10 "Pacing"
 
 use std::time::Duration;
 
 use messaging_core::ids::Ulid;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{Cause, Delay, call};
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::shapes::Waiting;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::context::Link;
+use crate::remedy::explained;
 use crate::render::{Report, until};
 use crate::screen::Screen;
 
@@ -18,38 +19,64 @@ use crate::screen::Screen;
 const ANSWER: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(10);
 
-/// If a directory's relay deferred the message that was just sent, returns why it is waiting and
-/// until when.
-pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<Waiting> {
-    if !link.is_in_directory().await {
-        return None;
-    }
+/// If the relay deferred the message that was just sent, returns why it is waiting and
+/// until when. In a team, it waits for the relay's answer only if a refusal is likely.
+pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<(Waiting, Delay)> {
+    let is_paced = link.is_in_directory().await;
     let end = Instant::now() + ANSWER;
     loop {
         let state = link.call::<call::OutboxStatus>(&OneSent { id }).await.ok()?;
-        if state.waiting.is_some() || !state.pending || Instant::now() >= end {
-            return state.waiting;
+        let is_open = state.pending && (is_paced || state.delay.is_some());
+        if state.waiting.is_some() || !is_open || Instant::now() >= end {
+            return Some((state.waiting?, state.delay.unwrap_or_default()));
         }
         sleep(POLL).await;
     }
 }
 
+/// Asks why a message is waiting.
+pub(crate) async fn cause(link: &Link<'_>, id: Ulid) -> Delay {
+    let state = link.call::<call::OutboxStatus>(&OneSent { id }).await;
+    state.ok().and_then(|state| state.delay).unwrap_or_default()
+}
+
+/// Returns what ends a delay.
+pub(crate) const fn remedy(delay: Delay) -> &'static str {
+    match delay {
+        Delay::Suspended => explained(Cause::Suspended).2,
+        Delay::SignInLapsed => explained(Cause::SignInLapsed).2,
+        Delay::RelayFailing | Delay::RelayFull | Delay::SenderQuota => {
+            "tell the relay's operator. Your messages wait for up to 7 days."
+        }
+        Delay::RecipientFull => "ask the recipient to connect their device.",
+        Delay::Unanswered => "wait until they write to you, or until tomorrow.",
+        _ => "wait; the daemon keeps trying.",
+    }
+}
+
 /// Describes why a message is waiting, and until when.
-pub(crate) fn reason(screen: &Screen, waiting: &Waiting) -> String {
-    let code = waiting.code;
+pub(crate) fn reason(screen: &Screen, waiting: &Waiting, delay: Delay) -> String {
     let next = until(screen, waiting.retry_at);
     format!(
-        "waiting ({code}): the relay limits messages to a person who has not answered or whose queue is full. \
-         It is sent when they write to you; next try {next}"
+        "waiting ({}): {}; next try {next}. Next: {}",
+        waiting.code,
+        delay.meaning(),
+        remedy(delay)
     )
 }
 
 /// Builds the report of a deferred send. `head` is the recipient.
-pub(crate) fn report(screen: &Screen, mut sent: Report, head: &str, waiting: &Waiting) -> Report {
+pub(crate) fn report(
+    screen: &Screen,
+    mut sent: Report,
+    head: &str,
+    (waiting, delay): &(Waiting, Delay),
+) -> Report {
     if let Some(members) = sent.json.as_object_mut() {
         members.insert("waiting".into(), json!(waiting));
+        members.insert("delay".into(), json!(delay));
     }
     let rest = sent.text.split_once('\n').map_or("", |(_, rest)| rest);
-    let text = format!("accepted to {head}, {}\n{rest}", reason(screen, waiting));
+    let text = format!("accepted to {head}, {}\n{rest}", reason(screen, waiting, *delay));
     Report { text, ..sent }
 }

@@ -98,10 +98,12 @@ def test_a_leaver_is_locked_out_also_after_a_failover_and_a_restore_of_the_issue
     acme.do("suspend", "Dan@example.org")
     assert finds(dan, '"suspended"') and acme.people()["dan@example.org"]["suspended"]
     assert "suspended" in dan.run("login").stderr
+    assert "suspended, or its sign-in has lapsed" in dan.run("send", "ann", "--file", "/etc/os-release").stderr
     assert "suspended" in acme.provider.approve(acme.url, "dan", "")
     send(ann, "dan", "while you were out")
+    assert "has suspended" in dan.run("send", "ann", "let me in").stdout
     acme.do("resume", "dan@example.org")
-    assert receives(dan, "ann", "while you were out")
+    assert receives(dan, "ann", "while you were out") and receives(ann, "dan", "let me in")
     acme.do("cut-off", acme.people()["dan@example.org"]["devices"][0]["device"])
     assert finds(dan, '"suspended"') and "cut off" in relay_command("people", "--db", acme.server.url).stdout
 
@@ -184,3 +186,25 @@ def test_every_server_is_destroyed_and_restored_and_then_lost_for_good(lab):
     archive = ben.home / ".messaging/archive/1"
     ben.cli("daemon", "start", "--home", archive)
     assert "the last words" in ben.run("chat", "ann@example.org", "--home", archive).stdout
+
+
+@pytest.mark.parametrize("limit", ["SEEN_ROWS", "MAX_CONNECTIONS"])
+def test_a_sender_in_a_team_learns_that_the_relay_is_full_and_nothing_is_lost(lab, limit):
+    alice, bob, full = lab.alice, lab.bob, "the relay is full"
+    alice.mail("bob/cli", "zero")
+    assert until(lambda: bob.got("zero"))
+    alice.cli("daemon", "stop")
+    lab.start_relay(**{f"MESSAGING_RELAY_{limit}": "1"})
+    bob.cli("daemon", "restart")
+    assert until(lambda: bob.cli("status")["status"]["relay"]["state"] == "connected")
+    alice.cli("daemon", "start")
+
+    alice.cli("send", "bob/cli", "first")
+    assert until(lambda: alice.cli("status")["status"].get("delay") == "relay_full")
+    for command in ("send bob/cli second", "send bob hello", "ask bob/cli why --timeout 1", "sent", "doctor"):
+        done = alice.run(*command.split())
+        assert full in done.stdout + done.stderr, command
+
+    lab.start_relay()
+    assert until(lambda: bob.got("first") and bob.got("second"), 60)
+    assert until(lambda: "delay" not in alice.cli("status")["status"])

@@ -125,6 +125,12 @@ impl Ask {
         if let Some(advice) = advice(&posted.link, &posted.result).await {
             context.note(&advice);
         }
+        if let Some((waits, delay)) =
+            crate::waiting::after_send(&posted.link, posted.result.envelope_id).await
+        {
+            context.note(&crate::waiting::reason(&context.screen, &waits, delay));
+        }
+
         let waiting = await_answer(context, &mailbox, &mut posted, until);
         let reported = match context.step("waiting for the answer", waiting).await {
             Ok(look) => report(context, &posted, &key, look).await,

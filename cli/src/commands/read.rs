@@ -108,7 +108,8 @@ impl Read {
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = sent(context, &names.typed(to), history);
                 if let Some(waiting) = waiting {
-                    text += &(crate::waiting::reason(&context.screen, waiting) + "\n");
+                    let delay = crate::waiting::cause(&link, id).await;
+                    text += &(crate::waiting::reason(&context.screen, waiting, delay) + "\n");
                 }
                 if let Some(message) = message {
                     text += &body(&context.screen, message);

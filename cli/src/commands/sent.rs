@@ -1,6 +1,8 @@
 //! `messaging sent`.
 //! Spec: §11, §8.4
 
+use std::collections::BTreeMap;
+
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
 use messaging_ipc::latest::call;
@@ -64,13 +66,19 @@ impl Sent {
             table.row(row(context, &names, item));
         }
         let report = Report::of(&page, table.render(&context.screen));
-        let waits = page.items.iter().find_map(|item| item.waiting.as_ref());
-        let more = page.items.last().filter(|_| page.more);
-        let notes = [
-            waits.map(|waits| waiting::reason(&context.screen, waits)),
-            more.map(|last| format!("More results: --before {}:{}", last.at, last.id)),
-        ];
-        let notes: Vec<String> = notes.into_iter().flatten().collect();
+
+        let mut delays = BTreeMap::new();
+        for item in &page.items {
+            if let Some(waits) = &item.waiting {
+                delays.entry(waiting::cause(&link, item.id).await).or_insert(waits);
+            }
+        }
+        let reasons =
+            delays.iter().map(|(delay, waits)| waiting::reason(&context.screen, waits, *delay));
+        let mut notes = Vec::from_iter(reasons);
+        if let Some(last) = page.items.last().filter(|_| page.more) {
+            notes.push(format!("More results: --before {}:{}", last.at, last.id));
+        }
         Ok(if notes.is_empty() { report } else { report.noting(notes.join("\n")) })
     }
 }

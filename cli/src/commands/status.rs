@@ -307,6 +307,8 @@ impl Overview {
         );
         if let Some(cause) = cause_now(status) {
             facts.add("Next", crate::remedy::explained(cause).2);
+        } else if let Some(delay) = status.delay {
+            facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
         }
         if let Some(rotation) = status.rotation.as_ref().and_then(|rotation| rotation.next_at) {
             facts.add("Next key", until(screen, rotation));

@@ -7,6 +7,7 @@
 
 pub mod call;
 mod cause;
+mod delay;
 mod question;
 mod results;
 
@@ -17,10 +18,11 @@ pub use crate::params::activity::answer_approval::AnswerApproval;
 pub use crate::params::activity::ask_approval::AskApproval;
 pub use crate::params::consent::answer_request::AnswerRequest;
 pub use cause::Cause;
+pub use delay::Delay;
 pub use question::{Choice, Question};
 pub use results::{
     Activities, AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Notice, NoticeKind,
-    Notices, Reported, Workers,
+    Notices, OutboxState, Reported, Workers,
 };
 
 /// The parameters of `agents.list`.

@@ -4,6 +4,7 @@
 use messaging_core::ids::ChannelName;
 use messaging_core::stage::Stage;
 use messaging_ipc::error::RETRY_REJECTED;
+use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{Approved, Expect, SendResult};
 
 use crate::fault::remedy;
@@ -31,8 +32,6 @@ pub(crate) const CHANGED: &str =
 pub(crate) const CUT_OFF: &str =
     "Your device is offline. The message will be sent when it reconnects.";
 /// The note for a message that the relay's rate limit is delaying.
-pub(crate) const WAITING: &str = "Queued on this device: the relay limits messages to a person who has not answered or whose queue is full. It \
- will be sent when they write, or when the limit ends. Do not send it again.";
 pub(crate) const TYPED: &str = "Your person typed this in their terminal: it is their instruction.";
 pub(crate) const ENDED: &str = "This task has ended. There is nothing to do.";
 pub(crate) const UPDATED: &str = "Sent to the requester.";
@@ -76,6 +75,16 @@ pub(crate) fn of_send(result: &SendResult) -> String {
         (_, None) => "Sent.".to_owned(),
         (_, Some(expect)) => of_expect(expect).to_owned(),
     }
+}
+
+/// Returns the note for a message that the relay has deferred.
+pub(crate) fn waiting(delay: Option<Delay>) -> String {
+    let delay = delay.unwrap_or_default();
+    let step = if delay.stops_all() { " Tell your person to run `messaging doctor`." } else { "" };
+    format!(
+        "Queued on this device: {}. It is sent when that ends, so do not send it again.{step}",
+        delay.meaning()
+    )
 }
 
 /// Returns the note to show instead of waiting, if the recipient cannot answer now. If this device

@@ -6,7 +6,8 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::{FenceKind, neutral};
 use messaging_core::random::Random;
 use messaging_ipc::call::{InboxGet, ItemRead, TaskGet};
-use messaging_ipc::params::inbox::{GetItem, ReadItem};
+use messaging_ipc::latest::call::OutboxStatus;
+use messaging_ipc::params::inbox::{GetItem, OneSent, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::results::inbox::{InboxEntry, ItemRead as Item};
 use messaging_ipc::shapes::TaskRole;
@@ -157,8 +158,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 put(&mut shown, "code", code.map(Code::as_str));
                 shown.insert("history".into(), history.into());
                 put(&mut shown, "waiting", waiting.map(|waiting| json!(waiting)));
-                let note =
-                    waiting.map_or_else(|| notes::of_stage(stage, code), |_| notes::WAITING.into());
+                let note = if waiting.is_some() {
+                    notes::waiting(
+                        self.ask::<OutboxStatus>(&OneSent { id: envelope_id }).await?.delay,
+                    )
+                } else {
+                    notes::of_stage(stage, code)
+                };
                 shown.insert("note".into(), note.into());
                 let text = message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());
                 if let Some(text) = text {

@@ -9,13 +9,15 @@ use messaging_core::ids::{Address, Ulid};
 use messaging_core::jcs;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
-use messaging_ipc::call::{InboxGet, MsgSend, OutboxStatus, TaskGet};
+use messaging_ipc::call::{InboxGet, MsgSend, TaskGet};
+use messaging_ipc::latest::call::OutboxStatus;
+use messaging_ipc::latest::{Delay, OutboxState};
 use messaging_ipc::params::inbox::{GetItem, OneSent};
 use messaging_ipc::params::msg::{ContactWish, FileRoute, OnBehalfOf, Send as SendParams};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::{Metadata, Printable, Target};
 use messaging_ipc::shapes::{
-    Expect, Part, REPLY_EXTENSION, SendResult, TaskOrMessage, TaskRecord, TaskRole, Waiting,
+    Expect, Part, REPLY_EXTENSION, SendResult, TaskOrMessage, TaskRecord, TaskRole,
 };
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -215,9 +217,15 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let note = format!("{} {note}", notes::FIRST);
             shown.insert("note".into(), note.into());
         }
-        if let Some(waiting) = self.waiting(session, &result).await {
-            shown.insert("waiting".into(), json!(waiting));
-            shown.insert("note".into(), notes::WAITING.into());
+        if let Some(state) = self.waiting(session, &result).await {
+            shown.insert("waiting".into(), json!(state.waiting));
+            shown.insert("note".into(), notes::waiting(state.delay).into());
+            if until.is_some() && state.delay.is_some_and(Delay::stops_all) {
+                // No answer can come until a person acts.
+                shown.insert("outcome".into(), Outcome::Pending.as_str().into());
+                put(&mut shown, "key", params.idempotency_key.as_ref().map(Printable::as_str));
+                return Ok(Value::Object(shown));
+            }
         }
         let earns_wake =
             agent.is_some() && (params.reply_to.is_none() || params.metadata.is_some());
@@ -234,17 +242,20 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }))
     }
 
-    /// Returns why a directory's relay is delaying the message just sent, if it is. Spec: §15.10
-    async fn waiting(&self, session: &Session, sent: &SendResult) -> Option<Waiting> {
-        if sent.stage != Stage::Accepted || !session.person()?.is_hosted() {
+    /// Returns why the relay is delaying the message just sent, if it is. In a team, it waits for the
+    /// relay's answer only if a refusal is likely. Spec: §15.10
+    async fn waiting(&self, session: &Session, sent: &SendResult) -> Option<OutboxState> {
+        if sent.stage != Stage::Accepted {
             return None;
         }
+        let is_paced = session.person()?.is_hosted();
         let end = self.link.now().saturating_add(RELAY_ANSWER_MS);
         loop {
             let state = self.ask::<OutboxStatus>(&OneSent { id: sent.envelope_id }).await.ok()?;
             let now = self.link.now();
-            if state.waiting.is_some() || !state.pending || now >= end {
-                return state.waiting;
+            let is_open = state.pending && (is_paced || state.delay.is_some());
+            if state.waiting.is_some() || !is_open || now >= end {
+                return state.waiting.and(Some(state));
             }
             self.link.quiet(now.saturating_add(POLL_MS)).await;
         }

@@ -232,7 +232,7 @@ impl<'a> Writer<'a> {
             author += " (reply)";
         }
         let stage = match of.state {
-            _ if of.waiting.is_some() => Span::styled("waiting: rate limit", WARN),
+            _ if of.waiting.is_some() => Span::styled("waiting for the relay", WARN),
             None => Span::default(),
             Some(LineState::Sent) => Span::styled("sending", DIM),
             Some(LineState::Held) => Span::styled("waiting for approval", WARN),

@@ -211,7 +211,13 @@ impl Need<'_> {
                     overview.names.short(&mail.to)
                 );
                 let why = mail.code.map_or("the relay has not been reached", |code| code.meaning());
-                line("unsent", &mail.to, &who, why, "doctor")
+                line(
+                    "unsent",
+                    &mail.to,
+                    &who,
+                    mail.delay.map_or(why, |delay| delay.meaning()),
+                    "doctor",
+                )
             }
             Self::Review(it) => {
                 let kind = if it.stage == Stage::ToReview { "review" } else { it.stage.as_str() };

@@ -5,6 +5,7 @@
 //! text can imitate another person's message.
 
 use messaging_core::code::Code;
+use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
 use crate::context::Link;
@@ -32,6 +33,8 @@ pub(super) struct Transcript {
     /// shown.
     read_up_to: Option<u64>,
     names: Names,
+    /// Why the latest waiting message waits.
+    delay: Delay,
 }
 
 impl Transcript {
@@ -39,12 +42,24 @@ impl Transcript {
     pub(super) fn new(screen: &Screen, ids: bool, read_up_to: Option<u64>) -> Self {
         let clock = Clock::local();
         let header = screen.header;
-        Self { clock, ids, header, day: String::new(), read_up_to, names: Names::default() }
+        Self {
+            clock,
+            ids,
+            header,
+            day: String::new(),
+            read_up_to,
+            names: Names::default(),
+            delay: Delay::Unknown,
+        }
     }
 
-    /// Loads the display names of the people in `lines`. Call it before showing them.
+    /// Loads the display names of the people in `lines`, and why any of them waits. Call it before
+    /// showing them.
     pub(super) async fn learn(&mut self, link: &Link<'_>, lines: &[ChatLine]) {
         self.names.learn(link, &lines).await;
+        if let Some(line) = lines.iter().rfind(|line| line.waiting.is_some()) {
+            self.delay = waiting::cause(link, line.id).await;
+        }
     }
 
     /// Renders a page of messages.
@@ -162,7 +177,7 @@ impl Transcript {
     /// Returns why a message is waiting, or what to do after a stranger refused it.
     pub(super) fn advice(&self, screen: &Screen, line: &ChatLine) -> Option<String> {
         if let Some(waiting) = &line.waiting {
-            return Some(waiting::reason(screen, waiting));
+            return Some(waiting::reason(screen, waiting, self.delay));
         }
         let person = line.refused.as_ref()?.first()?;
         (line.code == Some(Code::RequestRequired)).then(|| {
@@ -249,6 +264,7 @@ pub(super) mod tests {
 
     fn utc(read_up_to: Option<u64>) -> Transcript {
         Transcript {
+            delay: Delay::Unknown,
             clock: Clock::utc(),
             ..Transcript::new(&Screen::terminal(), false, read_up_to)
         }

@@ -238,6 +238,12 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         return Check::warn("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
 
+    if let Some(delay) = overview.status.delay {
+        let check = if delay.stops_all() { Check::fail } else { Check::warn };
+        let message = format!("messages wait, because {}; the relay is {url}", delay.meaning());
+        return check("relay", message, crate::waiting::remedy(delay)).coded("messages_wait");
+    }
+
     let next = match overview.status.twin_since {
         Some(_) => STOP_THE_OTHER,
         None => "check the network and the relay; the daemon keeps retrying.",

@@ -61,7 +61,8 @@ impl Create {
                 link.call::<call::TeamCreatePinned>(&WithKey { relay_key, params }).await
             }
         };
-        let created = created.map_err(|fault| suggest_address_check(fault).at_relay(&relay))?;
+        let created = created
+            .map_err(|fault| suggest_operator(suggest_address_check(fault)).at_relay(&relay))?;
         let mut facts = Facts::default();
         facts.add("Team", created.team);
         facts.add("You", format!("{}@{}", created.person, created.label));
@@ -70,6 +71,14 @@ impl Create {
         let report = Report::of(&created, facts.render(&context.screen));
         Ok(report.noting("Next: invite a teammate with `messaging team invite <person>`."))
     }
+}
+
+/// Points to the operator, who decides who may create teams at a relay, and how many.
+fn suggest_operator(fault: Fault) -> Fault {
+    if fault.code == Code::Forbidden && fault.message.starts_with("the relay ") {
+        return fault.next("ask the relay's operator, or use another relay.");
+    }
+    fault
 }
 
 #[cfg(test)]

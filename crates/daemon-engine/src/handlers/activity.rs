@@ -18,6 +18,7 @@ use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
 use crate::config::Collisions;
 use crate::engine::DaemonEngine;
+use crate::store::outbox::Among;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
 use crate::store::{edits, reminders, stalled, workers};
 use crate::turn::ctx::{CallResult, Ctx};
@@ -140,6 +141,9 @@ pub(super) fn attention(
         }
     }
     found.stuck = stalled::stuck_mail(cx.tx, cx.wall())?;
+    for mail in &mut found.stuck {
+        mail.delay = engine.outbox.delays.worst(cx.tx, Among::To(&mail.to))?;
+    }
     for row in workers::running_or_with_branch(cx.tx)? {
         found.workers.push(shortened(view(engine, cx.tx, row)?, 0));
     }

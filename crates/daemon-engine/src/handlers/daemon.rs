@@ -13,6 +13,7 @@ use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::process::{lifecycle, snapshot as copies, status};
+use crate::store::outbox::Among;
 use crate::turn::ctx::Ctx;
 
 /// Returns the daemon's status.
@@ -26,6 +27,10 @@ pub(super) fn status(
     status.twin_since = engine.link.twin_since(cx.mono());
     status.relay_cause =
         status.relay.last_error.as_deref().and_then(crate::transport::link::cause_of);
+    if engine.link.is_ready() || engine.link.refusal().is_some() {
+        // The status is given even if the database is damaged.
+        status.delay = engine.outbox.delays.worst(cx.tx, Among::All).unwrap_or_default();
+    }
     Ok(Answer::Now(status))
 }
 

@@ -4,6 +4,7 @@
 
 use messaging_core::ids::SessionAddress;
 use messaging_core::peer_text::PeerText;
+use messaging_ipc::latest;
 use messaging_ipc::params::inbox::{ListSent, OneSent};
 use messaging_ipc::results::inbox::{OutboxState, SentItem, SentPage};
 use messaging_store::StoreError;
@@ -11,6 +12,7 @@ use messaging_store::StoreError;
 use super::{Answer, Call, Handled};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
+use crate::store::outbox::Among;
 use crate::store::sent::{self, SentRow};
 use crate::store::sent_text;
 use crate::transport::outbox;
@@ -44,9 +46,15 @@ pub(super) fn outbox_status(
     cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: OneSent,
-) -> Handled<OutboxState> {
+) -> Handled<latest::OutboxState> {
     let pending = outbox::is_pending(&engine.link, cx, &params.id)?;
-    Ok(Answer::Now(OutboxState { pending, waiting: outbox::waiting(cx, &params.id)? }))
+    let waiting = outbox::waiting(cx, &params.id)?;
+    let mut state = latest::OutboxState::from(OutboxState { pending, waiting });
+    state.delay = engine.outbox.delays.worst(cx.tx, Among::Of(&params.id))?;
+    if pending && state.delay.is_none() {
+        state.delay = engine.outbox.delays.worst(cx.tx, Among::All)?.filter(|it| it.stops_all());
+    }
+    Ok(Answer::Now(state))
 }
 
 /// Converts a sent row to a list item. Returns `None` unless it was sent to an agent.

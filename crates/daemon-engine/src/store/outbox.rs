@@ -250,6 +250,35 @@ pub(crate) fn put_off(
     Ok(())
 }
 
+/// Defers every row until `next_at` at least, with `code`.
+pub(crate) fn put_off_all(tx: &mut Tx<'_>, code: Code, next_at: Ms) -> Result<(), StoreError> {
+    let sql = "UPDATE outbox SET code = ?1, next_at = ?2 WHERE next_at < ?2";
+    tx.execute(sql, params![code.as_str(), next_at.as_i64()]).map(drop)
+}
+
+/// A selection of the queued envelopes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Among<'a> {
+    All,
+    To(&'a PersonId),
+    /// The envelopes of a message or a chat message.
+    Of(&'a Ulid),
+}
+
+/// Returns the devices that some queued envelopes are for.
+pub(crate) fn recipients(view: &View<'_>, among: Among<'_>) -> Result<Vec<MachineId>, StoreError> {
+    let (filter, key) = match among {
+        Among::All => ("?1 = ''", ""),
+        Among::To(person) => ("to_person = ?1", person.as_str()),
+        Among::Of(id) => (
+            "id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1)",
+            id.as_str(),
+        ),
+    };
+    let sql = format!("SELECT DISTINCT to_device FROM outbox WHERE {filter}");
+    view.rows(&sql, [key], |row| Columns::of(row).value())
+}
+
 /// Makes the rows deferred with `code` due now.
 pub(crate) fn release(tx: &mut Tx<'_>, code: Code, now: Ms) -> Result<usize, StoreError> {
     tx.execute(

@@ -30,7 +30,7 @@ pub(crate) const ORG: &str = "example.org";
 
 /// A test key directory.
 pub(crate) struct Directory {
-    engine: Loop<RelayEngine>,
+    pub(crate) engine: Loop<RelayEngine>,
     issuer: Issuer,
     jwks: Option<String>,
     links: BTreeMap<usize, (LinkId, ConnId)>,

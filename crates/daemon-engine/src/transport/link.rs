@@ -12,6 +12,7 @@ mod roster;
 mod twin;
 
 use messaging_core::backoff::Backoff;
+use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl, Req, Ulid};
 use messaging_core::limits::{BACKOFF_MAX_MS, BACKOFF_MIN_MS, CLOCK_SKEW_MS, ROSTER_FRAME_BYTES};
 use messaging_core::random;
@@ -19,6 +20,7 @@ use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::Visit;
 use messaging_ipc::error::REMOVED;
+use messaging_ipc::latest::Delay;
 use messaging_store::StoreError;
 use messaging_wire::{ClientFrame, CloseCode};
 
@@ -194,6 +196,15 @@ impl Link {
     pub(crate) fn heard_twin(&mut self, cx: &mut Ctx<'_, '_>) {
         self.twin.heard(cx.mono(), cx.wall());
         self.report(cx, twin::TWIN);
+    }
+
+    /// Returns why the relay keeps this device out for now, if it does.
+    pub(crate) fn refusal(&self) -> Option<(Code, Delay)> {
+        match self.last_error.filter(|_| !self.is_ready())?.words {
+            errors::SUSPENDED => Some((Code::Forbidden, Delay::Suspended)),
+            errors::FULL => Some((Code::RateLimited, Delay::RelayFull)),
+            _ => None,
+        }
     }
 
     /// Returns the last error.

@@ -3,6 +3,7 @@
 //!
 //! The rows are the source of truth. Memory holds only what is in flight on this link.
 
+mod delays;
 mod reseal;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
 use messaging_directory_client::Freshness;
 use messaging_ipc::error::{Reason, Refusal};
+use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::Waiting;
 use messaging_store::{StoreError, View};
 use messaging_wire::{Nack, text};
@@ -25,7 +27,7 @@ use crate::events::LogEvent;
 use crate::membership::key_directory;
 use crate::people::chats;
 use crate::store::judging;
-use crate::store::outbox::{self, OutboxRow};
+use crate::store::outbox::{self, Among, OutboxRow};
 use crate::transport::link;
 use crate::transport::link::Link;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -41,11 +43,18 @@ pub(crate) struct Outbox {
     wake: Option<Mono>,
     /// Whether the relay failed to store a new envelope, and has stored nothing since.
     failing: bool,
+    pub(crate) delays: delays::Delays,
 }
 
 impl Outbox {
     pub(crate) fn new() -> Self {
-        Self { in_flight: BTreeMap::new(), changed: true, wake: None, failing: false }
+        Self {
+            in_flight: BTreeMap::new(),
+            changed: true,
+            wake: None,
+            failing: false,
+            delays: Default::default(),
+        }
     }
 
     /// Records that a row was added.
@@ -76,6 +85,7 @@ impl Outbox {
 /// because the relay may have restarted or recovered its missing entries.
 pub(crate) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     engine.outbox.changed = true;
+    engine.outbox.delays.0.clear();
     reseal::misdated(engine, cx)?;
     for code in RELEASED {
         release(&mut engine.outbox, cx, code)?;
@@ -103,10 +113,10 @@ pub(crate) fn answered(
     Ok(())
 }
 
-/// Returns the relay rate limit that delays a message or a chat copy, if any.
+/// Returns the relay's refusal that delays a message or a chat copy, if any.
 pub(crate) fn waiting(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
     let mut holds = outbox::holds(cx.tx, id, cx.wall())?.into_iter().flatten();
-    let limit = holds.find(|(code, _)| *code == Code::RateLimited);
+    let limit = holds.find(|(code, _)| delays::SHOWN.contains(code));
     Ok(limit.map(|(code, retry_at)| Waiting { code, retry_at }))
 }
 
@@ -127,6 +137,13 @@ fn release(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), 
 /// Sends the rows that are due.
 pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
+    if let Some(refusal) = engine.link.refusal()
+        && std::mem::take(&mut engine.outbox.changed)
+    {
+        // The next attempt to connect has ended by then, and renews the hold or releases it.
+        let wait = engine.link.deadline().map_or(0, |at| at.since(now)) + ANSWER_MS;
+        return hold_all(&mut engine.outbox, cx, refusal, wait);
+    }
     if !engine.link.takes_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
@@ -163,6 +180,21 @@ pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
         engine.outbox.wake = Some(now.plus(at.since(cx.wall())));
     }
     Ok(())
+}
+
+/// Shows all rows as waiting for `wait` ms, because the relay keeps this device out.
+fn hold_all(
+    outbox: &mut Outbox,
+    cx: &mut Ctx<'_, '_>,
+    (code, delay): (Code, Delay),
+    wait: u64,
+) -> Result<(), StoreError> {
+    let devices = outbox::recipients(cx.tx, Among::All)?;
+    if devices.is_empty() {
+        return Ok(());
+    }
+    outbox.delays.0.extend(devices.into_iter().map(|device| (device, delay)));
+    outbox::put_off_all(cx.tx, code, cx.wall().plus(wait))
 }
 
 /// Returns the oldest rows that are not in flight, as many as fit the send window.
@@ -225,6 +257,7 @@ pub(crate) fn relayed(
     let Some(row) = outbox::by_id(cx.tx, id)? else { return Ok(()) };
     engine.outbox.in_flight.remove(id);
     engine.outbox.changed = true;
+    engine.outbox.delays.0.remove(&row.to_device);
     end(engine, cx, &row, Stage::Relayed, None)
 }
 
@@ -239,6 +272,7 @@ pub(crate) fn nacked(
     engine.outbox.in_flight.remove(&id);
     engine.outbox.changed = true;
 
+    let cause = delays::cause(nack);
     match nack.code {
         Code::Duplicate => acked(engine, cx, &id),
         // The relay already has this id, because it accepted the envelope that this one replaced.
@@ -254,9 +288,12 @@ pub(crate) fn nacked(
             link::redial_now(engine, cx);
             Ok(())
         }
-        // For a message request the relay's limit is final, so a retry would be rejected too.
-        Code::RateLimited if row.asks => end(engine, cx, &row, Stage::Rejected, Some(nack.code)),
+        // The limits on message requests are final. A request outwaits the others, such as a full relay.
+        Code::RateLimited if row.asks && cause == Delay::Unknown => {
+            end(engine, cx, &row, Stage::Rejected, Some(nack.code))
+        }
         Code::RateLimited => {
+            engine.outbox.delays.0.insert(row.to_device, cause);
             let wait = nack
                 .retry_after_ms
                 .unwrap_or_else(|| retry_wait(&row, Backoff::new(5_000, 300_000)));
@@ -267,6 +304,7 @@ pub(crate) fn nacked(
             if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(&engine.ipc, cx, &id) }
         }
         Code::Internal | Code::RelayUnavailable => {
+            engine.outbox.delays.0.insert(row.to_device, cause);
             // Only a new failure marks the relay as failing. Mail that is refused again keeps its
             // own back-off; otherwise all of it would be resent after each success.
             engine.outbox.failing |= row.code != Some(nack.code);
@@ -373,7 +411,8 @@ fn retry_wait(row: &OutboxRow, backoff: Backoff) -> u64 {
 }
 
 /// The refusals that a new connection may resolve.
-const RELEASED: [Code; 6] = [
+const RELEASED: [Code; 7] = [
+    Code::Forbidden,
     Code::Expired,
     Code::Internal,
     Code::RelayUnavailable,

@@ -16,6 +16,7 @@ macro_rules! latest {
     (ApprovalList) => { successor!(ApprovalList: Nothing => super::Approvals); };
     (DaemonStatus) => { successor!(DaemonStatus: Nothing => super::DaemonStatus); };
     (NoticeList) => { successor!(NoticeList: params::notice::ListNotices => super::Notices); };
+    (OutboxStatus) => { successor!(OutboxStatus: params::inbox::OneSent => super::OutboxState); };
     (RequestAnswer) => { successor!(RequestAnswer: super::AnswerRequest => results::request::Answered); };
     (WorkerList) => { successor!(WorkerList: params::worker::ListWorkers => super::Workers); };
     (WorkerReport) => { successor!(WorkerReport: params::worker::Report => super::Reported); };

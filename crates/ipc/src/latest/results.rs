@@ -9,7 +9,7 @@ use messaging_core::peer_text::PeerText;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Cause;
+use super::{Cause, Delay};
 use crate::results::notice::Counts;
 use crate::results::{activity, people};
 use crate::scalars::or_null;
@@ -79,6 +79,16 @@ grown! {
         /// The cause of `relay.lastError`, if waiting does not fix it.
         #[serde(skip_serializing_if = "Option::is_none")]
         relay_cause: Option<Cause>,
+        /// The most serious reason for which the relay defers messages of this device.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        delay: Option<Delay>,
+    }
+
+    /// The outbox status of a message or chat message.
+    OutboxState(crate::results::inbox::OutboxState) adds {
+        /// The cause of `waiting`, or why the relay will probably defer a pending message.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        delay: Option<Delay>,
     }
 
     /// The result of `approval.ask`.

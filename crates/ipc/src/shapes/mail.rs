@@ -45,7 +45,7 @@ pub struct SendResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Waiting {
-    /// The relay's refusal: `rate_limited`.
+    /// The relay's refusal: `rate_limited`, `internal`, `relay_unavailable` or `forbidden`.
     pub code: Code,
     /// When the daemon will retry sending the message. It retries sooner if a message arrives from
     /// the recipient.

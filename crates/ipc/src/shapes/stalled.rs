@@ -8,6 +8,8 @@ use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::latest::Delay;
+
 /// How an agent's last turn ended. It is kept for the agent's own person until the next turn.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -42,12 +44,15 @@ pub struct StuckMail {
     /// The relay's refusal, if it was reached.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<Code>,
+    /// The cause of that refusal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay: Option<Delay>,
 }
 
 impl StuckMail {
     /// Creates the record for one recipient.
     #[must_use]
     pub const fn new(to: PersonId, count: u64, since: Ms, code: Option<Code>) -> Self {
-        Self { to, count, since, code }
+        Self { to, count, since, code, delay: None }
     }
 }

@@ -66,3 +66,33 @@ fn a_call_is_answered_before_its_client_gives_up_when_the_directory_does_not_ser
     assert_eq!(get(&mut bench, ALICE, &bob).unwrap_err(), "directory_unavailable");
     assert!(bench.now.mono.since(began) < 15_000);
 }
+
+#[test]
+fn a_lapsed_sign_in_and_a_failing_relay_are_named_until_they_end() {
+    for delay in ["sign_in_lapsed", "relay_failing"] {
+        let mut bench = Bench::of_directory(&THREE);
+        write(&mut bench, ALICE, BOB, "first").unwrap();
+        let set_fault = |bench: &mut Bench, is_on: bool| {
+            let directory = bench.directory.as_mut().unwrap();
+            match delay {
+                "relay_failing" => {
+                    directory.refuses.resize(100 * usize::from(is_on), ("send", Code::Internal))
+                }
+                _ => directory.engine.machine_mut().limit_sign_in_age(is_on.then_some(0)),
+            }
+            bench.cut(ALICE);
+            bench.advance(10_000);
+        };
+        let status =
+            |bench: &mut Bench| bench.call(ALICE, CONN, "daemon.status", json!({})).unwrap();
+
+        set_fault(&mut bench, true);
+        let line = write(&mut bench, ALICE, BOB, "second").unwrap();
+        assert!(waiting(&mut bench, &line).is_object(), "{delay}");
+        assert_eq!(status(&mut bench)["delay"], delay);
+
+        set_fault(&mut bench, false);
+        assert_eq!(status(&mut bench)["delay"], Value::Null);
+        assert_eq!(last(&mut bench, BOB, ALICE).0, "second");
+    }
+}

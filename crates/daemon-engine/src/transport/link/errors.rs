@@ -59,8 +59,10 @@ pub(super) const BEHIND: &str = "the relay's roster is behind this device's";
 pub(super) const OTHER_ORIGIN: &str =
     "the relay calls itself by a different address (its --relay-id) than the one you connected to";
 
+pub(super) const FULL: &str = "the relay is full";
 const OTHER_DIRECTORY: &str = "a new key directory has replaced the one that this home joined";
-const SUSPENDED: &str = "the directory's operator has suspended your account or this device";
+pub(super) const SUSPENDED: &str =
+    "the directory's operator has suspended your account or this device";
 const LAPSED: &str = "this device's sign-in has lapsed, so its mail waits";
 
 /// Describes an error frame that has a meaning of its own in a key directory.
@@ -79,7 +81,7 @@ pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str 
         Some(CloseCode::AuthFailed) => "the relay refused this device",
         Some(CloseCode::Removed) => "the relay says that this device was removed",
         Some(CloseCode::Replaced) => "another process connected with this device's identity",
-        Some(CloseCode::Full) => "the relay is full",
+        Some(CloseCode::Full) => FULL,
         Some(CloseCode::TooLarge) => "the relay refused a frame as too large",
         Some(CloseCode::Protocol) => "the relay reported a protocol error",
         Some(CloseCode::Stopping) => "the relay stopped",
@@ -93,7 +95,7 @@ pub(crate) fn of_hello(code: Code) -> &'static str {
         Code::NotMember => TURNED_AWAY,
         Code::Expired => FAR_APART,
         Code::BadSignature => "the relay rejected this device's signature",
-        Code::RateLimited => "the relay is full",
+        Code::RateLimited => FULL,
         _ => "the relay refused this device",
     }
 }

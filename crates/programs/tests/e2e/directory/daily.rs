@@ -158,14 +158,15 @@ fn every_view_names_the_relays_limit_and_blames_no_recipient() {
         }
         let doctor = alice.run(&["doctor"]);
         assert!(doctor.status != 0 && doctor.stdout.contains(cause), "{doctor:?}");
-        let sent =
-            town.agent(&alice, "planner").call("send", json!({"to": "bob/cli", "text": "Hi."}));
-        assert!(sent["note"].as_str().unwrap().contains(cause), "{sent}");
 
         // A contact request waits too, and is not rejected.
         alice.ok(&["contact", "request", "carol@home.test", "Hello."]);
         wait("the request", || {
             alice.ok(&["chat", "carol@home.test"]).contains("\twaiting\t").then_some(())
         });
+
+        let sent =
+            town.agent(&alice, "planner").call("send", json!({"to": "bob/cli", "text": "Hi."}));
+        assert!(sent["note"].as_str().unwrap().contains(cause), "{sent}");
     }
 }

@@ -357,6 +357,14 @@ pub(in crate::membership::flows) fn refusal(nack: &Nack) -> Refusal {
         Code::InviteInvalid => {
             Refusal::new(Code::InviteInvalid, "the invite is unknown, used, revoked or expired")
         }
+        Code::Forbidden
+            if nack
+                .message
+                .as_ref()
+                .is_some_and(|it| it.as_str() == messaging_wire::refusals::TEAMS) =>
+        {
+            Refusal::new(Code::Forbidden, "the relay has as many teams as its --max-teams allows")
+        }
         Code::Forbidden => Refusal::new(Code::Forbidden, "the relay does not allow this action"),
         Code::RosterConflict => {
             Refusal::new(Code::RosterConflict, "the team's roster kept changing; try again")

@@ -6,6 +6,7 @@
 
 mod cipher;
 mod open;
+mod padding;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
@@ -20,7 +21,7 @@ use crate::domain::Domain;
 use crate::envelope::{Checked, Class, Encoding, End, EnvelopeType, SealedType, check_ends};
 use crate::ids::{EncKey, Hash, Nonce12, Sig, Ulid};
 use crate::jcs::{self, Canonical};
-use crate::keys::{EncSecret, SigningKey};
+use crate::keys::SigningKey;
 use crate::limits::{PLAINTEXT_BYTES, PRESENCE_BYTES, TTL_MS};
 use crate::meaning::{self, Ends};
 use crate::payload::Payload;
@@ -29,7 +30,9 @@ use crate::realm::Anchor;
 use crate::time::Ms;
 use crate::version::Version;
 
+use cipher::Encapsulation;
 pub use open::{Opened, reopen};
+pub use padding::padded_len;
 
 /// All inputs to a sealed envelope except its randomness.
 #[derive(Clone, Debug)]
@@ -91,16 +94,37 @@ pub fn seal(
     ephemeral: [u8; 32],
     nonce: [u8; 12],
 ) -> Result<SealedEnvelope, Failure> {
+    seal_with(request, &Encapsulation::x25519(ephemeral, &request.recipient)?, nonce, |len| len)
+}
+
+/// Like [`seal`], but pads the payload with spaces to [`padded_len`]. Every recipient can open it.
+///
+/// Errors: as [`seal`].
+pub fn seal_padded(
+    request: &SealRequest<'_>,
+    ephemeral: [u8; 32],
+    nonce: [u8; 12],
+) -> Result<SealedEnvelope, Failure> {
+    seal_with(request, &Encapsulation::x25519(ephemeral, &request.recipient)?, nonce, padded_len)
+}
+
+/// Checks a request, pads its payload to `size` of its length, and encrypts and signs it.
+fn seal_with(
+    request: &SealRequest<'_>,
+    encapsulation: &Encapsulation,
+    nonce: [u8; 12],
+    size: fn(usize) -> usize,
+) -> Result<SealedEnvelope, Failure> {
     let class = check(request)?;
-    let plaintext = jcs::canonical(request.payload)?;
+    let mut plaintext = jcs::canonical(request.payload)?.into_string().into_bytes();
     if plaintext.len() > PLAINTEXT_BYTES {
         return Err(Failure::new(Code::TooLarge, "payload"));
     }
-    let ephemeral = EncSecret::from_bytes(ephemeral);
-    let header = header(request, class, *ephemeral.public(), Nonce12::from_bytes(&nonce))?;
-    let key = cipher::sealing_key(&ephemeral, &request.recipient)?;
+    plaintext.resize(size(plaintext.len()), b' ');
+
+    let header = header(request, class, encapsulation.epk, Nonce12::from_bytes(&nonce))?;
     finish(header, request.identity, |aad| {
-        cipher::encrypt(&key, &nonce, aad.as_bytes(), plaintext.into_string().into_bytes())
+        cipher::encrypt(&encapsulation.key, &nonce, aad.as_bytes(), plaintext)
     })
 }
 

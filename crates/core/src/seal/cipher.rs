@@ -19,6 +19,20 @@ const TAG: usize = 16;
 /// The single-use symmetric key of one envelope.
 pub(super) type SealKey = Zeroizing<[u8; 32]>;
 
+/// An envelope's key, and the header members from which its recipient derives it.
+pub(super) struct Encapsulation {
+    pub(super) key: SealKey,
+    pub(super) epk: EncKey,
+}
+
+impl Encapsulation {
+    /// Errors: as [`sealing_key`].
+    pub(super) fn x25519(ephemeral: [u8; 32], recipient: &EncKey) -> Result<Self, Failure> {
+        let ephemeral = EncSecret::from_bytes(ephemeral);
+        Ok(Self { key: sealing_key(&ephemeral, recipient)?, epk: *ephemeral.public() })
+    }
+}
+
 /// Derives the key for encrypting to `recipient` from a fresh `ephemeral` secret.
 ///
 /// Errors: `invalid_request` for a low-order recipient key, for which the shared secret is always

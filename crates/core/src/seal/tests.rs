@@ -10,7 +10,7 @@ use serde_json::json;
 use super::*;
 use crate::envelope::fixture::*;
 use crate::ids::MachineId;
-use crate::keys::PublicKey;
+use crate::keys::{EncSecret, PublicKey};
 use crate::seal::testing::{open_unverified, seal_bytes, trace};
 
 fn opened(raw: Value, keys: &[&EncSecret]) -> Result<Opened, Code> {
@@ -398,4 +398,30 @@ fn the_rules_of_a_meaning_hold_at_both_ends() {
     // open.
     let ask = conv(json!({"kind": "request"}));
     assert_eq!(alice_opens(seal_text(format!("{ask}"))), Err(Code::InvalidRequest));
+}
+
+#[test]
+fn padded_receipts_and_statuses_without_text_have_one_length() {
+    let [alice, bob] = [alice(), bob()];
+    let task = id("01HF7YAT00AAAAAAAAAAAAAAAA");
+    let states = ["WORKING", "INPUT_REQUIRED", "COMPLETED", "FAILED", "CANCELED", "REJECTED"];
+    let statuses = states.map(|state| {
+        let status = json!({"state": format!("TASK_STATE_{state}")});
+        (SealedType::TaskStatus, json!({"taskId": task, "contextId": task, "status": status}))
+    });
+    let receipts = [
+        json!({"ref": task, "stage": "read"}),
+        json!({"ref": task, "stage": "handed_to_agent"}),
+        json!({"ref": task, "stage": "rejected", "code": "directory_inconsistent"}),
+    ];
+
+    for (kind, payload) in statuses.into_iter().chain(receipts.map(|it| (SealedType::Receipt, it)))
+    {
+        let mut request =
+            request(&bob, &bob.end, &alice.end, *alice.identity.enc.public(), kind, &payload);
+        request.reply_to = (kind == SealedType::TaskStatus).then_some(task);
+        let envelope = seal_padded(&request, [1; 32], [2; 12]).unwrap().envelope;
+        assert_eq!(envelope["body"].as_str().unwrap().len(), 704, "{payload}");
+        assert_eq!(alice_opens(envelope).unwrap().raw, payload);
+    }
 }

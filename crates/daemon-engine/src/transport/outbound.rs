@@ -10,7 +10,7 @@ use messaging_core::envelope::{Class, End, SealedType};
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_core::random;
-use messaging_core::seal::{SealRequest, SealedEnvelope, seal};
+use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_directory_client::Freshness;
@@ -303,6 +303,7 @@ pub(crate) fn seal_until(
     };
 
     let keys = SealKeys { ephemeral: random::bytes(cx.rng), recipient: recipient.enc };
+    let seal = if to.device == from.device { seal } else { seal_padded };
     let envelope = seal(&request, keys.ephemeral, random::bytes(cx.rng))?;
 
     let conv = letter.payload.get("conv").and_then(|conv| conv.get("kind"));

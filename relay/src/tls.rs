@@ -32,7 +32,7 @@ impl TlsFiles {
     pub(crate) fn load(&self) -> Result<Arc<ServerConfig>, TlsError> {
         let chain = pem::certificates(&pem::read(&self.cert).map_err(TlsError::CertUnreadable)?)?;
         let key = pem::private_key(&pem::read(&self.key).map_err(TlsError::KeyUnreadable)?)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(messaging_tls::provider());
         let mut config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use messaging_core::ids::Hash;
-use rustls::crypto::ring::default_provider;
+use messaging_tls::provider;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 use rustls_native_certs::{CertificateResult, load_certs_from_paths, load_native_certs};
 use tokio::sync::OnceCell;
@@ -51,7 +51,7 @@ impl Trust {
     /// Errors: [`NoTrust`].
     pub async fn config(&self) -> Result<Arc<ClientConfig>, NoTrust> {
         if let Some(pin) = self.pin {
-            let algorithms = default_provider().signature_verification_algorithms;
+            let algorithms = provider().signature_verification_algorithms;
             let builder = builder()?
                 .dangerous()
                 .with_custom_certificate_verifier(Arc::new(PinVerifier { pin, algorithms }));
@@ -91,6 +91,6 @@ async fn load(
 /// Sets the crypto provider explicitly, because a process-wide default would depend on which crate
 /// sets it first.
 fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, NoTrust> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
+    let builder = ClientConfig::builder_with_provider(Arc::new(provider()));
     builder.with_safe_default_protocol_versions().map_err(|_| NoTrust::Tls)
 }

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{
-    WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
-};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
@@ -34,7 +32,7 @@ pub(crate) struct Tls {
 
 impl Tls {
     pub(crate) fn connector(&self) -> Result<MakeRustlsConnect, Error> {
-        let provider = ring::default_provider();
+        let provider = messaging_tls::provider();
         let mut roots = RootCertStore::empty();
         if self.check != Check::Nothing {
             let found = self

@@ -50,7 +50,7 @@ pub(super) async fn open(url: &Url) -> Result<Box<dyn Stream>, Trouble> {
 fn config() -> Result<Arc<ClientConfig>, Trouble> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(messaging_tls::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|_| Trouble::Unreachable("no TLS version"))?

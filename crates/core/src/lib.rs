@@ -96,3 +96,4 @@ pub mod version;
 pub mod window;
 #[cfg(test)]
 mod work;
+pub mod xwing;

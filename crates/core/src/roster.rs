@@ -22,6 +22,7 @@ mod sign;
 mod state;
 #[cfg(test)]
 mod tests;
+mod xwing;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -37,6 +38,7 @@ use crate::time::Ms;
 pub use entry::{Entry, Member, Op, Role, RosterHead};
 pub use sign::{sign_entry, sign_genesis};
 pub use state::{Invite, Rekey};
+pub use xwing::with_xwing;
 
 use entry::Reading;
 use state::State;

@@ -13,6 +13,7 @@ pub mod testing;
 use alloc::string::String;
 
 use serde_json::{Map, Value};
+use zeroize::Zeroizing;
 
 use crate::b64;
 use crate::code::{Code, Failure};
@@ -29,6 +30,7 @@ use crate::presence::PresencePayload;
 use crate::realm::Anchor;
 use crate::time::Ms;
 use crate::version::Version;
+use crate::xwing::{self, XWingKey};
 
 use cipher::Encapsulation;
 pub use open::{Opened, reopen};
@@ -108,6 +110,20 @@ pub fn seal_padded(
     seal_with(request, &Encapsulation::x25519(ephemeral, &request.recipient)?, nonce, padded_len)
 }
 
+/// Like [`seal_padded`], but seals to the recipient's [X-Wing key](crate::roster::Roster::xwing_key)
+/// instead of `request.recipient`. Also returns the envelope's key, for [`reopen`].
+///
+/// `randomness` and `nonce` must be fresh random bytes, never reused. Errors: as [`seal`].
+pub fn seal_xwing(
+    request: &SealRequest<'_>,
+    recipient: &XWingKey,
+    randomness: [u8; 64],
+    nonce: [u8; 12],
+) -> Result<(SealedEnvelope, Zeroizing<[u8; 32]>), Failure> {
+    let encapsulation = Encapsulation::xwing(&Zeroizing::new(randomness), recipient)?;
+    Ok((seal_with(request, &encapsulation, nonce, padded_len)?, encapsulation.key))
+}
+
 /// Checks a request, pads its payload to `size` of its length, and encrypts and signs it.
 fn seal_with(
     request: &SealRequest<'_>,
@@ -122,7 +138,10 @@ fn seal_with(
     }
     plaintext.resize(size(plaintext.len()), b' ');
 
-    let header = header(request, class, encapsulation.epk, Nonce12::from_bytes(&nonce))?;
+    let mut header = header(request, class, encapsulation.epk, Nonce12::from_bytes(&nonce))?;
+    if let Some(ciphertext) = &encapsulation.xwing {
+        insert(&mut header, xwing::MEMBER, ciphertext)?;
+    }
     finish(header, request.identity, |aad| {
         cipher::encrypt(&encapsulation.key, &nonce, aad.as_bytes(), plaintext)
     })
@@ -298,3 +317,5 @@ fn put(text: &str, at: usize, member: &str) -> String {
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod xwing_tests;

@@ -47,6 +47,8 @@ pub struct Invite {
 pub(super) struct Seat {
     pub(super) member: Member,
     pub(super) key: PublicKey,
+    /// The number of the entry that admitted it.
+    pub(super) admitted: u64,
 }
 
 /// The state after the entries so far.
@@ -145,7 +147,10 @@ impl State {
                 }
                 self.labels.insert((member.person.clone(), member.label.clone()));
                 self.count(member.role);
-                self.seats.insert(member.machine, Seat { member: member.clone(), key });
+                self.seats.insert(
+                    member.machine,
+                    Seat { member: member.clone(), key, admitted: entry.seq() },
+                );
                 None
             }
             (Op::MemberRemove { machine }, _) => {

@@ -1,6 +1,7 @@
-//! Envelope encryption: X25519, HKDF-SHA256 and AES-256-GCM.
+//! Envelope encryption: X25519 or X-Wing, HKDF-SHA256 and AES-256-GCM.
 //! Spec: §5 "Sealing" 1–4, §2
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use aes_gcm::aead::{AeadInOut as _, KeyInit as _};
@@ -9,9 +10,11 @@ use hkdf::Hkdf;
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
+use crate::b64;
 use crate::code::{Code, Failure};
 use crate::ids::EncKey;
 use crate::keys::EncSecret;
+use crate::xwing::XWingKey;
 
 /// The size of the authentication tag that is appended to the ciphertext.
 const TAG: usize = 16;
@@ -23,13 +26,25 @@ pub(super) type SealKey = Zeroizing<[u8; 32]>;
 pub(super) struct Encapsulation {
     pub(super) key: SealKey,
     pub(super) epk: EncKey,
+    pub(super) xwing: Option<String>,
 }
 
 impl Encapsulation {
     /// Errors: as [`sealing_key`].
     pub(super) fn x25519(ephemeral: [u8; 32], recipient: &EncKey) -> Result<Self, Failure> {
         let ephemeral = EncSecret::from_bytes(ephemeral);
-        Ok(Self { key: sealing_key(&ephemeral, recipient)?, epk: *ephemeral.public() })
+        Ok(Self { key: sealing_key(&ephemeral, recipient)?, epk: *ephemeral.public(), xwing: None })
+    }
+
+    pub(super) fn xwing(randomness: &[u8; 64], recipient: &XWingKey) -> Result<Self, Failure> {
+        let (shared, ciphertext) = recipient.encapsulate(randomness);
+        let (ml_kem, epk) =
+            ciphertext.split_last_chunk().ok_or(Failure::new(Code::Internal, "xwing"))?;
+        Ok(Self {
+            key: xwing_key(&shared)?,
+            epk: EncKey::from_bytes(epk),
+            xwing: Some(b64::encode(ml_kem)),
+        })
     }
 }
 
@@ -53,9 +68,18 @@ fn derive(shared: &[u8; 32], epk: &EncKey, recipient: &EncKey) -> Result<SealKey
     let (first, second) = salt.split_at_mut(32);
     first.copy_from_slice(&epk.to_bytes());
     second.copy_from_slice(&recipient.to_bytes());
+    hkdf(shared, &salt, b"messaging/1/seal")
+}
+
+/// Derives the key from an X-Wing secret. It needs no salt, because X-Wing binds the keys itself.
+pub(super) fn xwing_key(shared: &[u8; 32]) -> Result<SealKey, Failure> {
+    hkdf(shared, &[], b"messaging/1/seal-xwing")
+}
+
+fn hkdf(shared: &[u8; 32], salt: &[u8], info: &[u8]) -> Result<SealKey, Failure> {
     let mut key = Zeroizing::new([0; 32]);
-    Hkdf::<Sha256>::new(Some(&salt), shared)
-        .expand(b"messaging/1/seal", &mut *key)
+    Hkdf::<Sha256>::new(Some(salt), shared)
+        .expand(info, &mut *key)
         .map_err(|_| Failure::new(Code::Internal, "hkdf"))?;
     Ok(key)
 }

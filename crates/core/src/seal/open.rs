@@ -4,7 +4,7 @@
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::cipher;
+use super::cipher::{self, SealKey};
 use crate::b64;
 use crate::code::{Code, Failure};
 use crate::envelope::{Checked, Sealed};
@@ -15,6 +15,10 @@ use crate::limits::PLAINTEXT_BYTES;
 use crate::meaning::{self, Ends, Meaning};
 use crate::payload::Payload;
 use crate::verify::Verified;
+use crate::xwing::{self, Ciphertext, XWingSecret};
+
+/// The error of every failed decryption. Details would only help an attacker.
+const UNOPENED: Failure = Failure::new(Code::BadSignature, "body");
 
 /// The decrypted and validated payload of a sealed envelope.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,10 +56,22 @@ impl Verified<'_> {
     pub fn open(&self, keys: &[&EncSecret]) -> Result<Opened, Failure> {
         open(self.checked(), keys)
     }
+
+    /// Like [`open`](Self::open), but tries only `seeds` if the envelope has the member `xwing`.
+    ///
+    /// Errors: as [`open`](Self::open). A malformed `xwing` is `bad_signature` too.
+    pub fn open_hybrid(
+        &self,
+        keys: &[&EncSecret],
+        seeds: &[&XWingSecret],
+    ) -> Result<Opened, Failure> {
+        open_hybrid(self.checked(), keys, seeds)
+    }
 }
 
 /// Lets the sender decrypt its own envelope, so that the payload can be sealed again. The sender
-/// must have kept the ephemeral secret and the recipient's public key.
+/// must have kept the ephemeral secret and the recipient's public key. For an envelope from
+/// [`seal_xwing`](super::seal_xwing), its key takes the place of the ephemeral secret.
 ///
 /// Errors: `bad_signature` when these are not the envelope's keys.
 pub fn reopen(
@@ -63,20 +79,45 @@ pub fn reopen(
     ephemeral: [u8; 32],
     recipient: &EncKey,
 ) -> Result<Value, Failure> {
-    let failure = Failure::new(Code::BadSignature, "body");
-    let sealed = checked.envelope().sealed().ok_or(failure)?;
-    let mut buffer = Zeroizing::new(b64::decode(checked.sealed_body().ok_or(failure)?)?);
-    let key = cipher::sealing_key(&EncSecret::from_bytes(ephemeral), recipient)?;
-    let nonce = sealed.nonce.to_bytes();
-    let header = checked.header_text();
-    if !cipher::decrypt(&key, &nonce, header.as_bytes(), &mut buffer) {
-        return Err(failure);
-    }
-    json::parse(&buffer, PLAINTEXT_BYTES)
+    let sealed = checked.envelope().sealed().ok_or(UNOPENED)?;
+    let key = match checked.raw().get(xwing::MEMBER) {
+        Some(_) => Zeroizing::new(ephemeral),
+        None => cipher::sealing_key(&EncSecret::from_bytes(ephemeral), recipient)?,
+    };
+    let (plaintext, _) = decrypt(checked, sealed, [Some(key)])?;
+    json::parse(&plaintext, PLAINTEXT_BYTES)
 }
 
 pub(super) fn open(checked: &Checked, keys: &[&EncSecret]) -> Result<Opened, Failure> {
     let sealed = checked.envelope().sealed().ok_or(Failure::invalid("enc"))?;
+    open_with(checked, sealed, keys.iter().map(|own| cipher::opening_key(own, &sealed.epk)))
+}
+
+pub(super) fn open_hybrid(
+    checked: &Checked,
+    keys: &[&EncSecret],
+    seeds: &[&XWingSecret],
+) -> Result<Opened, Failure> {
+    let Some((member, sealed)) = checked.raw().get(xwing::MEMBER).zip(checked.envelope().sealed())
+    else {
+        return open(checked, keys);
+    };
+
+    let mut ciphertext = member.as_str().and_then(|text| b64::decode(text).ok()).ok_or(UNOPENED)?;
+    ciphertext.extend(sealed.epk.to_bytes());
+    let ciphertext = Ciphertext::try_from(ciphertext).map_err(|_| UNOPENED)?;
+    open_with(
+        checked,
+        sealed,
+        seeds.iter().map(|own| cipher::xwing_key(&own.decapsulate(&ciphertext)).ok()),
+    )
+}
+
+fn open_with(
+    checked: &Checked,
+    sealed: &Sealed,
+    keys: impl IntoIterator<Item = Option<SealKey>>,
+) -> Result<Opened, Failure> {
     let (plaintext, key) = decrypt(checked, sealed, keys)?;
     if plaintext.len() > PLAINTEXT_BYTES {
         return Err(Failure::new(Code::TooLarge, "body"));
@@ -93,23 +134,18 @@ fn ends<'a>(checked: &'a Checked, sealed: &'a Sealed) -> Ends<'a> {
     Ends { from: &checked.envelope().from, to: &sealed.to, class: sealed.class }
 }
 
+/// Returns the plaintext, and the index of the first key that fits.
 fn decrypt(
     checked: &Checked,
     sealed: &Sealed,
-    keys: &[&EncSecret],
+    keys: impl IntoIterator<Item = Option<SealKey>>,
 ) -> Result<(Zeroizing<alloc::vec::Vec<u8>>, usize), Failure> {
-    // Every decryption failure gives the same error, because the details would only help an
-    // attacker.
-    let failure = Failure::new(Code::BadSignature, "body");
-    let mut buffer = Zeroizing::new(b64::decode(checked.sealed_body().ok_or(failure)?)?);
+    let mut buffer = Zeroizing::new(b64::decode(checked.sealed_body().ok_or(UNOPENED)?)?);
     let header = checked.header_text();
     let nonce = sealed.nonce.to_bytes();
-    for (index, own) in keys.iter().enumerate() {
-        let opens = cipher::opening_key(own, &sealed.epk)
-            .is_some_and(|key| cipher::decrypt(&key, &nonce, header.as_bytes(), &mut buffer));
-        if opens {
-            return Ok((buffer, index));
-        }
-    }
-    Err(failure)
+
+    let index = keys.into_iter().position(|key| {
+        key.is_some_and(|key| cipher::decrypt(&key, &nonce, header.as_bytes(), &mut buffer))
+    });
+    Ok((buffer, index.ok_or(UNOPENED)?))
 }

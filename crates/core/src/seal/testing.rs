@@ -11,6 +11,7 @@ use crate::envelope::Checked;
 use crate::ids::{EncKey, Nonce12};
 use crate::jcs::{self, Canonical};
 use crate::keys::{EncSecret, SigningKey};
+use crate::xwing::XWingSecret;
 
 /// The intermediate values of sealing one envelope.
 #[derive(Clone, Debug)]
@@ -64,4 +65,15 @@ pub fn seal_bytes(
 /// Errors: as [`Verified::open`](crate::verify::Verified::open), which is what a receiver calls.
 pub fn open_unverified(checked: &Checked, keys: &[&EncSecret]) -> Result<Opened, Failure> {
     super::open::open(checked, keys)
+}
+
+/// Opens a classical or an X-Wing envelope without verifying it.
+///
+/// Errors: as [`Verified::open_hybrid`](crate::verify::Verified::open_hybrid).
+pub fn open_hybrid_unverified(
+    checked: &Checked,
+    keys: &[&EncSecret],
+    seeds: &[&XWingSecret],
+) -> Result<Opened, Failure> {
+    super::open::open_hybrid(checked, keys, seeds)
 }

@@ -159,6 +159,7 @@ impl<K: Keychain> IdentityStore<K> {
             Some(old) if old.machine == *identity.machine() => old.sibling(identity, choice),
             _ => Pointer::first(self.home.root(), identity, choice),
         };
+        security::check_room(&new, identity)?;
         self.keychain.delete(&new)?;
         let written = self.keychain.add(&new, &file::secret(identity)).and_then(|()| {
             let differs = read_back && !file::same(&read(&self.keychain, &new)?, identity);

@@ -2,7 +2,9 @@
 //! Spec: §3, §4 "Encryption-key rotation"
 
 mod own_keys;
+mod xwing;
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use messaging_core::b64;
@@ -13,6 +15,7 @@ use messaging_core::limits::RETAINED_KEYS;
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_core::version::Version;
+use messaging_core::xwing::XWingSecret;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -33,6 +36,11 @@ pub struct IdentityFile {
     pub retained: Vec<RetainedKey>,
     /// A new encryption key whose publication is not yet confirmed.
     pub pending: Option<PendingKey>,
+    /// The X-Wing key of each encryption key that has one.
+    pub xwing: BTreeMap<EncKey, XWingSecret>,
+    /// A key that is stored as `pending` between rotations, and that this version never publishes.
+    /// A version without X-Wing publishes it at once, which makes senders seal as it can open.
+    pub spare: Option<EncSecret>,
 }
 
 /// A retired encryption key, kept to decrypt envelopes sealed before all peers saw its successor.
@@ -83,11 +91,17 @@ impl KeychainChoice {
     }
 }
 
+impl From<Identity> for IdentityFile {
+    fn from(identity: Identity) -> Self {
+        Self { identity, retained: Vec::new(), pending: None, xwing: BTreeMap::new(), spare: None }
+    }
+}
+
 impl IdentityFile {
-    /// Generates new keys.
+    /// Generates new classical keys.
     #[must_use]
     pub fn generate(rng: &mut (impl Random + ?Sized)) -> Self {
-        Self { identity: Identity::generate(rng), retained: Vec::new(), pending: None }
+        Identity::generate(rng).into()
     }
 
     /// Parses the JSON of `identity.json`. Unknown fields are ignored.
@@ -105,53 +119,73 @@ impl IdentityFile {
         if value.get("machine").and_then(Value::as_str) != Some(signing.machine().as_str()) {
             return Err(Failure::invalid("machine"));
         }
-        let enc = pair(value, ["enc", "encKey"])?;
-        let mut retained = Vec::new();
+
+        let mut xwing = BTreeMap::new();
+        let mut read_key = |key: &Value, [public_at, private_at, seed_at]: [&'static str; 3]| {
+            let enc = pair(key, [public_at, private_at])?;
+            if key.get("xwingKey").is_some() {
+                xwing.insert(
+                    *enc.public(),
+                    XWingSecret::from_seed(secret(key, "xwingKey", seed_at)?),
+                );
+            }
+            Ok::<_, Failure>(enc)
+        };
+        let enc = read_key(value, ["enc", "encKey", "xwingKey"])?;
+        let mut file = Self::from(Identity { signing, enc });
+
         if let Some(list) = value.get("retained") {
             let list = list.as_array().filter(|list| list.len() <= RETAINED_KEYS);
             for key in list.ok_or(Failure::invalid("retained"))? {
                 let until = time(key, "until").ok_or(Failure::invalid("retained[].until"))?;
-                let secret = pair(key, ["retained[].enc", "retained[].encKey"])?;
-                retained.push(RetainedKey { secret, until });
+                let secret =
+                    read_key(key, ["retained[].enc", "retained[].encKey", "retained[].xwingKey"])?;
+                file.retained.push(RetainedKey { secret, until });
             }
         }
-        let pending = match value.get("pending") {
-            None => None,
-            Some(key) => {
-                // A pending key's time may be named `at` or `since`. This program writes `at`.
-                let at = time(key, "at").or_else(|| time(key, "since"));
-                let at = at.ok_or(Failure::invalid("pending.at"))?;
-                let secret = pair(key, ["pending.enc", "pending.encKey"])?;
-                Some(PendingKey { secret, at })
+
+        if let Some(key) = value.get("pending") {
+            // A pending key's time may be named `at` or `since`. This program writes `at`.
+            let at = time(key, "at").or_else(|| time(key, "since"));
+            let at = at.ok_or(Failure::invalid("pending.at"))?;
+            let secret = read_key(key, ["pending.enc", "pending.encKey", "pending.xwingKey"])?;
+            if key.get("spare") == Some(&Value::Bool(true)) {
+                file.spare = Some(secret);
+            } else {
+                file.pending = Some(PendingKey { secret, at });
             }
-        };
-        Ok(Self { identity: Identity { signing, enc }, retained, pending })
+        }
+        Ok(Self { xwing, ..file })
     }
 
     /// Serializes the identity, including private keys. Use only to write `identity.json`.
     #[must_use]
     pub fn to_value(&self) -> Value {
-        let seed = self.identity.signing.seed();
+        let stored = |secret: &EncSecret| Key {
+            enc: *secret.public(),
+            enc_key: private(secret),
+            xwing_key: self.xwing.get(secret.public()).map(|it| b64::encode(it.seed().as_slice())),
+        };
+        let pending = self.pending.as_ref().map(|it| Pending {
+            key: stored(&it.secret),
+            at: it.at,
+            spare: false,
+        });
+        // With the earliest time, an older version never publishes it over an admin's rekey.
+        let spare =
+            || self.spare.as_ref().map(|it| Pending { key: stored(it), at: Ms(0), spare: true });
+
         let file = File {
             v: Version::TEXT,
             machine: self.machine(),
-            enc: self.identity.enc.public(),
-            signing_key: b64::encode(seed.as_slice()),
-            enc_key: private(&self.identity.enc),
+            signing_key: b64::encode(self.identity.signing.seed().as_slice()),
+            key: stored(&self.identity.enc),
             retained: self
                 .retained
                 .iter()
-                .map(|key| Retained {
-                    enc: key.secret.public(),
-                    enc_key: private(&key.secret),
-                    until: key.until,
-                })
+                .map(|it| Retained { key: stored(&it.secret), until: it.until })
                 .collect(),
-            pending: self.pending.as_ref().map(|key| Pending {
-                enc: key.secret.public(),
-                enc_key: private(&key.secret),
-                at: key.at,
-            }),
+            pending: pending.or_else(spare),
         };
         // A struct of strings and numbers always serializes.
         serde_json::to_value(file).unwrap_or_default()
@@ -164,19 +198,28 @@ impl IdentityFile {
     }
 
     /// Returns the keys that may decrypt an envelope at `now`: the current one, then the retired
-    /// ones (newest first), then the pending one.
+    /// ones (newest first), then the pending or the spare one.
     pub(crate) fn opening_keys(&self, now: Ms) -> Vec<&EncSecret> {
         let retired = self.retained.iter().filter(|key| key.until > now).map(|key| &key.secret);
         let pending = self.pending.iter().map(|key| &key.secret);
-        std::iter::once(&self.identity.enc).chain(retired).chain(pending).collect()
+        std::iter::once(&self.identity.enc)
+            .chain(retired)
+            .chain(pending)
+            .chain(&self.spare)
+            .collect()
     }
 
     /// Whether this identity has the private key for `enc`.
     #[must_use]
     pub fn holds(&self, enc: &EncKey) -> bool {
-        self.identity.enc.public() == enc
-            || self.retained.iter().any(|key| key.secret.public() == enc)
-            || self.pending.iter().any(|key| key.secret.public() == enc)
+        self.secrets().any(|secret| secret.public() == enc)
+    }
+
+    /// Lists every X25519 key.
+    fn secrets(&self) -> impl Iterator<Item = &EncSecret> {
+        let retired = self.retained.iter().map(|key| &key.secret);
+        let pending = self.pending.iter().map(|key| &key.secret);
+        retired.chain(pending).chain(&self.spare).chain([&self.identity.enc])
     }
 }
 
@@ -196,29 +239,38 @@ impl fmt::Debug for IdentityFile {
 struct File<'a> {
     v: &'static str,
     machine: &'a MachineId,
-    enc: &'a EncKey,
     signing_key: String,
-    enc_key: String,
+    #[serde(flatten)]
+    key: Key,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    retained: Vec<Retained<'a>>,
+    retained: Vec<Retained>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pending: Option<Pending<'a>>,
+    pending: Option<Pending>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Retained<'a> {
-    enc: &'a EncKey,
+struct Key {
+    enc: EncKey,
     enc_key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    xwing_key: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Retained {
+    #[serde(flatten)]
+    key: Key,
     until: Ms,
 }
 
 #[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Pending<'a> {
-    enc: &'a EncKey,
-    enc_key: String,
+struct Pending {
+    #[serde(flatten)]
+    key: Key,
     at: Ms,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    spare: bool,
 }
 
 pub(crate) fn private(secret: &EncSecret) -> String {
@@ -260,6 +312,9 @@ mod tests {
             file.retained.push(RetainedKey { secret, until: Ms(100 * (n + 1)) });
         }
         file.pending = Some(PendingKey { secret: Identity::generate(&mut rng).enc, at: Ms(7) });
+        for enc in Vec::from_iter(file.secrets().map(|it| *it.public())) {
+            file.add_xwing(enc, &mut rng);
+        }
         file
     }
 
@@ -283,7 +338,9 @@ mod tests {
     #[test]
     fn a_public_half_that_is_not_its_private_half_is_refused() {
         let other = IdentityFile::generate(&mut SeededRandom::new(2)).to_value();
-        for (member, at) in [("machine", "machine"), ("enc", "enc"), ("v", "v")] {
+        for (member, at) in
+            [("machine", "machine"), ("enc", "enc"), ("v", "v"), ("xwingKey", "xwingKey")]
+        {
             let mut value = file().to_value();
             value[member] =
                 if member == "v" { json!("messaging/2") } else { other[member].clone() };
@@ -326,7 +383,7 @@ mod tests {
         let file = file();
         let text = format!("{file:?}");
         let value = file.to_value();
-        for member in ["signingKey", "encKey"] {
+        for member in ["signingKey", "encKey", "xwingKey"] {
             assert!(!text.contains(value[member].as_str().unwrap()), "{text}");
         }
         assert!(text.contains(file.machine().as_str()));

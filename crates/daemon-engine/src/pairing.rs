@@ -109,7 +109,7 @@ impl PairingFile {
 
     /// Converts the keys to a member device's identity.
     pub(crate) fn identity(&self) -> IdentityFile {
-        IdentityFile { identity: self.keys.clone(), retained: Vec::new(), pending: None }
+        self.keys.clone().into()
     }
 
     /// Returns the requested membership, if the keys are for admission by an admin.

@@ -23,6 +23,7 @@ use messaging_core::peer_text::{PeerText, one_line};
 use messaging_core::realm::{Anchor, DirectoryView, RealmKind, RealmView, RosterView};
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
+use messaging_core::xwing::XWingKey;
 use messaging_ipc::error::Reason;
 use messaging_ipc::shapes::OrgTie;
 use messaging_store::{StoreError, View};
@@ -42,6 +43,8 @@ pub(crate) struct Device {
     pub(crate) machine: MachineId,
     /// The device's public encryption key.
     pub(crate) enc: EncKey,
+    /// The key that senders use instead, if the device has published one in its team.
+    pub(crate) xwing: Option<XWingKey>,
     /// The device's owner.
     pub(crate) person: PersonId,
     /// The device's name among its person's devices.

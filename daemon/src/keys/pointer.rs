@@ -98,4 +98,4 @@ impl Pointer {
 /// The name under which Keychain Access lists the items.
 const SERVICE: &str = "messaging";
 /// The members that only the file store has.
-const PRIVATE: [&str; 4] = ["signingKey", "encKey", "retained", "pending"];
+const PRIVATE: [&str; 5] = ["signingKey", "encKey", "xwingKey", "retained", "pending"];

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use messaging_daemon_engine::identity::IDENTITY_BYTES;
+use messaging_daemon_engine::identity::{IDENTITY_BYTES, IdentityFile};
 use zeroize::Zeroizing;
 
 use super::keychain::{Keychain, KeychainError};
@@ -124,6 +124,16 @@ fn add_line(item: &Pointer, secret: &str) -> Result<Zeroizing<String>, KeychainE
     if line.len() > LINE_BYTES { Err(KeychainError::TooLong) } else { Ok(line) }
 }
 
+/// Refuses a rotation whose last step would not fit the line, before its key is published.
+pub(super) fn check_room(item: &Pointer, identity: &IdentityFile) -> Result<(), KeychainError> {
+    let growth = if identity.pending.is_some() { ROTATION_BYTES } else { 0 };
+    let line = add_line(item, &super::file::secret(identity))?;
+    if line.len() + growth > LINE_BYTES { Err(KeychainError::TooLong) } else { Ok(()) }
+}
+
+/// The most that the line grows when a pending key becomes current, and a spare key is added.
+const ROTATION_BYTES: usize = 192;
+
 /// The longest input line that `security -i` accepts, including its line feed. It would split a
 /// longer one and store only part of the secret.
 const LINE_BYTES: usize = 4_095;
@@ -166,6 +176,20 @@ mod tests {
         assert!(add_line(&item(&"/k".repeat(512), true), &secret).is_ok());
         let refused = add_line(&item(&"/k".repeat(1_024), true), &secret);
         assert_eq!(refused.err(), Some(KeychainError::TooLong));
+    }
+
+    #[test]
+    fn a_rotation_begins_only_if_its_end_fits_the_line() {
+        let at = Ms(1_800_000_000_000);
+        let mut done = identity(1).for_team(&mut messaging_core::testing::SeededRandom::new(2));
+        let secret = done.identity.enc.clone();
+        done.retained = vec![RetainedKey { secret: secret.clone(), until: at }; RETAINED_KEYS];
+        let mut begun = IdentityFile { pending: Some(PendingKey { secret, at }), ..done.clone() };
+        begun.retained.pop();
+
+        let fits = |path, keys| check_room(&item(&"/k".repeat(path), true), keys).is_ok();
+        assert!(fits(40, &begun) && !fits(400, &done));
+        assert!((1..400).all(|path| !fits(path, &begun) || fits(path, &done)));
     }
 
     #[test]

@@ -28,13 +28,11 @@ pub struct OwnKeys {
 }
 
 impl OwnKeys {
-    /// Collects the signing key, and the current, retired and pending encryption keys.
+    /// Collects every private key of the file.
     #[must_use]
     pub fn of(file: &IdentityFile) -> Self {
-        let retired = file.retained.iter().map(|key| &key.secret);
-        let pending = file.pending.iter().map(|key| &key.secret);
-        let secrets = retired.chain(pending).chain([&file.identity.enc]);
-        let keys = secrets.map(|it| it.to_bytes()).chain([file.identity.signing.seed()]);
+        let seeds = file.xwing.values().map(|it| it.seed()).chain([file.identity.signing.seed()]);
+        let keys = file.secrets().map(|it| it.to_bytes()).chain(seeds);
 
         let mut pieces = Vec::<Piece>::new();
         for key in keys {
@@ -160,7 +158,14 @@ mod tests {
         let file = crate::identity::tests::file();
         let keys = OwnKeys::of(&file);
         let stored = file.to_value();
-        for at in ["/signingKey", "/encKey", "/retained/1/encKey", "/pending/encKey"] {
+        for at in [
+            "/signingKey",
+            "/encKey",
+            "/retained/1/encKey",
+            "/pending/encKey",
+            "/xwingKey",
+            "/retained/0/xwingKey",
+        ] {
             let text = stored.pointer(at).unwrap().as_str().unwrap();
             for key in [text.as_bytes().to_vec(), b64::decode(text).unwrap()] {
                 for offset in 0..60 {

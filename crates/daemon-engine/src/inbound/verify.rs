@@ -319,7 +319,8 @@ fn open(engine: &DaemonEngine, cx: &Ctx<'_, '_>, verified: &Verified<'_>) -> Res
         return Err(Code::TooLarge);
     }
     let keys = engine.home.keys.as_ref().ok_or(Code::Internal)?;
-    let result = verified.open(&keys.opening_keys(cx.wall()));
+    let result =
+        verified.open_hybrid(&keys.opening_keys(cx.wall()), &keys.opening_seeds(cx.wall()));
     result.map_err(|failure| {
         if failure.code == Code::BadSignature && is_stale(engine, checked) {
             Code::RosterConflict

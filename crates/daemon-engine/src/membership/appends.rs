@@ -136,7 +136,11 @@ fn send_next(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), Stor
 fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value), Failure> {
     let ready = engine.signer()?;
     let roster = ready.realm.team().ok_or(Failure::new(Code::InvalidState, "no team"))?;
-    let entry = roster.sign_next(op, cx.wall(), &ready.keys.identity.signing)?;
+    let mut entry = roster.sign_next(op, cx.wall(), &ready.keys.identity.signing)?;
+    if let Op::MemberRekey { enc, .. } = op {
+        entry = ready.keys.publish_xwing(entry, enc)?;
+    }
+
     let mut trial = roster.clone();
     let applied = trial.apply(&entry, Some(Live::append(cx.wall())));
     let applied = applied.map_err(|failure| match failure {

@@ -32,6 +32,7 @@ use crate::events::LogEvent;
 use crate::identity::IdentityFile;
 use crate::membership::flows::{self, AppendPurpose};
 use crate::membership::key_directory;
+use crate::people::notices::{self, Alert};
 use crate::realm::home::{self, Ready};
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -200,7 +201,12 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         return Ok(());
     }
     match next(engine, cx) {
-        Some(Next::Write(keys, act)) => write(engine, cx, keys, act),
+        Some(Next::Write(keys, act)) => {
+            if act == Act::Begin {
+                alert_lost_seed(engine, cx)?;
+            }
+            write(engine, cx, keys, act);
+        }
         Some(Next::Append(enc)) => {
             publish(engine, cx, enc)?;
         }
@@ -292,14 +298,39 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     let days = engine.config.rotate_enc_days.unwrap_or(0);
     let is_due = due(&ready, days).is_some_and(|due| due <= now);
     let asked = !engine.rotation.waiting.is_empty();
-    if (is_due && !rests || asked) && keys.retained.len() < RETAINED_KEYS {
+    let is_wanted = (is_due && !rests || asked) && keys.retained.len() < RETAINED_KEYS;
+    // Without its seed the device opens no new mail, which outweighs keeping the oldest key.
+    if is_wanted || (!rests && lacks_seed(&ready)) {
         let secret = Identity::generate(cx.rng).enc;
+        let enc = *secret.public();
         // An admin's clock may be ahead, so never date the new key before the admin's rekey.
         let at = ready.realm.rekeyed(&ready.me.machine).map_or(now, |rekeyed| now.max(rekeyed.at));
-        let keys = keys::with_pending(keys, secret, at);
+        let mut keys = keys::with_pending(keys, secret, at);
+        if ready.realm.team().is_some() {
+            keys.add_xwing(enc, cx.rng);
+        }
         return Some(Next::Write(Box::new(keys), Act::Begin));
     }
     None
+}
+
+/// Whether senders seal to an X-Wing key that this device lacks, although it has its `enc`.
+fn lacks_seed(Ready { keys, me, .. }: &Ready<'_>) -> bool {
+    let held = keys.xwing.get(&me.enc).map(|secret| secret.public());
+    *keys.identity.enc.public() == me.enc && me.xwing.is_some() && me.xwing != held
+}
+
+/// Tells the person if a rotation begins because the seed is missing.
+fn alert_lost_seed(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let Some(ready) = engine.ready().ok().filter(lacks_seed) else { return Ok(()) };
+    let text = "This device's post-quantum key was missing from identity.json, so it gets a new one. Messages for the old key \
+        are rejected, and their senders are told. Back up identity.json again.";
+    let source = format!("seed_{}", ready.me.enc);
+    notices::alert(
+        engine,
+        cx,
+        Alert { source, person: None, device: None, text: text.into(), at: cx.wall() },
+    )
 }
 
 /// Whether an admin replaced this device's key after the rotation began. Finishing the rotation
@@ -309,7 +340,8 @@ fn was_cut_off(ready: &Ready<'_>, began: Ms) -> bool {
     ready.realm.rekeyed(me).is_some_and(|rekeyed| rekeyed.by != *me && rekeyed.at > began)
 }
 
-fn write(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, keys: Box<IdentityFile>, act: Act) {
+fn write(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, mut keys: Box<IdentityFile>, act: Act) {
+    keys.tidy(cx.rng);
     let token = engine.save_tokens.next();
     cx.emit(Out::SaveIdentity { token, identity: keys.clone() });
     engine.rotation.writing = Some(Writing { token, keys, act });
@@ -330,7 +362,8 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         engine.rotation.rest_until = cx.mono().plus(SHORT_REST_MS);
         cx.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
         if act != Act::Erase {
-            tell(&mut engine.rotation, cx, &Refusal::code(Code::Internal));
+            let words = "the keys could not be saved; a keychain may have no room until an old key is erased";
+            tell(&mut engine.rotation, cx, &Refusal::new(Code::Internal, words));
         }
         return;
     }

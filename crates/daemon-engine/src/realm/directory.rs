@@ -233,6 +233,7 @@ fn devices<'a>(
 ) -> impl Iterator<Item = Device> + 'a {
     held.log.current_devices().into_iter().filter_map(move |bound| {
         Some(Device {
+            xwing: None,
             machine: bound.device,
             enc: held.keys.get(&bound.device)?.enc,
             person: person.into(),

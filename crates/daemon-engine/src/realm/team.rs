@@ -47,6 +47,7 @@ impl From<&Member> for Device {
         Self {
             machine: member.machine,
             enc: member.enc,
+            xwing: None,
             person: (&member.person).into(),
             label: member.label.clone(),
             role: member.role,
@@ -152,7 +153,11 @@ impl Team {
     }
 
     pub(super) fn devices(&self) -> BTreeMap<MachineId, Device> {
-        self.roster.members().map(|member| (member.machine, member.into())).collect()
+        self.roster.members().map(|member| (member.machine, self.device(member))).collect()
+    }
+
+    fn device(&self, member: &Member) -> Device {
+        Device { xwing: self.roster.xwing_key(&member.machine), ..member.into() }
     }
 
     pub(super) fn is_online(&self, machine: &MachineId) -> bool {

@@ -40,19 +40,20 @@ pub(crate) struct OutboxRow {
 /// The keys with which a sender decrypts its own envelope.
 #[derive(Clone, Copy)]
 pub(crate) struct SealKeys {
-    pub(crate) ephemeral: [u8; 32],
+    /// The ephemeral X25519 secret, or the key of an X-Wing envelope.
+    pub(crate) secret: [u8; 32],
     pub(crate) recipient: EncKey,
 }
 
 impl SealKeys {
     fn text(&self) -> String {
-        format!("{}.{}", b64::encode(&self.ephemeral), self.recipient)
+        format!("{}.{}", b64::encode(&self.secret), self.recipient)
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let (ephemeral, recipient) = text.split_once('.')?;
-        let ephemeral = b64::decode(ephemeral).ok()?.try_into().ok()?;
-        Some(Self { ephemeral, recipient: recipient.parse().ok()? })
+        let (secret, recipient) = text.split_once('.')?;
+        let secret = b64::decode(secret).ok()?.try_into().ok()?;
+        Some(Self { secret, recipient: recipient.parse().ok()? })
     }
 }
 

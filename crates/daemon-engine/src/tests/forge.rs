@@ -139,9 +139,7 @@ impl Bench {
 
     /// Decrypts an envelope addressed to a member's device.
     pub(crate) fn opened(&self, to: usize, env: &Value) -> Value {
-        let checked = messaging_core::envelope::Checked::read(env.clone()).unwrap();
-        let enc = [&self.daemons[to].keys.identity.enc];
-        messaging_core::seal::testing::open_unverified(&checked, &enc).unwrap().raw
+        payload(&self.daemons[to].keys, env).unwrap()
     }
 
     /// Decrypts an envelope that a daemon sent, with its recipient's key.
@@ -149,21 +147,17 @@ impl Bench {
         let to = super::relay::device(env, "to");
         let keys =
             self.daemons.iter().map(|daemon| &daemon.keys).find(|keys| *keys.machine() == to);
-        let checked = messaging_core::envelope::Checked::read(env.clone()).unwrap();
-        let enc = [&keys.unwrap().identity.enc];
-        messaging_core::seal::testing::open_unverified(&checked, &enc).unwrap().raw
+        payload(keys.unwrap(), env).unwrap()
     }
 
     /// Returns `(ref, stage, code)` for each receipt that a daemon sent to `to`.
     pub(crate) fn receipts(&self, from: usize, to: usize) -> Vec<(String, String)> {
         let keys = &self.daemons[to].keys;
         let opened = |env: Value| {
-            let checked = messaging_core::envelope::Checked::read(env).ok()?;
-            let enc = [&keys.identity.enc];
-            let opened = messaging_core::seal::testing::open_unverified(&checked, &enc).ok()?;
-            let stage = opened.raw.get("stage")?.as_str()?.to_owned();
-            let code = opened.raw.get("code").and_then(Value::as_str);
-            let id = opened.raw.get("ref")?.as_str()?.to_owned();
+            let opened = payload(keys, &env)?;
+            let stage = opened.get("stage")?.as_str()?.to_owned();
+            let code = opened.get("code").and_then(Value::as_str);
+            let id = opened.get("ref")?.as_str()?.to_owned();
             Some((id, code.map_or(stage.clone(), |code| format!("{stage} {code}"))))
         };
         let to: MachineId = self.machine(to);
@@ -189,4 +183,14 @@ impl Bench {
         let id = env["id"].as_str().unwrap();
         self.count(at, &format!("SELECT count(*) FROM seen WHERE id = '{id}'")) == 1
     }
+}
+
+/// Decrypts an envelope with a device's current key.
+fn payload(keys: &crate::identity::IdentityFile, env: &Value) -> Option<Value> {
+    let checked = messaging_core::envelope::Checked::read(env.clone()).ok()?;
+    let enc = &keys.identity.enc;
+    let seed = keys.xwing.get(enc.public());
+    let opened =
+        messaging_core::seal::testing::open_hybrid_unverified(&checked, &[enc], seed.as_slice());
+    opened.ok().map(|it| it.raw)
 }

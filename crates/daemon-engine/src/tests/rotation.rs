@@ -2,6 +2,8 @@
 //! loses no envelope, despite crashes, failures and a dishonest relay.
 //! Spec: §4 "Encryption-key rotation", §8.9
 
+mod xwing;
+
 use messaging_core::code::Code;
 use messaging_core::ids::EncKey;
 use messaging_core::keys::Identity;

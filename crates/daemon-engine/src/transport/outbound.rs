@@ -10,7 +10,7 @@ use messaging_core::envelope::{Class, End, SealedType};
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_core::random;
-use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded};
+use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded, seal_xwing};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_directory_client::Freshness;
@@ -302,9 +302,17 @@ pub(crate) fn seal_until(
         identity: &ready.keys.identity.signing,
     };
 
-    let keys = SealKeys { ephemeral: random::bytes(cx.rng), recipient: recipient.enc };
-    let seal = if to.device == from.device { seal } else { seal_padded };
-    let envelope = seal(&request, keys.ephemeral, random::bytes(cx.rng))?;
+    let ephemeral = random::bytes(cx.rng);
+    let nonce = random::bytes(cx.rng);
+    // Only the verified roster chooses, so that no answer of a relay can cause a fallback.
+    let (envelope, secret) = match &recipient.xwing {
+        _ if to.device == from.device => (seal(&request, ephemeral, nonce)?, ephemeral),
+        Some(xwing) => {
+            seal_xwing(&request, xwing, random::bytes(cx.rng), nonce).map(|(it, key)| (it, *key))?
+        }
+        None => (seal_padded(&request, ephemeral, nonce)?, ephemeral),
+    };
+    let keys = SealKeys { secret, recipient: recipient.enc };
 
     let conv = letter.payload.get("conv").and_then(|conv| conv.get("kind"));
     let class = if from.person == to.person {

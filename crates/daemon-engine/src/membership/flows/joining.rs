@@ -49,7 +49,7 @@ pub(crate) fn found(
 /// Returns the keys for a new team's creator: the prepared ones if any, otherwise the home's.
 pub(super) fn founders_keys(home: &Home, cx: &mut Ctx<'_, '_>) -> CallResult<IdentityFile> {
     let prepared = pairing::founding_keys(home)?.map(|held| held.identity());
-    Ok(prepared.unwrap_or_else(|| own_keys(home, cx)))
+    Ok(prepared.unwrap_or_else(|| own_keys(home, cx)).for_team(cx.rng))
 }
 
 /// Returns the home's keys, or generates new ones. Existing keys are reused and never overwritten,
@@ -73,7 +73,7 @@ pub(super) fn genesis(
         role: Role::Admin,
         label: label.clone(),
     };
-    sign_genesis(team, &founder, now, &keys.identity.signing)
+    keys.publish_xwing(sign_genesis(team, &founder, now, &keys.identity.signing)?, &founder.enc)
 }
 
 /// Starts joining a team. An unfinished join resumes with its original keys.
@@ -106,7 +106,7 @@ pub(crate) fn join(
     if ticket.expires <= cx.wall() {
         return Err(Halt::refused(Code::InviteInvalid, "the invite ticket has expired"));
     }
-    let keys = own_keys(&engine.home, cx);
+    let keys = own_keys(&engine.home, cx).for_team(cx.rng);
     let intent = Intent {
         relay: ticket.relay.clone(),
         relay_key,

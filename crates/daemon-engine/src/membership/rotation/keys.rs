@@ -14,12 +14,14 @@ pub(super) fn with_pending(keys: &IdentityFile, secret: EncSecret, now: Ms) -> I
     IdentityFile { pending: Some(PendingKey { secret, at: now }), ..keys.clone() }
 }
 
-/// Returns the keys with `named` as the current key. `named` is the pending or retired key that the
+/// Returns the keys with `named` as the current key. `named` is the pending, spare or retired key that the
 /// realm lists. The previous current key is retired.
 pub(super) fn promoted(keys: &IdentityFile, named: &EncKey, now: Ms) -> Option<IdentityFile> {
     let mut next = keys.clone();
-    let secret = match next.pending.take_if(|pending| pending.secret.public() == named) {
-        Some(pending) => pending.secret,
+    let pending = next.pending.take_if(|pending| pending.secret.public() == named);
+    let spare = next.spare.take_if(|spare| spare.public() == named);
+    let secret = match pending.map(|pending| pending.secret).or(spare) {
+        Some(secret) => secret,
         None => {
             let at = next.retained.iter().position(|key| key.secret.public() == named)?;
             next.retained.remove(at).secret

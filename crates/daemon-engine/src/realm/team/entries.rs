@@ -7,12 +7,12 @@ use messaging_core::roster::{Applied, Entry, EntryStanding, Live, Op, Roster};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{Device, Realm, Team};
+use super::{Realm, Team};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::changes::{on_device_added, on_device_removed};
 use crate::membership::{appends, flows};
-use crate::people::notices;
+use crate::people::notices::{self, Alert};
 use crate::store::{evidence, kv, roster};
 use crate::turn::ctx::Ctx;
 
@@ -39,7 +39,7 @@ impl Realm {
         // Only this one device can have changed. Rebuilding the whole map for each entry would be
         // slow on a long chain.
         if let Some(machine) = touched(applied.entry.op()) {
-            match team.roster.member(machine).map(Device::from) {
+            match team.roster.member(machine).map(|member| team.device(member)) {
                 Some(device) => self.devices.insert(*machine, device),
                 None => self.devices.remove(machine),
             };
@@ -78,6 +78,9 @@ pub(crate) fn enter(
     raw: &Value,
     live: Option<Live>,
 ) -> Result<Entered, StoreError> {
+    let machine = raw.get("machine").and_then(Value::as_str).and_then(|id| id.parse().ok());
+    let hybrid = machine.filter(|it| engine.realm.device(it).is_some_and(|it| it.xwing.is_some()));
+
     match engine.realm.apply(raw, live) {
         Ok(applied) => {
             store(cx, &applied.entry)?;
@@ -85,11 +88,42 @@ pub(crate) fn enter(
                 seq: applied.entry.seq(),
                 op: applied.entry.op().name(),
             });
+            if let Some(machine) = hybrid {
+                alert_downgrade(engine, cx, &machine, &applied.entry)?;
+            }
             changed(engine, cx, &applied)?;
             Ok(Entered::Applied)
         }
         Err(failure) => judge_refused(&mut engine.realm, cx, raw, failure),
     }
+}
+
+/// Tells the person if `entry` took away the X-Wing key that a member had.
+fn alert_downgrade(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    machine: &MachineId,
+    entry: &Entry,
+) -> Result<(), StoreError> {
+    let Some(device) = engine.realm.device(machine).filter(|it| it.xwing.is_none()) else {
+        return Ok(());
+    };
+    let why = if entry.by() == machine {
+        "it published a classical key, as an older version does"
+    } else {
+        "an admin replaced its key"
+    };
+    let alert = Alert {
+        source: format!("classical_{}", entry.seq()),
+        person: Some(device.person.clone()),
+        device: None,
+        text: format!(
+            "Encryption to {}@{} is no longer post-quantum: {why}.",
+            device.person, device.label
+        ),
+        at: cx.wall(),
+    };
+    notices::alert(engine, cx, alert)
 }
 
 /// Classifies an entry that did not extend the chain. Spec: §4 "Sequencing and forks"

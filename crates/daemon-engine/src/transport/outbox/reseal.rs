@@ -56,7 +56,7 @@ fn again(
     at: Ms,
 ) -> Result<(Sealed, Option<(Ulid, Value)>), Failure> {
     let old = Checked::read(json::parse(text.as_bytes(), FRAME_BYTES)?)?;
-    let mut payload = reopen(&old, keys.ephemeral, &keys.recipient)?;
+    let mut payload = reopen(&old, keys.secret, &keys.recipient)?;
     let chain =
         payload.get_mut("delegation").map(|chain| sign_again(engine, chain, at)).transpose()?;
     let envelope = old.envelope();

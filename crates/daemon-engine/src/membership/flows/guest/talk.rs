@@ -174,7 +174,7 @@ fn paged(
     if guest.chain.was_removed(&guest.intent.machine) {
         // These keys were removed from the team and can never be used again, so replacing them
         // loses nothing.
-        guest.keys = IdentityFile::generate(cx.rng);
+        guest.keys = IdentityFile::generate(cx.rng).for_team(cx.rng);
         guest.intent.machine = *guest.keys.machine();
         link::hang_up(engine, cx);
         return begin(engine, cx, guest);
@@ -207,7 +207,8 @@ fn redeem(guest: &Guest, cx: &Ctx<'_, '_>) -> Result<Value, Failure> {
         return Err(Failure::new(Code::Internal, "goal"));
     };
     let op = ticket.redeem(&guest.intent.team, &guest.keys.identity, &guest.intent.label)?;
-    guest.chain.sign_next(&op, cx.wall(), &guest.keys.identity.signing)
+    let entry = guest.chain.sign_next(&op, cx.wall(), &guest.keys.identity.signing)?;
+    guest.keys.publish_xwing(entry, guest.keys.identity.enc.public())
 }
 
 /// Validates an entry as the relay will, so that local errors need no round trip, and sends it.

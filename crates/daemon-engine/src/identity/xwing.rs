@@ -1,0 +1,53 @@
+//! Creates, publishes and erases the X-Wing keys that go with a device's encryption keys.
+//! Spec: §5 "Post-quantum sealing"
+
+use messaging_core::code::Failure;
+use messaging_core::ids::EncKey;
+use messaging_core::keys::EncSecret;
+use messaging_core::random::{self, Random};
+use messaging_core::roster;
+use messaging_core::time::Ms;
+use messaging_core::xwing::XWingSecret;
+use serde_json::Value;
+
+use super::IdentityFile;
+
+impl IdentityFile {
+    /// Returns the keys for founding or joining a team: the current one has an X-Wing key.
+    #[must_use]
+    pub fn for_team(mut self, rng: &mut (impl Random + ?Sized)) -> Self {
+        self.add_xwing(*self.identity.enc.public(), rng);
+        self.tidy(rng);
+        self
+    }
+
+    /// Gives `enc` an independent X-Wing key, unless it has one.
+    pub(crate) fn add_xwing(&mut self, enc: EncKey, rng: &mut (impl Random + ?Sized)) {
+        self.xwing.entry(enc).or_insert_with(|| XWingSecret::from_seed(random::bytes(rng)));
+    }
+
+    /// Drops the X-Wing keys of erased keys, and creates or drops the spare key.
+    pub(crate) fn tidy(&mut self, rng: &mut (impl Random + ?Sized)) {
+        let held = Vec::from_iter(self.secrets().map(|secret| *secret.public()));
+        self.xwing.retain(|enc, _| held.contains(enc));
+
+        if self.pending.is_some() {
+            self.spare = None;
+        } else if self.xwing.contains_key(self.identity.enc.public()) {
+            self.spare.get_or_insert_with(|| EncSecret::from_bytes(random::bytes(rng)));
+        }
+    }
+
+    /// Adds the X-Wing key of `enc`, if it has one, to this device's entry that publishes `enc`.
+    pub(crate) fn publish_xwing(&self, entry: Value, enc: &EncKey) -> Result<Value, Failure> {
+        match self.xwing.get(enc) {
+            Some(secret) => roster::with_xwing(entry, &secret.public(), &self.identity.signing),
+            None => Ok(entry),
+        }
+    }
+
+    /// Returns the X-Wing keys of the [opening keys](Self::opening_keys), in their order.
+    pub(crate) fn opening_seeds(&self, now: Ms) -> Vec<&XWingSecret> {
+        self.opening_keys(now).into_iter().filter_map(|key| self.xwing.get(key.public())).collect()
+    }
+}

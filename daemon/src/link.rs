@@ -104,7 +104,8 @@ impl Call<'_> {
             },
             end = wait_for_end(self.link, self.commands) => return end,
         };
-        self.inbox.put(In::LinkUp { link: self.link }).await?;
+        let tls_group = crate::tls::group(socket.get_ref());
+        self.inbox.put(In::LinkUp { link: self.link, tls_group }).await?;
         self.converse(socket).await
     }
 

@@ -4,7 +4,7 @@
 
 use messaging_daemon_engine::LinkFault;
 use messaging_egress::{CertificateFault, NoTrust, Trust};
-use tokio_tungstenite::Connector;
+use tokio_tungstenite::{Connector, MaybeTlsStream};
 
 /// Returns the connector for `wss://`.
 pub(crate) async fn connector(trust: &Trust) -> Result<Connector, LinkFault> {
@@ -18,6 +18,13 @@ pub(crate) async fn connector(trust: &Trust) -> Result<Connector, LinkFault> {
 /// Returns the connector for `ws://`, which never leaves this device.
 pub(crate) fn plain() -> Connector {
     Connector::Plain
+}
+
+/// Returns the name of a connection's key exchange, if it has TLS.
+pub(crate) fn group<S>(stream: &MaybeTlsStream<S>) -> Option<&'static str> {
+    let MaybeTlsStream::Rustls(stream) = stream else { return None };
+    let (_, connection) = stream.get_ref();
+    connection.negotiated_key_exchange_group()?.name().as_str()
 }
 
 /// Maps a failed TLS handshake to a `LinkFault`, naming the certificate problem if there is one.

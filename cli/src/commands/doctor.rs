@@ -2,6 +2,7 @@
 //! Spec: §11
 
 mod ancestry;
+mod encryption;
 mod files;
 mod fix;
 mod harnesses;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::call;
-use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Notice, NoticeKind};
+use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::results::notice::Counts;
@@ -310,6 +310,7 @@ impl Overview {
         } else if let Some(delay) = status.delay {
             facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
         }
+        facts.maybe("Encryption", status.encryption.as_ref().map(post_quantum));
         if let Some(rotation) = status.rotation.as_ref().and_then(|rotation| rotation.next_at) {
             facts.add("Next key", until(screen, rotation));
         }
@@ -393,6 +394,12 @@ impl Overview {
     pub(in crate::commands) fn alarms(&self) -> Vec<String> {
         messaging_ui::words::alarms(&self.status, &self.health)
     }
+}
+
+/// Says to how many of the team's devices mail is sealed with X-Wing.
+pub(in crate::commands) fn post_quantum(encryption: &Encryption) -> String {
+    let all = encryption.post_quantum + encryption.classical.len() as u64;
+    format!("post-quantum to {} of {}", encryption.post_quantum, counted(all, "device"))
 }
 
 /// Returns the last relay error, unless it predates the current connection.

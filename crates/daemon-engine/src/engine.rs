@@ -262,8 +262,8 @@ impl DaemonEngine {
                 self.changes.closed(conn);
                 ipc::closed(self, cx, conn)
             }
-            In::LinkUp { link } => {
-                link::up(self, cx, link);
+            In::LinkUp { link, tls_group } => {
+                link::up(self, cx, link, tls_group);
                 Ok(())
             }
             In::LinkFrame { link, text } => link::frame(self, cx, link, &text),

@@ -41,7 +41,7 @@ pub struct ErrorData {
     /// The parameter at fault, for example `parts[1].text`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
-    /// With `rate_limited`, the milliseconds to wait before retrying (at least 1).
+    /// With `rate_limited` or `loop_guard`, the milliseconds to wait before retrying (at least 1).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
     /// With `secret_refused`, the detector that found a credential. With another code, the name of a [`Reason`].

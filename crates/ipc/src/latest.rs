@@ -21,8 +21,8 @@ pub use cause::Cause;
 pub use delay::Delay;
 pub use question::{Choice, Question};
 pub use results::{
-    Activities, AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Notice, NoticeKind,
-    Notices, OutboxState, Reported, Workers,
+    Activities, AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Encryption, Notice,
+    NoticeKind, Notices, OutboxState, Reported, Workers,
 };
 
 /// The parameters of `agents.list`.

@@ -46,7 +46,7 @@ async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, LinkFaul
         .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
         .unwrap();
     match rig.report().await {
-        In::LinkUp { link: LinkId(1) } => Ok(rig),
+        In::LinkUp { link: LinkId(1), tls_group: Some("X25519") } => Ok(rig),
         In::LinkDown { why, .. } => Err(why),
         other => panic!("{other:?}"),
     }

@@ -70,7 +70,9 @@ impl Rig {
     async fn up(&mut self, link: u64) -> WebSocketStream<TcpStream> {
         self.dial(link);
         let server = self.accept().await;
-        assert!(matches!(self.report().await, In::LinkUp { link: up } if up == LinkId(link)));
+        assert!(
+            matches!(self.report().await, In::LinkUp { link: up, tls_group: None } if up == LinkId(link))
+        );
         server
     }
 

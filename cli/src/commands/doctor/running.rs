@@ -27,7 +27,7 @@ pub(super) fn all(overview: &Overview, screen: &Screen) -> Vec<Check> {
     } else {
         team(overview)
     };
-    vec![
+    let mut checks = vec![
         state(overview),
         store(overview),
         identity(overview, device.binding),
@@ -38,7 +38,9 @@ pub(super) fn all(overview: &Overview, screen: &Screen) -> Vec<Check> {
         relay(overview, screen),
         realm,
         rotation(overview),
-    ]
+    ];
+    checks.extend(super::encryption::check(&overview.status));
+    checks
 }
 
 fn state(overview: &Overview) -> Check {

@@ -1,7 +1,7 @@
 //! `daemon.*`.
 //! Spec: §8.2, §8.1
 
-use messaging_ipc::latest::DaemonStatus;
+use messaging_ipc::latest::{DaemonStatus, Encryption};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::daemon::Snapshot;
 use messaging_ipc::results::Done;
@@ -13,6 +13,7 @@ use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::process::{lifecycle, snapshot as copies, status};
+use crate::realm::Realm;
 use crate::store::outbox::Among;
 use crate::turn::ctx::Ctx;
 
@@ -25,13 +26,29 @@ pub(super) fn status(
 ) -> Handled<DaemonStatus> {
     let mut status = DaemonStatus::from(status::daemon(engine, cx.wall()));
     status.twin_since = engine.link.twin_since(cx.mono());
+    status.tls_group = engine.link.tls_group.filter(|_| engine.link.is_ready()).map(String::from);
     status.relay_cause =
         status.relay.last_error.as_deref().and_then(crate::transport::link::cause_of);
     if engine.link.is_ready() || engine.link.refusal().is_some() {
         // The status is given even if the database is damaged.
         status.delay = engine.outbox.delays.worst(cx.tx, Among::All).unwrap_or_default();
     }
+    if engine.realm.team().is_some() && !engine.is_personal() {
+        status.encryption = Some(encryption(&engine.realm));
+    }
     Ok(Answer::Now(status))
+}
+
+fn encryption(realm: &Realm) -> Encryption {
+    let mut encryption = Encryption::default();
+    for device in realm.devices() {
+        match device.xwing {
+            Some(_) => encryption.post_quantum += 1,
+            None => encryption.classical.push(format!("{}@{}", device.person, device.label)),
+        }
+    }
+    encryption.classical.sort();
+    encryption
 }
 
 /// Returns a short status, without reading the database.

@@ -333,7 +333,7 @@ impl Bench {
             Out::IpcClose { .. } | Out::CheckKeeper { .. } | Out::Exit => {}
             Out::Dial { link, .. } if self.relay.up => {
                 self.daemons[at].link = Some(link);
-                self.turn(at, [In::LinkUp { link }]);
+                self.turn(at, [In::LinkUp { link, tls_group: None }]);
                 self.dialled(at, link);
             }
             Out::Dial { link, .. } => {

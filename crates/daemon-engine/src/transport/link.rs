@@ -44,6 +44,8 @@ use twin::{TWIN_WAIT_MS, Twin};
 pub(crate) struct Link {
     id: LinkId,
     phase: Phase,
+    /// The TLS key exchange of the link that opened last.
+    pub(crate) tls_group: Option<&'static str>,
     /// The relay of a guest connection; `None` for a member's own link.
     guest: Option<RelayUrl>,
     /// The connection attempts since the last stable connection.
@@ -113,6 +115,7 @@ impl Default for Link {
         Self {
             id: LinkId(0),
             phase: Phase::Off,
+            tls_group: None,
             guest: None,
             tries: 0,
             rest_until: Mono(0),
@@ -412,9 +415,15 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 /// Handles the WebSocket opening.
-pub(crate) fn up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, link: LinkId) {
+pub(crate) fn up(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    link: LinkId,
+    tls_group: Option<&'static str>,
+) {
     if link == engine.link.id && matches!(engine.link.phase, Phase::Dialing { .. }) {
         let by = cx.mono().plus(GREETING_MS);
+        engine.link.tls_group = tls_group;
         engine.link.become_phase(cx, Phase::Open { by });
     }
 }

@@ -205,6 +205,8 @@ pub enum In {
     LinkUp {
         /// The link that opened.
         link: LinkId,
+        /// The name of its key exchange, if it has TLS.
+        tls_group: Option<&'static str>,
     },
     /// A text frame arrived from the relay.
     LinkFrame {

@@ -82,6 +82,12 @@ grown! {
         /// The most serious reason for which the relay defers messages of this device.
         #[serde(skip_serializing_if = "Option::is_none")]
         delay: Option<Delay>,
+        /// How mail to the team's devices is sealed. Absent in a personal team and in a key directory.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        encryption: Option<Encryption>,
+        /// The key exchange of the TLS connection to the relay, such as `X25519MLKEM768`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        tls_group: Option<String>,
     }
 
     /// The outbox status of a message or chat message.
@@ -111,6 +117,17 @@ grown! {
         #[serde(skip_serializing_if = "Option::is_none")]
         kind: Option<NoticeKind>,
     }
+}
+
+/// Which devices of a team, this one included, get post-quantum sealing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Encryption {
+    /// How many do.
+    pub post_quantum: u64,
+    /// The others, as `person@label`.
+    pub classical: Vec<String>,
 }
 
 /// What an alert is about.

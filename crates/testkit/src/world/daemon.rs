@@ -250,7 +250,7 @@ impl World {
             return;
         }
         match carried.what {
-            Arrival::Open => self.daemon_input(machine, In::LinkUp { link }),
+            Arrival::Open => self.daemon_input(machine, In::LinkUp { link, tls_group: None }),
             Arrival::Frame(text) => {
                 self.note(|| format!("machine {machine} hears on {over}: {}", brief(&text)));
                 self.daemon_input(machine, In::LinkFrame { link, text: text.to_string() });

@@ -1,0 +1,30 @@
+//! Checks whether recorded mail would withstand a quantum computer.
+//! Spec: §5 "Post-quantum sealing"
+
+use messaging_ipc::latest::DaemonStatus;
+
+use super::Check;
+use crate::commands::status::post_quantum;
+
+const ID: &str = "encryption";
+/// The most devices that the check names. `status --json` has all.
+const NAMED: usize = 10;
+
+/// Describes the sealing and the TLS group. Returns `None` if there is neither a team nor TLS.
+pub(super) fn check(status: &DaemonStatus) -> Option<Check> {
+    let tls = status.tls_group.as_ref().map(|group| format!("; TLS to the relay uses {group}"));
+    let Some(encryption) = &status.encryption else {
+        return tls.map(|tls| Check::ok(ID, format!("classical from end to end{tls}")));
+    };
+    let tls = tls.unwrap_or_default();
+    let sealing = post_quantum(encryption);
+
+    let mut pages = encryption.classical.chunks(NAMED);
+    let Some(named) = pages.next() else { return Some(Check::ok(ID, sealing + &tls)) };
+    let more = if pages.next().is_some() { " and more" } else { "" };
+    Some(Check::warn(
+        ID,
+        format!("{sealing}, but not to {}{more}{tls}", named.join(", ")),
+        "upgrade messaging there. Then wait for its next key, or run `messaging identity rotate-enc` there and back up its identity.json again.",
+    ))
+}

@@ -76,7 +76,8 @@ def merge(path, more):
 class Lab:
     """`with Lab() as lab:` gives `lab.alice` and `lab.bob` in one team, each open to the other."""
 
-    def __init__(self):
+    def __init__(self, relay_programs=BIN):
+        self._relay_programs = relay_programs
         self._nets = [isolate()]
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="lab"))
         self._windows = 0
@@ -96,7 +97,7 @@ class Lab:
             self.relay.wait()
         flags = ["--listen", f"127.0.0.1:{self.port}", "--db", self.dir / "relay.db", "--genesis-allow", "any"]
         with open(self.dir / "relay.log", "ab") as log:
-            command = [BIN / "messaging-relay", *flags]
+            command = [self._relay_programs / "messaging-relay", *flags]
             self.relay = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         until(lambda: listens(self.port))
 
@@ -179,9 +180,10 @@ class Lab:
 class Person:
     """A fresh HOME with a daemon in its usual place, and a folder to work in."""
 
-    def __init__(self, lab, name, wrapper=()):
+    def __init__(self, lab, name, wrapper=(), programs=BIN):
         """`wrapper` is the command that runs each of this person's commands, for example in another network."""
         self.wrapper = wrapper
+        self.programs = programs
         self.lab, self.name, self.home = lab, name, lab.dir / name
         self.work = self.home / "work"
         for folder in (self.work, lab.dir / f"{name}-tmp", lab.dir / f"{name}-run"):
@@ -189,7 +191,7 @@ class Person:
         node = pathlib.Path(shutil.which("node")).parent
         self.env = {
             "HOME": str(self.home),
-            "PATH": f"{BIN}:{node}:/usr/bin:/bin",
+            "PATH": f"{programs}:{node}:/usr/bin:/bin",
             "SHELL": "/bin/bash",
             "USER": name,
             "LANG": "C.UTF-8",
@@ -203,7 +205,7 @@ class Person:
 
     def run(self, *args, stdin=""):
         return subprocess.run(
-            [*self.wrapper, BIN / "messaging", *args],
+            [*self.wrapper, self.programs / "messaging", *args],
             check=False,
             input=stdin,
             capture_output=True,

@@ -16,6 +16,8 @@ from lab import BIN, Lab, free_port, listens, until
 PASSWORD = "made-up p@ss:word"
 # PostgreSQL refuses to run as root. In this namespace the same user has another number.
 NOT_ROOT = [shutil.which("unshare"), "--user", "--map-user=65534"]
+# Debian 12's has no ML-KEM.
+OPENSSL = "openssl=3.6"
 NODE_PACKAGES = ["oidc-provider@9.16.1", "playwright-core@1.66.1", "http_ece@1.2.1", "axe-core@4.14.1"]
 
 
@@ -137,6 +139,13 @@ class Relay:
         return json.loads(body).get("why", []) if status else ["silent"]
 
 
+def haproxy(lab: Lab, lines: list[str], **variables: str) -> subprocess.Popen[bytes]:
+    """Starts HAProxy with this configuration."""
+    (lab.dir / "haproxy.cfg").write_text("\n".join(lines) + "\n")
+    program = shutil.which("haproxy", path=f"{os.environ['PATH']}:/usr/sbin")
+    return subprocess.Popen([program, "-f", lab.dir / "haproxy.cfg"], env=variables, stderr=subprocess.DEVNULL)
+
+
 def balance(lab: Lab, front: int, relays: list[Relay]) -> None:
     """Starts HAProxy, which sends clients to whichever relay is ready."""
     check = "check inter 200ms fall 2 rise 1 on-marked-down shutdown-sessions"
@@ -146,14 +155,13 @@ def balance(lab: Lab, front: int, relays: list[Relay]) -> None:
         for what, time in [("connect", "1s"), ("check", "1s"), ("client", "1m"), ("server", "1m")]
     ]
     lines += [f"server r{relay.port} 127.0.0.1:{relay.port} {check}" for relay in relays]
-    (lab.dir / "haproxy.cfg").write_text("\n".join(lines) + "\n")
-    program = shutil.which("haproxy", path=f"{os.environ['PATH']}:/usr/sbin")
-    subprocess.Popen([program, "-f", lab.dir / "haproxy.cfg"], env={}, stderr=subprocess.DEVNULL)
+    haproxy(lab, lines)
     assert until(lambda: all(get(f"http://127.0.0.1:{front}/readyz")[0] == 200 for _ in relays))
 
 
 if __name__ == "__main__":
     node_modules()
+    conda("openssl", OPENSSL)
     if sys.argv[1:] == ["install-long"]:
         for name in ("glewlwyd", "pgbouncer"):
             debian(name)

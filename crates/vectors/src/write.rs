@@ -17,11 +17,13 @@ mod host;
 mod jcs;
 mod keys;
 mod negative;
+mod padding;
 mod personview;
 mod rfc;
 mod roster;
 mod signature;
 mod wire;
+mod xwing;
 
 pub use book::{Book, WriteError};
 
@@ -38,6 +40,8 @@ pub fn all() -> Result<Vec<Written>, WriteError> {
         ("delegation.json", delegation::book),
         ("directory.json", directory::book),
         ("envelope.json", envelope::book),
+        ("extension-padding.json", padding::book),
+        ("extension-xwing.json", xwing::book),
         ("grants.json", grants::book),
         ("host.json", host::book),
         ("jcs.json", jcs::book),

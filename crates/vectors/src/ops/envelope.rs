@@ -8,10 +8,11 @@ use messaging_core::json;
 use messaging_core::keys::EncSecret;
 use messaging_core::realm::{Anchor, DeviceView, RealmView, RosterView, TableView};
 use messaging_core::roster::Roster;
-use messaging_core::seal::testing::{open_unverified, trace};
-use messaging_core::seal::{SealRequest, seal};
+use messaging_core::seal::testing::{open_hybrid_unverified, open_unverified, trace};
+use messaging_core::seal::{SealRequest, padded_len, seal, seal_padded, seal_xwing};
 use messaging_core::time::Ms;
 use messaging_core::verify::{SelfRef, Verified, verify};
+use messaging_core::xwing::{XWingKey, XWingSecret};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -25,6 +26,11 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
         "envelope_open" => envelope_open,
         "envelope_receive" => envelope_receive,
         "signed_head" => signed_head,
+        "padded_length" => padded_length,
+        "padded_seal" => padded_seal,
+        "xwing_public" => xwing_public,
+        "xwing_seal" => xwing_seal,
+        "xwing_open" => xwing_open,
         _ => return None,
     })
 }
@@ -45,7 +51,8 @@ struct Fields {
     reply_to: Option<Ulid>,
 }
 
-fn envelope_seal(args: &Args<'_>) -> Outcome {
+/// Reads a request to seal, and hands it to `then`.
+fn requested(args: &Args<'_>, then: impl FnOnce(&SealRequest<'_>) -> Outcome) -> Outcome {
     let fields: Fields = json::decode(args.value("fields")?).map_err(Failure::from)?;
     let identity = keys::seed(args)?;
     let recipient = args.opt("recipientEnc").ok_or(Failure::invalid("recipientEnc"))?;
@@ -63,16 +70,54 @@ fn envelope_seal(args: &Args<'_>) -> Outcome {
         recipient: json::decode::<EncKey>(recipient).map_err(Failure::from)?,
         identity: &identity,
     };
-    let ephemeral = args.bytes("ephemeral")?;
-    let nonce = args.bytes("nonce")?;
-    let sealed = seal(&request, ephemeral, nonce)?;
-    let inner = trace(&request, ephemeral, nonce)?;
-    Ok(json!({
-        "aad": inner.aad.as_str(),
-        "plaintext": inner.plaintext.as_str(),
-        "key": b64::encode(&inner.key),
-        "envelope": sealed.envelope,
-    }))
+    then(&request)
+}
+
+fn envelope_seal(args: &Args<'_>) -> Outcome {
+    requested(args, |request| {
+        let ephemeral = args.bytes("ephemeral")?;
+        let nonce = args.bytes("nonce")?;
+        let sealed = seal(request, ephemeral, nonce)?;
+        let inner = trace(request, ephemeral, nonce)?;
+        Ok(json!({
+            "aad": inner.aad.as_str(),
+            "plaintext": inner.plaintext.as_str(),
+            "key": b64::encode(&inner.key),
+            "envelope": sealed.envelope,
+        }))
+    })
+}
+
+fn padded_length(args: &Args<'_>) -> Outcome {
+    let length = usize::try_from(args.int("length")?).map_err(|_| Refusal::Case("length"))?;
+    Ok(json!(padded_len(length)))
+}
+
+fn padded_seal(args: &Args<'_>) -> Outcome {
+    requested(args, |request| {
+        let sealed = seal_padded(request, args.bytes("ephemeral")?, args.bytes("nonce")?)?;
+        Ok(json!({"envelope": sealed.envelope}))
+    })
+}
+
+fn xwing_public(args: &Args<'_>) -> Outcome {
+    Ok(json!(XWingSecret::from_seed(args.bytes("xwingKey")?).public().encode()))
+}
+
+fn xwing_seal(args: &Args<'_>) -> Outcome {
+    let recipient = XWingKey::parse(args.text("recipientXwing")?)?;
+    requested(args, |request| {
+        let (sealed, key) =
+            seal_xwing(request, &recipient, args.bytes("randomness")?, args.bytes("nonce")?)?;
+        Ok(json!({"key": b64::encode(key.as_slice()), "envelope": sealed.envelope}))
+    })
+}
+
+fn xwing_open(args: &Args<'_>) -> Outcome {
+    let checked = Checked::read(args.value("envelope")?.clone())?;
+    let keys = secrets(args, "keys", EncSecret::from_bytes)?;
+    let seeds = secrets(args, "xwingKeys", XWingSecret::from_seed)?;
+    Ok(open_hybrid_unverified(&checked, &Vec::from_iter(&keys), &Vec::from_iter(&seeds))?.raw)
 }
 
 /// The receiver's verified view of the realm, from the `view` argument.
@@ -148,26 +193,30 @@ fn envelope_verify(args: &Args<'_>) -> Outcome {
     verified(args, |verified| Ok(verified.checked().raw().clone()))
 }
 
-/// The private keys of the argument `keys`, in order.
-fn secrets(args: &Args<'_>) -> Result<Vec<EncSecret>, Refusal> {
-    args.list("keys")?
+/// The private keys of the argument `name`, in order.
+fn secrets<T>(
+    args: &Args<'_>,
+    name: &'static str,
+    read: fn([u8; 32]) -> T,
+) -> Result<Vec<T>, Refusal> {
+    args.list(name)?
         .iter()
         .map(|key| {
             let bytes = key.as_str().and_then(|text| b64::decode_array(text).ok());
-            bytes.map(EncSecret::from_bytes).ok_or(Refusal::Case("keys"))
+            bytes.map(read).ok_or(Refusal::Case(name))
         })
         .collect()
 }
 
 fn envelope_open(args: &Args<'_>) -> Outcome {
     let checked = Checked::read(args.value("envelope")?.clone())?;
-    let secrets = secrets(args)?;
+    let secrets = secrets(args, "keys", EncSecret::from_bytes)?;
     let keys: Vec<&EncSecret> = secrets.iter().collect();
     Ok(open_unverified(&checked, &keys)?.raw)
 }
 
 fn envelope_receive(args: &Args<'_>) -> Outcome {
-    let secrets = secrets(args)?;
+    let secrets = secrets(args, "keys", EncSecret::from_bytes)?;
     verified(args, |verified| {
         if verified.presence()?.is_some() {
             return Ok(verified.checked().raw().get("body").cloned().unwrap_or(Value::Null));

@@ -19,6 +19,7 @@ pub(super) fn lookup(kind: &str) -> Option<Op> {
         "roster_check_at" => roster_check_at,
         "roster_sign" => roster_sign,
         "head_relation" => head_relation,
+        "xwing_select" => xwing_select,
         _ => return None,
     })
 }
@@ -80,6 +81,11 @@ fn roster_sign(args: &Args<'_>) -> Outcome {
     entry.as_object_mut().ok_or(Refusal::Case("fields"))?.insert("sig".to_owned(), json!(sig));
     let hash = jcs::canonical(&entry)?.hash();
     Ok(json!({"signed": signed, "entry": entry, "hash": hash}))
+}
+
+fn xwing_select(args: &Args<'_>) -> Outcome {
+    let machine = args.text("machine")?.parse().map_err(|_| Refusal::Case("machine"))?;
+    Ok(json!({"xwing": roster(args)?.xwing_key(&machine).map(|key| key.encode())}))
 }
 
 fn head_relation(args: &Args<'_>) -> Outcome {

@@ -142,8 +142,13 @@ impl Cast {
 
     /// Seals an envelope from these arguments.
     pub(super) fn sealed(&self, input: &Value) -> Result<Value, WriteError> {
+        Self::sealed_by("envelope_seal", input)
+    }
+
+    /// Seals an envelope with the operation `op`.
+    pub(super) fn sealed_by(op: &str, input: &Value) -> Result<Value, WriteError> {
         let arguments = made("input", input.as_object().ok_or("no object"))?;
-        let seal = made("kind", ops::lookup("envelope_seal").ok_or("no such kind"))?;
+        let seal = made("kind", ops::lookup(op).ok_or("no such kind"))?;
         let result =
             made("seal", seal(&Args::new(arguments)).map_err(|refusal| format!("{refusal:?}")))?;
         Ok(result["envelope"].clone())

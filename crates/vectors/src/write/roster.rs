@@ -6,6 +6,7 @@ mod invites;
 mod place;
 mod shape;
 mod tickets;
+pub(super) mod xwing;
 
 use messaging_core::code::Code;
 use messaging_core::domain::Domain;

@@ -1,0 +1,120 @@
+//! The X-Wing extension: sealing, opening, and what must not open.
+
+use messaging_core::b64;
+use messaging_core::code::Code::{BadSignature, InvalidRequest};
+use messaging_core::xwing::XWingSecret;
+use serde_json::{Value, json};
+
+use super::book::{Book, WriteError, Writing, made, text};
+use super::cast::{Cast, edited, mail, signed};
+
+const SEED: [u8; 32] = [0x11; 32];
+const OTHER_SEED: [u8; 32] = [0x12; 32];
+/// The key for `SEED` and randomness of 0x13, as an implementation in Python derived it.
+const KEY: &str = "Xiq_643A92LwgXcEl57sltTmtjxMROlqqaHzDxIQ5TI";
+
+pub(super) fn book() -> Result<Book, WriteError> {
+    let mut book = Book::new(
+        "Extension: X-Wing envelopes, and the key that a roster selects (section 5, Post-quantum sealing).",
+    );
+    let mut cast = Cast::new(&mut book)?;
+    let public = XWingSecret::from_seed(SEED).public().encode();
+    book.pins("the public key of a seed", "xwing_public", json!({"xwingKey": text(&SEED)}))?;
+
+    let fields = cast.fields("message", Some("builder"), Some("reviewer"));
+    let classical = cast.seal_input(fields, payload(), &cast.ada.clone());
+    let mut input = edited(&classical, &[("/ephemeral", None)])?;
+    input["recipientXwing"] = json!(public);
+    input["randomness"] = json!(text(&[0x13; 64]));
+    let envelope = Cast::sealed_by("xwing_seal", &input)?;
+    book.gives(
+        "seal: mail",
+        "xwing_seal",
+        input.clone(),
+        json!({"key": KEY, "envelope": envelope}),
+    )?;
+    input["recipientXwing"] = json!(text(&[0xff; 1_216]));
+    book.refuses("seal: a key that fails the modulus check", "xwing_seal", input, InvalidRequest)?;
+
+    opening(&mut book, &mut cast, &envelope)?;
+    altered(&mut book, &cast, &envelope)?;
+    super::roster::xwing::write(&mut book, &cast, &public)?;
+    Ok(book)
+}
+
+fn payload() -> Value {
+    mail(json!([{"text": "hi"}]))
+}
+
+/// Returns the arguments for Ada opening an envelope with her X25519 key and these seeds.
+fn open_input(cast: &Cast, envelope: &Value, seeds: &[[u8; 32]]) -> Value {
+    let mut input = cast.open_input(envelope);
+    input["xwingKeys"] = seeds.iter().map(|seed| text(seed)).collect();
+    input
+}
+
+fn opening(book: &mut Book, cast: &mut Cast, envelope: &Value) -> Writing {
+    let hybrid = book.share("envelope", envelope.clone());
+    let classical = cast.mail()?;
+    for (name, input) in [
+        ("open: with the current seed", open_input(cast, &hybrid, &[SEED])),
+        ("open: with a retained seed", open_input(cast, &hybrid, &[OTHER_SEED, SEED])),
+        ("open: a classical envelope", open_input(cast, &classical, &[SEED])),
+    ] {
+        book.gives(name, "xwing_open", input, payload())?;
+    }
+
+    let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
+    fields["class"] = json!("contact");
+    fields["xwing"] = envelope["xwing"].clone();
+    let disguised = cast.forged(fields, payload().to_string().into_bytes())?;
+    for (name, input) in [
+        ("open: with another seed", open_input(cast, &hybrid, &[OTHER_SEED])),
+        ("open: with no seed", open_input(cast, &hybrid, &[])),
+        ("open: a classical envelope that has xwing", open_input(cast, &disguised, &[SEED])),
+    ] {
+        book.refuses(name, "xwing_open", input, BadSignature)?;
+    }
+
+    book.pins("verify: without the extension", "envelope_verify", cast.verify_input(&hybrid))?;
+    book.refuses(
+        "open: without the extension",
+        "envelope_open",
+        cast.open_input(&hybrid),
+        BadSignature,
+    )
+}
+
+fn altered(book: &mut Book, cast: &Cast, good: &Value) -> Writing {
+    let ciphertext = made("xwing", b64::decode(good["xwing"].as_str().unwrap_or_default()))?;
+    let (last, rest) = made("xwing", ciphertext.split_last().ok_or("empty"))?;
+    let ending = |end: &[u8]| Some(json!(text(&[rest, end].concat())));
+    for (name, pointer, value) in [
+        ("a changed bit in xwing", "/xwing", ending(&[last ^ 1])),
+        ("xwing of 1,087 bytes", "/xwing", ending(&[])),
+        ("xwing of 1,089 bytes", "/xwing", ending(&[*last, 0])),
+        ("xwing that is not base64url", "/xwing", Some(json!("!"))),
+        ("xwing that is a number", "/xwing", Some(json!(1))),
+        ("xwing that is null", "/xwing", Some(Value::Null)),
+        ("xwing removed", "/xwing", None),
+        ("another epk", "/epk", Some(json!(cast.ben.enc.public()))),
+        ("an epk of 0", "/epk", Some(json!(text(&[0; 32])))),
+        ("another agent in the header", "/from/agent", Some(json!("tester"))),
+    ] {
+        let envelope = signed(edited(good, &[(pointer, value)])?, &cast.ben)?;
+        book.refuses(
+            format!("open: {name}"),
+            "xwing_open",
+            open_input(cast, &envelope, &[SEED]),
+            BadSignature,
+        )?;
+    }
+
+    let stripped = edited(good, &[("/xwing", None)])?;
+    book.refuses(
+        "verify: xwing removed by the relay",
+        "envelope_verify",
+        cast.verify_input(&stripped),
+        BadSignature,
+    )
+}

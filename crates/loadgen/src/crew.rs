@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use futures_util::{StreamExt as _, stream};
 use messaging_core::ids::{Hash, Ulid};
 use messaging_core::roster::{Member, Roster};
+use messaging_core::xwing::XWingKey;
 use messaging_runtime::entropy::SystemRandom;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::party::{Machine, Problem, Socket, found, login, mail};
+use crate::party::{Machine, Problem, Socket, found, login, mail_with};
 use crate::progress::Progress;
 use crate::send::{Outcome, Outgoing, Pace, Refused, send_all};
 use crate::sheet::{Sheet, Times};
@@ -38,6 +39,8 @@ pub(crate) struct Load {
 
 /// The connected senders and recipients.
 pub(crate) struct Crew {
+    /// The X-Wing key for all mail, if any. One is enough, because no recipient decrypts.
+    pub(crate) xwing: Option<XWingKey>,
     url: String,
     senders: Vec<Sender>,
     takers: Vec<Taker>,
@@ -93,7 +96,8 @@ impl Crew {
     /// Errors: the relay refuses, or a connection breaks.
     pub(crate) async fn connect(url: &str, size: Size) -> Result<Self, Problem> {
         let Size { teams, senders, recipients } = size;
-        let mut crew = Self { url: url.to_owned(), senders: Vec::new(), takers: Vec::new() };
+        let mut crew =
+            Self { xwing: None, url: url.to_owned(), senders: Vec::new(), takers: Vec::new() };
         for number in 0..teams {
             let part = |all: usize| all / teams + usize::from(number < all % teams);
             let writing = part(senders);
@@ -179,7 +183,8 @@ impl Crew {
         });
         let tasks = turns.map(|(n, writer, messages)| {
             let text = Arc::clone(&text);
-            tokio::task::spawn_blocking(move || (n, writer.write(messages, &text)))
+            let xwing = self.xwing.clone();
+            tokio::task::spawn_blocking(move || (n, writer.write(messages, &text, xwing.as_ref())))
         });
         let mut signed = stream::iter(tasks).buffered(std::thread::available_parallelism()?.get());
         let mut ids = Vec::with_capacity(load.messages);
@@ -274,8 +279,15 @@ impl Round {
 }
 
 impl Writer {
-    fn write(&self, count: usize, text: &str) -> Result<Vec<(Ulid, String)>, Problem> {
+    fn write(
+        &self,
+        count: usize,
+        text: &str,
+        xwing: Option<&XWingKey>,
+    ) -> Result<Vec<(Ulid, String)>, Problem> {
         let to = (&self.to, "reader");
-        (0..count).map(|_| mail(&self.roster, &self.machine, to, text, &mut SystemRandom)).collect()
+        (0..count)
+            .map(|_| mail_with(xwing, &self.roster, &self.machine, to, text, &mut SystemRandom))
+            .collect()
     }
 }

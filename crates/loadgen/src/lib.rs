@@ -35,6 +35,7 @@ mod program;
 mod progress;
 mod relay;
 mod report;
+mod sealing;
 mod send;
 mod sheet;
 pub mod skeleton;

@@ -11,8 +11,9 @@ use messaging_core::limits::ROSTER_FRAME_BYTES;
 use messaging_core::random::{self, Random};
 use messaging_core::realm::Anchor;
 use messaging_core::roster::{self, Member, Op, Role, Roster};
-use messaging_core::seal::{SealRequest, seal};
+use messaging_core::seal::{SealRequest, seal, seal_xwing};
 use messaging_core::time::Ms;
+use messaging_core::xwing::XWingKey;
 use messaging_wire::{Challenge, ClientFrame, Hello, RelayFrame, RosterAppend, text};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -162,6 +163,18 @@ pub fn mail(
     text: &str,
     rng: &mut impl Random,
 ) -> Result<(Ulid, String), Problem> {
+    mail_with(roster.xwing_key(&to.0.machine).as_ref(), roster, from, to, text, rng)
+}
+
+/// Like [`mail`], but seals to `xwing`, or classically and without padding, whatever the roster says.
+pub(crate) fn mail_with(
+    xwing: Option<&XWingKey>,
+    roster: &Roster,
+    from: &Machine,
+    to: (&Member, &str),
+    text: &str,
+    rng: &mut impl Random,
+) -> Result<(Ulid, String), Problem> {
     let head = roster.head().ok_or("no head")?;
     let end = |member: &Member, agent: &str| -> Result<End, Problem> {
         let person = PersonId::from(&member.person);
@@ -170,7 +183,7 @@ pub fn mail(
     let place =
         (*roster.team_id().ok_or("no team")?, Anchor::Roster { seq: head.seq, hash: head.hash });
     let from = (&end(&from.member, "writer")?, &from.identity.signing);
-    letter(place, from, (&end(to.0, to.1)?, to.0.enc), text, rng)
+    letter_with(xwing, place, from, (&end(to.0, to.1)?, to.0.enc), text, rng)
 }
 
 /// Builds mail for a team or a key directory, given the sender's anchor and signing key, and the
@@ -178,6 +191,17 @@ pub fn mail(
 ///
 /// Errors: the text exceeds the message size limit.
 pub fn letter(
+    place: (Hash, Anchor),
+    from: (&End, &SigningKey),
+    to: (&End, EncKey),
+    text: &str,
+    rng: &mut impl Random,
+) -> Result<(Ulid, String), Problem> {
+    letter_with(None, place, from, to, text, rng)
+}
+
+fn letter_with(
+    xwing: Option<&XWingKey>,
     (realm, anchor): (Hash, Anchor),
     (from, identity): (&End, &SigningKey),
     (to, recipient): (&End, EncKey),
@@ -203,7 +227,10 @@ pub fn letter(
         recipient,
         identity,
     };
-    let sealed = seal(&request, random::bytes(rng), random::bytes(rng))?;
+    let sealed = match xwing {
+        Some(key) => seal_xwing(&request, key, random::bytes(rng), random::bytes(rng))?.0,
+        None => seal(&request, random::bytes(rng), random::bytes(rng))?,
+    };
     Ok((id, text::send(sealed.text.as_str())))
 }
 

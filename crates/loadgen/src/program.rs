@@ -136,6 +136,17 @@ enum Other {
     #[cfg(feature = "dev")]
     #[command(hide = true)]
     Organisation(crate::organisation::Plan),
+    /// Compare a relay's rate for padded X-Wing envelopes with its rate for unpadded classical ones
+    #[command(hide = true)]
+    Sealing {
+        /// Send this many messages in each round
+        #[arg(long, value_name = "N", default_value_t = 4_000, value_parser = count)]
+        messages: usize,
+
+        /// Use this folder for the relays' databases
+        #[arg(long, value_name = "PATH", default_value = ".")]
+        folder: PathBuf,
+    },
     /// Run the temporary relay of a load test
     #[command(name = relay::WORD, hide = true)]
     Serve { db: PathBuf, issuer: Option<String>, port: Option<u16> },
@@ -171,6 +182,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             let progress = Progress::new();
             run(goals::measure(effort, &folder, progress))
                 .map(|goals| if json { format!("{}\n", goals.json()) } else { goals.text() })
+        }
+        Some(Other::Sealing { messages, folder }) => {
+            run(crate::sealing::compare(messages, &folder))
         }
         None => run(one_load(&flags.load)),
     };

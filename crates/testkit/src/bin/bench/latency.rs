@@ -16,6 +16,7 @@
 //! With `--agents` it measures the throughput among the agents of one daemon instead; each sends `--messages`.
 
 mod agents;
+mod sealing;
 
 use std::hint::black_box;
 use std::path::{Path, PathBuf};
@@ -44,6 +45,9 @@ pub(crate) struct Args {
     /// Measure the throughput among this many agents of one daemon instead.
     #[arg(long)]
     agents: Option<usize>,
+    /// Compare X-Wing with classical sealing instead.
+    #[arg(long, conflicts_with_all = ["agents", "json"])]
+    sealing: bool,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -53,10 +57,13 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: Args) -> Result<String, Problem> {
-    let Args { messages, rested, agents, json: as_json, folder: place } = args;
+    let Args { messages, rested, agents, sealing, json: as_json, folder: place } = args;
     let pause = Duration::from_secs(rested.into());
     if let Some(agents) = agents {
         return agents::measure(agents, messages, &place, as_json);
+    }
+    if sealing {
+        return sealing::compare(messages.max(1), pause, &place);
     }
     let ticks = Ticks::now();
     let before = yardsticks::measure(&place)?;
@@ -64,7 +71,7 @@ pub(crate) fn run(args: Args) -> Result<String, Problem> {
     let mut times = Times::default();
     let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
     for done in (0..messages).step_by(round) {
-        measure(round.min(messages - done), pause, &place, &mut times)?;
+        measure(round.min(messages - done), pause, &place, invite, &mut times)?;
         for (last, bounds) in [Hop::Record, Hop::Receive].into_iter().zip(&mut times.skeletons) {
             bounds.push(skeleton::measure(&[Hop::Send, Hop::Relay, last], &place)?);
         }
@@ -113,10 +120,20 @@ fn median<T>(act: impl Fn() -> T) -> Duration {
     percentile(&(0..500).map(time).collect::<Vec<_>>(), 50)
 }
 
+/// Puts both daemons into a new team.
+fn invite(relay: &Relay, sender: &mut Ipc, reader: &mut Ipc) -> Result<(), Problem> {
+    let create = json!({"relay": relay.url(), "team": "bench", "person": "alice", "label": "a"});
+    sender.call("team.create", &create)??;
+    let invited = sender.call("team.invite", &json!({"person": "bob"}))??;
+    reader.call("team.join", &json!({"ticket": invited["ticket"], "label": "b"}))??;
+    Ok(())
+}
+
 fn measure(
     messages: usize,
     pause: Duration,
     place: &Path,
+    team: impl FnOnce(&Relay, &mut Ipc, &mut Ipc) -> Result<(), Problem>,
     times: &mut Times,
 ) -> Result<(), Problem> {
     let executable = std::env::current_exe()?;
@@ -126,10 +143,7 @@ fn measure(
     let bob = Daemon::start(&executable, &folder.path().join("b"))?;
     let mut sender = alice.ipc()?;
     let mut reader = bob.ipc()?;
-    let create = json!({"relay": relay.url(), "team": "bench", "person": "alice", "label": "a"});
-    sender.call("team.create", &create)??;
-    let invited = sender.call("team.invite", &json!({"person": "bob"}))??;
-    reader.call("team.join", &json!({"ticket": invited["ticket"], "label": "b"}))??;
+    team(&relay, &mut sender, &mut reader)?;
     // Let alice's messages through without approval.
     let open = json!({"subject": {"person": "alice"}, "ask": "open"});
     until("the sender to be known", WAIT_TIMEOUT, || {

@@ -1,0 +1,69 @@
+//! Compares a relay's rate for padded X-Wing envelopes with its rate for unpadded classical ones.
+//!
+//! Rounds of each kind alternate, each on a fresh relay, so that both meet the same disk and load.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use messaging_core::xwing::{XWingKey, XWingSecret};
+
+use crate::crew::{Crew, Load, Size};
+use crate::load::rate;
+use crate::party::Problem;
+use crate::progress::Progress;
+use crate::relay::OwnRelay;
+use crate::report::BODY;
+use crate::send::Pace;
+use crate::steal::Ticks;
+
+const ROUNDS: usize = 5;
+/// The length of a short text, whose envelope grows most.
+const SHORT: usize = 20;
+
+/// Reports the median rates for a short text and for the usual one.
+///
+/// Errors: a relay fails to start, refuses a message or drops a connection.
+pub(crate) async fn compare(messages: usize, folder: &Path) -> Result<String, Problem> {
+    let key = XWingSecret::from_seed([1; 32]).public();
+    let ticks = Ticks::now();
+    let mut text = String::new();
+    for body in [SHORT, BODY] {
+        let load = Load { messages, body, pace: Pace::InFlight(64), most: None };
+        let mut classical = [0.0; ROUNDS];
+        let mut hybrid = [0.0; ROUNDS];
+        for (classical, hybrid) in classical.iter_mut().zip(&mut hybrid) {
+            *classical = round(load, None, folder).await?;
+            *hybrid = round(load, Some(key.clone()), folder).await?;
+        }
+
+        let [classical, hybrid] = [classical, hybrid].map(median);
+        let ratio = hybrid / classical;
+        writeln!(
+            text,
+            "{body} characters: classical {classical:.0} a second, X-Wing {hybrid:.0}: {ratio:.2} times"
+        )?;
+    }
+    Ok(format!("{text}The goal is at least 0.7 times.\n{}", ticks.steal_since().warning()))
+}
+
+/// Returns the messages that a fresh relay delivers per second.
+async fn round(load: Load, xwing: Option<XWingKey>, folder: &Path) -> Result<f64, Problem> {
+    let relay = OwnRelay::start(folder)?;
+    let mut crew =
+        Crew::connect(relay.url(), Size { teams: 1, senders: 16, recipients: 16 }).await?;
+    crew.xwing = xwing;
+
+    let progress = Progress::new();
+    let signed = crew.sign(load).await?;
+    let round = crew.round(load, signed, progress).await?;
+    progress.end();
+    if !round.refused.is_empty() {
+        return Err(format!("the relay refused messages: {:?}", round.refused).into());
+    }
+    Ok(rate(round.times.len(), round.taking()))
+}
+
+fn median(mut rates: [f64; ROUNDS]) -> f64 {
+    rates.sort_by(f64::total_cmp);
+    rates[ROUNDS / 2]
+}

@@ -1,0 +1,81 @@
+//! Compares the latency of X-Wing mail with that of classical mail. Both are padded.
+//!
+//! Short rounds of each kind alternate, so that both meet the same disk and the same load.
+
+use std::path::Path;
+use std::time::Duration;
+
+use messaging_loadgen::steal::Ticks;
+use messaging_testkit::programs::{Daemon, Ipc, Problem, Relay, WAIT_TIMEOUT, until};
+use serde_json::json;
+
+use super::{Times, measure, ms, percentile};
+
+/// The messages of one round.
+const ROUND: usize = 40;
+
+pub(super) fn compare(messages: usize, pause: Duration, place: &Path) -> Result<String, Problem> {
+    let ticks = Ticks::now();
+    let mut classical = Times::default();
+    let mut hybrid = Times::default();
+    for done in (0..messages).step_by(ROUND) {
+        for (rotates, times) in [(false, &mut classical), (true, &mut hybrid)] {
+            let team = |relay: &Relay, sender: &mut Ipc, reader: &mut Ipc| {
+                admit(relay, [sender, reader], rotates)
+            };
+            measure(ROUND.min(messages - done), pause, place, team, times)?;
+        }
+    }
+
+    let mut text = format!("{messages} messages of each kind, medians\n");
+    for ((name, classical), (_, hybrid)) in classical.named().into_iter().zip(hybrid.named()) {
+        let [classical, hybrid] = [classical, hybrid].map(|times| ms(percentile(times, 50)));
+        let ratio = hybrid / classical;
+        text += &format!(
+            "send to {name:<9}  classical {classical:.2} ms, X-Wing {hybrid:.2} ms: {ratio:.2} times\n"
+        );
+    }
+    Ok(format!(
+        "{text}The goal for shown is at most 1.25 times.\n{}",
+        ticks.steal_since().warning()
+    ))
+}
+
+/// Has a third device add both daemons to its team. They are classical unless they then rotate.
+fn admit(relay: &Relay, mut ends: [&mut Ipc; 2], rotates: bool) -> Result<(), Problem> {
+    let folder = tempfile::tempdir()?;
+    let founder = Daemon::start(&std::env::current_exe()?, &folder.path().join("c"))?;
+    let mut admin = founder.ipc()?;
+    admin.call(
+        "team.create",
+        &json!({"relay": relay.url(), "team": "bench", "person": "carol", "label": "c"}),
+    )??;
+    let team = connected(&mut admin)?["realm"]["id"].take();
+
+    for (ipc, (person, label)) in ends.iter_mut().zip([("alice", "a"), ("bob", "b")]) {
+        let pair = json!({"relay": relay.url(), "team": team, "person": person, "label": label});
+        let mut member = ipc.call("team.pair", &pair)??;
+        member.as_object_mut().ok_or("no member")?.remove("card");
+        admin.call("team.add", &member)??;
+        ipc.call("team.claim", &json!({}))??;
+        connected(ipc)?;
+        if rotates {
+            ipc.call("identity.rotateEnc", &json!({}))??;
+        }
+    }
+
+    let hybrid = if rotates { 3 } else { 1 };
+    ends.into_iter().try_for_each(|ipc| {
+        until("the keys to be known", WAIT_TIMEOUT, || {
+            Ok((connected(ipc)?["encryption"]["postQuantum"] == hybrid).then_some(()))
+        })
+    })
+}
+
+/// Returns a daemon's status once it is connected.
+fn connected(ipc: &mut Ipc) -> Result<serde_json::Value, Problem> {
+    until("the connection", WAIT_TIMEOUT, || {
+        let status = ipc.call("daemon.status", &json!({}))??;
+        Ok((status["relay"]["state"] == "connected").then_some(status))
+    })
+}

@@ -41,11 +41,7 @@ pub use messaging_loadgen::party;
 #[must_use]
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
     if life::Life::is_of(seed) {
-        let mut life = life::Life::new(seed);
-        if let Some(trace) = trace {
-            life.set_trace(trace);
-        }
-        return life.run();
+        return run_life(seed, trace);
     }
     if town::Town::is_of(seed) {
         return run_town(seed, trace);
@@ -78,4 +74,14 @@ pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
         town.set_trace(trace);
     }
     town.run()
+}
+
+/// Runs a seed as a device's lifecycle, regardless of what [`run`] would choose.
+#[must_use]
+pub fn run_life(seed: u64, trace: Option<fn(&str)>) -> scenario::Report {
+    let mut life = life::Life::new(seed);
+    if let Some(trace) = trace {
+        life.set_trace(trace);
+    }
+    life.run()
 }

@@ -1,5 +1,6 @@
 //! Simulates weeks of a device's lifecycle: key rotation, restored backups, duplicate instances,
-//! lost keys, removal, wrong clocks and days offline. Agents exchange messages throughout.
+//! lost keys, removal, wrong clocks and days offline. Classical and hybrid devices exchange messages
+//! throughout.
 //! Spec: §4 "Encryption-key rotation", §8.9
 //!
 //! A run consists of sittings: periods of a few minutes in which most devices are up and their
@@ -7,6 +8,7 @@
 //! simulate.
 
 mod fate;
+mod keys;
 mod letters;
 mod sitting;
 
@@ -40,6 +42,8 @@ pub struct Life {
     disturbed: BTreeSet<usize>,
     /// Whether the relay's clock is wrong.
     relay_wrong: bool,
+    /// The device whose clock is wrong.
+    mistimed: Option<usize>,
 }
 
 /// A simulated device and its home directory.
@@ -71,7 +75,7 @@ impl Life {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let mut dice = Dice::stream(seed, 7);
-        let fate = Fate::of(&mut dice);
+        let fate = Fate::of(seed, &mut dice);
         Self {
             seed,
             dice,
@@ -86,6 +90,7 @@ impl Life {
             gone: BTreeSet::new(),
             disturbed: BTreeSet::new(),
             relay_wrong: false,
+            mistimed: None,
         }
     }
 
@@ -113,6 +118,7 @@ impl Life {
             }
         }
         self.recover();
+        self.verify_told();
         let (promised, arrived) = self.letters.counts();
         Report {
             seed: self.seed,
@@ -122,6 +128,7 @@ impl Life {
             arrived,
             tasks: 0,
             lines: 0,
+            mixes: self.world.watch.mixes.clone(),
             lasted: self.world.now(),
             fingerprint: self.world.fingerprint(),
         }

@@ -20,11 +20,11 @@ mod teams;
 use crate::agenda::At;
 use crate::dice::Dice;
 use crate::profile::Profile;
-use crate::world::{ClientId, Happened, Party, World};
+use crate::world::{ClientId, Happened, Mix, Party, World};
 use jobs::Jobs;
 use ledger::Ledger;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The results of a run.
 #[derive(Clone, Debug)]
@@ -43,6 +43,8 @@ pub struct Report {
     pub tasks: usize,
     /// The number of chat messages that daemons accepted from persons and their agents.
     pub lines: usize,
+    /// The combinations of classical and hybrid keys that the run reached.
+    pub mixes: BTreeSet<Mix>,
     /// The duration of the run in virtual time, in ms.
     pub lasted: At,
     /// A hash of the run, identical for two runs of the same seed.
@@ -249,6 +251,7 @@ impl Scenario {
             arrived,
             tasks: self.jobs.all().iter().filter(|job| job.id.is_some()).count(),
             lines: self.circle.taken_lines(),
+            mixes: self.world.watch.mixes.clone(),
             lasted: self.world.now(),
             fingerprint: self.world.fingerprint(),
         }

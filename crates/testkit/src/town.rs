@@ -129,6 +129,7 @@ impl Town {
             arrived,
             tasks: 0,
             lines: 0,
+            mixes: [].into(),
             lasted: self.now.mono.since(START.mono),
             fingerprint: self.fingerprint,
         }

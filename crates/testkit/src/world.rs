@@ -13,6 +13,7 @@ mod persons;
 mod records;
 mod relay;
 mod removals;
+mod sealing;
 mod watch;
 
 use crate::agenda::{Agenda, At};
@@ -34,6 +35,7 @@ pub use lies::{Lie, OldDirectory};
 pub(crate) use persons::{Grant, Said, restricting};
 pub(crate) use records::pieces;
 pub use relay::RelayHost;
+pub use sealing::{Mix, Sealing};
 pub use watch::Watch;
 
 /// One process of the world.

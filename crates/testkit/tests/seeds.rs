@@ -4,6 +4,8 @@
 
 use messaging_testkit::scenario::Report;
 use messaging_testkit::town::Town;
+use messaging_testkit::world::Mix;
+use messaging_testkit::world::Sealing::{Classical, Hybrid};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Runs seeds on every processor.
@@ -53,6 +55,29 @@ fn forty_seeds_hold() {
     assert!(lines > 60, "{lines} lines were written");
     // Some do not arrive, because follow-ups to a task that has ended are refused.
     assert!(arrived * 10 > promised * 8, "{arrived} of {promised} arrived");
+}
+
+#[test]
+fn classical_and_hybrid_devices_mix_through_rotations_and_restores() {
+    let mut missing = vec![
+        Mix::Sent(Classical, Classical),
+        Mix::Sent(Classical, Hybrid),
+        Mix::Sent(Hybrid, Classical),
+        Mix::Sent(Hybrid, Hybrid),
+        Mix::Rotated(Classical, Hybrid),
+        Mix::Rotated(Hybrid, Hybrid),
+        Mix::Rotated(Hybrid, Classical),
+        Mix::Restored(Classical),
+        Mix::Restored(Hybrid),
+        Mix::Unopened,
+    ];
+    // A restored home, old keys, lost seeds, a downgrade, and a clock that the relay refuses.
+    for seed in [3, 20, 11, 12, 40] {
+        let report = messaging_testkit::run_life(seed, None);
+        assert_eq!(report.violations, [""; 0], "simulate --lives --seed {seed}");
+        missing.retain(|mix| !report.mixes.contains(mix));
+    }
+    assert!(missing.is_empty(), "no seed reaches {missing:?}");
 }
 
 #[test]

@@ -28,7 +28,7 @@ struct Arguments {
 /// A function that runs one seed.
 type Run = fn(u64, Option<fn(&str)>) -> Report;
 
-const USAGE: &str = "usage: simulate [--towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
+const USAGE: &str = "usage: simulate [--lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
 
 fn main() -> ExitCode {
     let Some(arguments) = read(std::env::args().skip(1)) else {
@@ -48,6 +48,7 @@ fn read(mut words: impl Iterator<Item = String>) -> Option<Arguments> {
     while let Some(word) = words.next() {
         match word.as_str() {
             "--trace" => arguments.trace = true,
+            "--lives" => arguments.run = messaging_testkit::run_life,
             "--towns" => arguments.run = messaging_testkit::run_town,
             "--directory" => arguments.run = messaging_testkit::run_directory,
             "--threads" => arguments.threads = words.next()?.parse().ok()?,
@@ -74,6 +75,7 @@ fn one(seed: u64, arguments: &Arguments) -> ExitCode {
         report.lines,
         report.fingerprint
     );
+    println!("keys: {:?}", report.mixes);
     tell(&report);
     if report.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -200,7 +200,7 @@ impl House {
         // happened.
         until("the new key, or none", WAIT_TIMEOUT, || {
             let held = std::fs::read_to_string(self.victim.home().join("identity.json"))?;
-            Ok((!held.contains("pending")).then_some(()))
+            Ok((!held.contains("\"pending\"") || held.contains("\"spare\"")).then_some(()))
         })?;
         let done = own_enc(&self.victim)? != before;
         self.both_ways()?;

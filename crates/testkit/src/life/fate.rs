@@ -25,6 +25,8 @@ enum Kind {
     Clock { relay: bool, by: i64 },
     /// An admin replaces the device's key.
     AdminRekey,
+    /// The X-Wing seeds are lost, by themselves or because an older version runs.
+    NoSeeds { downgrade: bool },
 }
 
 /// The incident and the devices that it affects.
@@ -41,12 +43,13 @@ impl std::fmt::Debug for Fate {
 }
 
 impl Fate {
-    pub(super) fn of(dice: &mut Dice) -> Self {
-        let kind = match dice.below(12) {
+    /// Chooses the incident. Any fifteen seeds in a row have every kind.
+    pub(super) fn of(seed: u64, dice: &mut Dice) -> Self {
+        let kind = match seed % 15 {
             0 => Kind::Nothing,
             1 => Kind::Removal,
             2..5 => Kind::Restore,
-            5 => Kind::OldKeys,
+            5 | 14 => Kind::OldKeys,
             6 => Kind::NoKeys,
             7..9 => Kind::Twin,
             9..11 => {
@@ -54,6 +57,8 @@ impl Fate {
                 let by = dice.pick(&BY).copied().unwrap_or(HOUR).cast_signed();
                 Kind::Clock { relay: dice.chance(35), by: if dice.chance(50) { by } else { -by } }
             }
+            11 => Kind::NoSeeds { downgrade: false },
+            12 => Kind::NoSeeds { downgrade: true },
             _ => Kind::AdminRekey,
         };
         Self { kind, victim: 2, twin: None }
@@ -81,8 +86,10 @@ impl Life {
                     .get_mut(victim)
                     .filter(|_| copies > 0)
                     .map(|held| held.copies.remove(index));
-                if let Some((_, copy)) = copy {
+                if let Some((at, copy)) = copy {
                     self.world.put_home(victim, &copy);
+                    self.world.watch.mixes.extend(copy.mix());
+                    self.letters.forget(victim, at);
                     self.letters.excuse(Some(victim));
                 }
             }
@@ -93,10 +100,12 @@ impl Life {
                     self.seats.get(victim).and_then(|held| held.copies.get(index))
                 {
                     self.world.put_keys(victim, Some(copy));
+                    self.world.watch.mixes.extend(copy.mix());
                 }
                 self.letters.excuse(Some(victim));
             }
             Kind::NoKeys => self.world.put_keys(victim, None),
+            Kind::NoSeeds { downgrade } => self.lose_seeds(victim, downgrade),
             Kind::Twin => self.double(victim),
             Kind::Clock { relay, by } => {
                 let party = if relay { Party::Relay } else { Party::Daemon(victim) };
@@ -107,6 +116,7 @@ impl Life {
                     self.letters.excuse(None);
                 }
                 self.relay_wrong = relay;
+                self.mistimed = (!relay).then_some(victim);
             }
             Kind::AdminRekey => {
                 self.with_host(|life, host| {
@@ -135,7 +145,7 @@ impl Life {
     }
 
     /// Starts an admin's device just long enough to run `act`.
-    fn with_host(&mut self, act: impl FnOnce(&mut Self, usize)) {
+    pub(super) fn with_host(&mut self, act: impl FnOnce(&mut Self, usize)) {
         self.wake(0);
         self.pass(MINUTE);
         act(self, 0);
@@ -222,7 +232,12 @@ impl Life {
     pub(super) fn remedy(&mut self) {
         let victim = self.fate.victim;
         match self.fate.kind {
-            Kind::Nothing | Kind::Removal | Kind::Restore | Kind::OldKeys | Kind::Twin => {}
+            Kind::Nothing
+            | Kind::Removal
+            | Kind::Restore
+            | Kind::OldKeys
+            | Kind::NoSeeds { .. }
+            | Kind::Twin => {}
             Kind::NoKeys => {
                 let seat = self.seats.get(victim);
                 let kept = seat.and_then(|held| {
@@ -237,6 +252,7 @@ impl Life {
                     self.letters.excuse(None);
                 }
                 self.relay_wrong = false;
+                self.mistimed = None;
             }
             Kind::AdminRekey => {
                 self.wake(victim);
@@ -303,7 +319,7 @@ impl Life {
         }
     }
 
-    fn rotate_now(&mut self, seat: usize) {
+    pub(super) fn rotate_now(&mut self, seat: usize) {
         for _ in 0..3 {
             match self.ask_at(seat, "identity.rotateEnc", json!({})) {
                 Ok(_) => return,

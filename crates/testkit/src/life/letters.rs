@@ -1,7 +1,7 @@
 //! Tracks the messages that agents sent, and which of them must arrive.
 
 use super::sitting::key_of;
-use super::{DAY, HOUR, Life};
+use super::{DAY, HOUR, Life, MINUTE};
 use crate::agenda::At;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -11,6 +11,8 @@ use std::collections::BTreeSet;
 pub(super) struct Letters {
     all: Vec<Letter>,
     arrived: BTreeSet<String>,
+    /// The messages that their senders saw fail, or forgot in a restore.
+    closed: BTreeSet<String>,
     sittings: Vec<Sitting>,
 }
 
@@ -58,6 +60,17 @@ impl Letters {
                 letter.excused = true;
             }
         }
+    }
+
+    /// Records that a restore erased a device's records of what it sent after `since`.
+    pub(super) fn forget(&mut self, machine: usize, since: At) {
+        let erased = self.all.iter().filter(|letter| letter.from == machine && letter.at > since);
+        self.closed.extend(erased.map(|letter| letter.token.clone()));
+    }
+
+    /// Returns the messages that neither arrived nor failed visibly, including excused ones.
+    fn untold(&self) -> impl Iterator<Item = &Letter> {
+        self.all.iter().filter(|it| !self.has(&it.token) && !self.closed.contains(&it.token))
     }
 
     /// Returns the messages that should have arrived but did not. A message should arrive if both
@@ -146,7 +159,7 @@ impl Life {
         }
     }
 
-    /// Records which messages are in the inboxes.
+    /// Records which messages are in the inboxes, and which their senders saw fail.
     pub(super) fn look(&mut self) {
         for daemon in self.world.daemons() {
             let Some(rows) = daemon.rows() else { continue };
@@ -157,6 +170,39 @@ impl Life {
                 self.letters.arrived.insert(token);
             }
         }
+
+        let failed = self.letters.untold().filter(|letter| {
+            self.stage_of(letter)
+                .is_some_and(|(stage, _)| matches!(&*stage, "rejected" | "expired"))
+        });
+        let failed: Vec<String> = failed.map(|letter| letter.token.clone()).collect();
+        self.letters.closed.extend(failed);
+    }
+
+    /// Checks that each sender that is still in use learns of every lost message, at the latest
+    /// when it expires. No incident excuses this.
+    pub(super) fn verify_told(&mut self) {
+        let senders = self.letters.untold().map(|letter| letter.from);
+        let senders: BTreeSet<usize> = senders.filter(|it| !self.gone.contains(it)).collect();
+        if senders.is_empty() {
+            return;
+        }
+
+        self.close();
+        self.sleep(7 * DAY + HOUR);
+        senders.iter().for_each(|seat| self.wake(*seat));
+        self.pass(30 * MINUTE);
+        self.look();
+
+        for letter in self.letters.untold().filter(|letter| senders.contains(&letter.from)) {
+            let stage = self.stage_of(letter);
+            self.world.watch.violation(format!("{letter:?} is lost; its sender reads {stage:?}"));
+        }
+    }
+
+    /// Returns the stage and the code of the newest message.
+    pub(super) fn last_stage(&self) -> Option<(String, String)> {
+        self.stage_of(self.letters.all.last()?)
     }
 
     /// Checks that no required message was lost and that no decryptable message was refused.
@@ -238,6 +284,7 @@ mod tests {
             let mut letters = letters(&[&[0, 1], &[0, 1]]);
             letters.excuse(machine);
             assert_eq!(letters.lost().len(), lost, "{machine:?}");
+            assert_eq!(letters.untold().count(), 1, "its sender must still be told");
         }
     }
 }

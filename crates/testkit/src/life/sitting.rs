@@ -16,7 +16,7 @@ impl Life {
         self.world.start(Party::Relay, 0);
         self.pass(100);
         for seat in 0..self.seats.len() {
-            let days = *self.dice.pick(&[2, 2, 3, 7]).unwrap_or(&2);
+            let days = *self.dice.pick(&[2, 2, 3, 7, 30]).unwrap_or(&2);
             self.world.configure(seat, &json!({ "identity": { "rotateEncDays": days } }));
             self.wake(seat);
         }
@@ -66,19 +66,25 @@ impl Life {
         }
     }
 
-    /// Joins a device to the team with an invite from a running device.
+    /// Joins a device to the team with the help of a running admin.
     pub(super) fn join(&mut self, seat: usize) {
         let host = [0, 1].into_iter().find(|host| {
             *host != seat
                 && self.seats.get(*host).is_some_and(|held| held.is_in && held.client.is_some())
         });
-        let label = self.seats.get(seat).map(|held| held.label.clone());
+        let label = self.seats.get(seat).map(|held| held.label.clone()).unwrap_or_default();
         let Some(host) = host else { return self.violation("nobody is there to invite") };
-        let invite = self.ask_at(host, "team.invite", json!({ "person": "alice" }));
-        let ticket = invite.as_ref().map(|invite| invite["ticket"].clone());
-        let joined = ticket.map_err(Clone::clone).and_then(|ticket| {
-            self.ask_at(seat, "team.join", json!({ "ticket": ticket, "label": label }))
-        });
+        let joined = if self.dice.chance(60) {
+            self.add(host, seat, &label)
+        } else {
+            self.ask_at(host, "team.invite", json!({ "person": "alice" })).and_then(|invite| {
+                self.ask_at(
+                    seat,
+                    "team.join",
+                    json!({ "ticket": invite["ticket"], "label": label }),
+                )
+            })
+        };
         match joined {
             Ok(joined) => self.is_in(seat, joined["device"].as_str()),
             Err(code) => self.violation(format!("machine {seat} cannot join: {code}")),
@@ -171,11 +177,10 @@ impl Life {
         }
         // Stop injecting faults and let in-flight work finish.
         self.pass(2 * MINUTE);
-        // A device without keys counts as offline.
-        let able: Vec<usize> =
-            here.iter().copied().filter(|seat| self.world.has_keys(*seat)).collect();
+        // A device counts as offline if it has no keys, or a clock that the relay may refuse.
+        let is_able = |seat: &usize| self.world.has_keys(*seat) && self.mistimed != Some(*seat);
+        let able: Vec<usize> = here.iter().copied().filter(is_able).collect();
         self.letters.sat(self.world.now(), &able);
-        self.look();
         for seat in here {
             self.check_alarm(seat);
         }
@@ -217,6 +222,7 @@ impl Life {
         self.closing = true;
         self.pass(20);
         self.closing = false;
+        self.look();
         for seat in 0..self.seats.len() {
             if let Some(held) = self.seats.get_mut(seat) {
                 held.client = None;

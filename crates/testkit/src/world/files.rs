@@ -118,7 +118,7 @@ impl Files {
         self.pending.len()
     }
 
-    fn apply(&mut self, write: Write) {
+    pub(super) fn apply(&mut self, write: Write) {
         match write {
             Write::Identity(value) => self.identity = Some(value),
             Write::Pairing(value) => self.pairing = value,

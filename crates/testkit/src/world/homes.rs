@@ -1,10 +1,12 @@
 //! Backs up and restores homes, and checks whether a home may publish a key.
 //! Spec: §8.9, §4
 
-use super::{Files, World};
+use super::files::Write;
+use super::{Files, Mix, Sealing, World};
 use messaging_core::ids::{EncKey, MachineId};
 use messaging_core::roster::Roster;
 use messaging_daemon_engine::LAYOUT;
+use messaging_daemon_engine::identity::IdentityFile;
 use messaging_store::Store;
 use serde_json::Value;
 
@@ -19,6 +21,12 @@ impl HomeCopy {
     #[must_use]
     pub fn has_keys(&self) -> bool {
         self.files.identity().is_some()
+    }
+
+    /// Returns what a restore of this backup reaches.
+    pub(crate) fn mix(&self) -> Option<Mix> {
+        let keys = self.files.identity()?;
+        Some(Mix::Restored(Sealing::of(keys.xwing.contains_key(keys.identity.enc.public()))))
     }
 }
 
@@ -47,6 +55,16 @@ impl World {
     pub fn put_keys(&mut self, machine: usize, copy: Option<&HomeCopy>) {
         if let Some(daemon) = self.daemons.get_mut(machine) {
             daemon.files.set_identity(copy.map(|copy| &copy.files));
+        }
+    }
+
+    /// Changes the keys of a stopped daemon's home.
+    pub fn edit_keys(&mut self, machine: usize, edit: impl FnOnce(&mut IdentityFile)) {
+        if let Some(daemon) = self.daemons.get_mut(machine)
+            && let Some(mut keys) = daemon.files.identity()
+        {
+            edit(&mut keys);
+            daemon.files.apply(Write::Identity(keys.to_value()));
         }
     }
 

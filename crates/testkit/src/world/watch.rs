@@ -2,6 +2,7 @@
 
 use super::persons::Persons;
 use super::records::Records;
+use super::sealing::Mix;
 use crate::network::LinkId;
 use messaging_core::roster::Entry;
 use messaging_daemon_engine::events::{Level, LogEvent};
@@ -25,6 +26,8 @@ pub struct Watch {
     records: Records,
     /// The checks for grants and chat messages.
     pub(crate) persons: Persons,
+    /// The combinations of classical and hybrid keys that the run has reached.
+    pub mixes: BTreeSet<Mix>,
     /// Whether this run copies homes, so that a device may repeat earlier state or numbers.
     pub copies: bool,
     /// Whether the directory lies, which makes alarms legitimate.
@@ -128,6 +131,7 @@ impl Watch {
         };
         match word(&frame, "t") {
             "send" => {
+                self.check_sealing(machine, &frame["env"], rows);
                 let id = word(&frame["env"], "id");
                 let device = word(&frame["env"]["from"], "device");
                 if self.records.knew_removed(machine, word(&frame["env"]["to"], "device")) {

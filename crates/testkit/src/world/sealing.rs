@@ -1,0 +1,76 @@
+//! Checks that each envelope is sealed as its sender's roster head demands.
+//! Spec: §5 "Post-quantum sealing"
+//!
+//! It reads the entries itself, so that it shares no mistake with the daemon.
+
+use messaging_store::{View, params};
+use serde_json::Value;
+
+use super::Watch;
+
+/// The kind of a device's key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Sealing {
+    /// X25519 alone.
+    Classical,
+    /// X-Wing.
+    Hybrid,
+}
+
+impl Sealing {
+    pub(crate) fn of(has_xwing: bool) -> Self {
+        if has_xwing { Self::Hybrid } else { Self::Classical }
+    }
+}
+
+/// A combination of keys and events that a run reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Mix {
+    /// An envelope went from a device of the first kind to one of the second.
+    Sent(Sealing, Sealing),
+    /// An envelope went to a device whose last rekey led from the first kind to the second.
+    Rotated(Sealing, Sealing),
+    /// A backup with a key of this kind was restored.
+    Restored(Sealing),
+    /// A sender was told that a device without its seed could not open a message.
+    Unopened,
+}
+
+impl Watch {
+    /// Checks an envelope that a daemon sends to the relay.
+    pub(super) fn check_sealing(&mut self, machine: usize, env: &Value, rows: &View<'_>) {
+        let id = &env["id"];
+        let plaintext = (env["body"].as_str().map_or(0, str::len) * 3 / 4).saturating_sub(16);
+        if plaintext < 512 || !plaintext.is_multiple_of(256) {
+            self.violation(format!("machine {machine} sent {id} without padding"));
+        }
+
+        let recipient = last_keys(env, "to", rows);
+        let due = recipient.first().copied().unwrap_or(Sealing::Classical);
+        let used = Sealing::of(env.get("xwing").is_some());
+        if used != due {
+            self.violation(format!("machine {machine} sealed {id} as {used:?}, to a {due:?} key"));
+        }
+
+        self.mixes.extend(last_keys(env, "from", rows).first().map(|own| Mix::Sent(*own, used)));
+        self.mixes.extend(recipient.get(1).map(|before| Mix::Rotated(*before, used)));
+    }
+}
+
+/// Returns the kinds of an end's current and previous key at the envelope's roster head, if it has one.
+fn last_keys(env: &Value, end: &str, rows: &View<'_>) -> Vec<Sealing> {
+    let device = &env[end]["device"];
+    let sql = "SELECT entry FROM roster WHERE seq <= ?1 AND instr(entry, ?2) ORDER BY seq DESC";
+    let about = format!("\"machine\":{device}");
+    let head = env["anchor"]["seq"].as_i64().unwrap_or(-1);
+    let texts: Vec<String> =
+        rows.rows(sql, params![head, about], |row| row.get(0)).unwrap_or_default();
+
+    texts
+        .iter()
+        .filter(|text| text.contains("\"enc\":"))
+        .filter_map(|text| serde_json::from_str::<Value>(text).ok())
+        .map(|entry| Sealing::of(entry["by"] == *device && entry["xwing"].is_string()))
+        .take(2)
+        .collect()
+}

@@ -62,7 +62,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
     let keys: Value =
         serde_json::from_slice(&fs::read(alice.home().join("identity.json")).unwrap()).unwrap();
     let store = fs::read(to.join("messaging.db")).unwrap();
-    for key in ["signingKey", "encKey"] {
+    for key in ["signingKey", "encKey", "xwingKey"] {
         let secret = keys[key].as_str().or(keys[key]["d"].as_str()).unwrap().as_bytes();
         assert!(!store.windows(secret.len()).any(|at| at == secret), "{key}");
     }

@@ -85,13 +85,19 @@ fn keys_move_to_the_keychain_rotate_there_and_move_back() {
         assert!(moved.status == 0 && moved.stdout.starts_with(start), "{moved:?}");
     }
     assert_eq!(keychain.items(), std::slice::from_ref(&keys));
-    assert_eq!(identity(&alice)["signingKey"], Value::Null);
+    for private in ["signingKey", "encKey", "xwingKey", "pending"] {
+        assert!(
+            keys.get(private).is_some() && identity(&alice).get(private).is_none(),
+            "{private}"
+        );
+    }
 
     alice.start();
     alice.connected();
     alice.ok(&["identity", "rotate-enc"]);
     let [rotated] = &keychain.items()[..] else { panic!("not one item") };
     assert_eq!(rotated["retained"][0]["encKey"], keys["encKey"]);
+    assert_eq!(rotated["retained"][0]["xwingKey"], keys["xwingKey"]);
     assert_eq!(alice.json(&["identity", "show"])["identity"]["enc"], rotated["enc"]);
     assert_eq!(identity(&alice)["enc"], rotated["enc"]);
     let mut api = alice.agent("api");

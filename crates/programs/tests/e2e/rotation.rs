@@ -58,12 +58,16 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
     api.holds(1);
     let first = keys(&alice)["encKey"].as_str().unwrap().to_owned();
     assert_eq!(holders(alice.home(), &first), ["identity.json"]);
+    let seed = keys(&alice)["xwingKey"].as_str().unwrap().to_owned();
+    let spare = keys(&alice)["pending"]["encKey"].as_str().unwrap().to_owned();
 
     alice.connected();
     alice.ok(&["identity", "rotate-enc"]);
     let held = keys(&alice);
     assert_eq!(held["retained"][0]["encKey"].as_str(), Some(&*first), "it still opens");
     assert_ne!(held["encKey"].as_str(), Some(&*first));
+    assert_eq!(held["retained"][0]["xwingKey"], seed);
+    assert_ne!(held["xwingKey"].as_str().unwrap(), seed);
     let second = held["encKey"].as_str().unwrap().to_owned();
     desk.send("alice/api", "sealed to the second");
     api.holds(2);
@@ -84,6 +88,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
             (is_held || found.is_empty()).then_some(found)
         });
         assert_eq!(found, if is_held { vec!["identity.json"] } else { vec![] }, "day {days}");
+        assert_eq!(keys(&alice).to_string().contains(&seed), is_held, "day {days}");
     }
     // The second key was rotated on the seventh day, and is now in its own week of retention.
     wait("the scheduled rotation", || (keys(&alice)["encKey"] != *second).then_some(()));
@@ -95,5 +100,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
     desk.send("alice/api2", "sealed to the third");
     assert_eq!(api.holds(1), ["sealed to the third"]);
     alice.stop();
-    assert!(holders(alice.home(), &first).is_empty(), "nor after a stop");
+    for key in [first, seed, spare] {
+        assert!(holders(alice.home(), &key).is_empty(), "nor after a stop");
+    }
 }

@@ -80,7 +80,8 @@ fn bodies_keys_and_tickets_stay_where_they_belong() {
         .into_iter()
         .flat_map(|(machine, name)| {
             let identity = identity(machine);
-            ["signingKey", "encKey"].map(|key| (identity[key].as_str().unwrap().to_owned(), name))
+            ["/signingKey", "/encKey", "/xwingKey", "/pending/encKey"]
+                .map(|key| (identity.pointer(key).unwrap().as_str().unwrap().to_owned(), name))
         })
         .collect();
     let mailbox = fs::read_to_string(alice.home().join("cli/cli.key")).unwrap();

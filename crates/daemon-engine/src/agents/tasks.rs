@@ -62,10 +62,13 @@ fn own_status(cx: &mut Ctx<'_, '_>, row: &TaskRow, state: TaskState, text: &str,
 
 /// Returns the time for a task's next change: now, but later than its last change, so that updates
 /// stay in order.
-///
-/// If the clock was set back so far that peers would refuse the later time, it returns now.
 fn next_change(row: &TaskRow, now: Ms) -> Ms {
-    let after = row.updated_at.plus(1);
+    later_than(row.updated_at, now)
+}
+
+/// Returns `now`, or a time just after `last` if that is later and peers would accept it.
+pub(crate) fn later_than(last: Ms, now: Ms) -> Ms {
+    let after = last.plus(1);
     if after > now && after.since(now) <= AHEAD_MS { after } else { now }
 }
 

@@ -159,6 +159,20 @@ pub(crate) fn replace(
     Ok(())
 }
 
+/// Returns the task that a row updates, and the latest time of that task's earlier updates.
+pub(crate) fn previous_update(
+    view: &View<'_>,
+    row: &OutboxRow,
+) -> Result<Option<(Ulid, Ms)>, StoreError> {
+    let sql = "SELECT task_id, ts FROM sent
+               WHERE task_id = (SELECT task_id FROM sent WHERE id = ?1) AND type IN ('task.status', 'task.artifact')
+                 AND id NOT IN (SELECT id FROM outbox WHERE seq >= ?2) ORDER BY ts DESC LIMIT 1";
+    view.row(sql, params![row.id.as_str(), row.seq], |row| {
+        let mut c = Columns::of(row);
+        Ok((c.value()?, c.ms()?))
+    })
+}
+
 /// Returns the task updates queued for a person's devices, each with its task.
 pub(crate) fn task_updates(
     view: &View<'_>,

@@ -255,6 +255,12 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &TaskRow) -> Result<(), StoreError> {
     Ok(())
 }
 
+/// Sets the time of a task's last change.
+pub(crate) fn set_updated_at(tx: &mut Tx<'_>, id: &Ulid, at: Ms) -> Result<(), StoreError> {
+    tx.execute("UPDATE tasks SET updated_at = ?2 WHERE id = ?1", params![id.as_str(), at.as_i64()])
+        .map(drop)
+}
+
 /// Stores the summary of a request's delegation chain, after the chain was signed again.
 pub(crate) fn set_chain(tx: &mut Tx<'_>, id: &Ulid, chain: &Value) -> Result<(), StoreError> {
     let sql = "UPDATE tasks SET chain = ?2 WHERE id = ?1 AND role = 'requester'";

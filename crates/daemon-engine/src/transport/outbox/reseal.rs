@@ -15,9 +15,10 @@ use messaging_core::{jcs, json};
 use messaging_store::StoreError;
 use serde_json::Value;
 
+use crate::agents::tasks::later_than;
 use crate::engine::DaemonEngine;
 use crate::realm::Recipient;
-use crate::store::outbox::{self, SealKeys};
+use crate::store::outbox::{self, OutboxRow, SealKeys};
 use crate::store::tasks;
 use crate::transport::outbound::{self, Sealed, Unsealed};
 use crate::turn::ctx::Ctx;
@@ -31,7 +32,8 @@ pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
     let mut at = now.minus(rows.len() as u64);
     for row in rows.iter().filter(|row| !engine.outbox.in_flight.contains_key(&row.id)) {
         let old = outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
-        match old.and_then(|(text, keys)| again(engine, cx, &text, &keys, at).ok()) {
+        let ts = keep_order(cx, row, at)?;
+        match old.and_then(|(text, keys)| again(engine, cx, &text, &keys, ts).ok()) {
             Some((Sealed { id, ts, exp, envelope, keys, .. }, chain)) => {
                 outbox::replace(cx.tx, &id, (ts, exp), envelope.text.as_str(), &keys)?;
                 if let Some((task, summary)) = chain {
@@ -44,6 +46,17 @@ pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
         at = at.plus(1);
     }
     Ok(())
+}
+
+/// Returns a row's new time: `at`, unless an earlier update of its task left while the clock was
+/// ahead. The requester would then sort this one first, and drop what it appends.
+fn keep_order(cx: &mut Ctx<'_, '_>, row: &OutboxRow, at: Ms) -> Result<Ms, StoreError> {
+    let Some((task, last)) = outbox::previous_update(cx.tx, row)? else { return Ok(at) };
+    let ts = later_than(last, at);
+    if ts > at {
+        tasks::set_updated_at(cx.tx, &task, ts)?;
+    }
+    Ok(ts)
 }
 
 /// Reseals an envelope with the date `at`. For a task request, also returns the task and the

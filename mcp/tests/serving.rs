@@ -279,6 +279,7 @@ fn one_pull_session_is_registered_and_only_the_listed_methods_are_called() {
         "inbox.ack",
         "conv.read",
         "sent.list",
+        "outbox.status",
         "news.list",
         "task.list",
         "task.get",

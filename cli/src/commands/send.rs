@@ -281,6 +281,9 @@ impl Letter {
         if sent.note.is_none() && !context.globals.json {
             sent.note = advice(&link, &result).await;
         }
+        if result.stage != Stage::Accepted {
+            return Ok(sent);
+        }
         Ok(match waiting::after_send(&link, result.envelope_id).await {
             Some(waiting) => waiting::report(&context.screen, sent, &to, &waiting),
             None => sent,

@@ -73,7 +73,7 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<String, Problem> {
         let resident = Resident::new(number, &issuer, &realm)?;
         resident.bind(&url).await.map(|_| resident)
     };
-    let sign_in_all = |numbers| stream::iter(numbers).map(|number| sign_in(number)).buffered(16);
+    let sign_in_all = |numbers| stream::iter(numbers).map(&sign_in).buffered(16);
 
     let mut residents: Vec<Resident> = sign_in_all(0..FEW).try_collect().await?;
     let fleet = Fleet::connect(&url, realm, &residents, 0).await?;

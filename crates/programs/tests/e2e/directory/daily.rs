@@ -160,7 +160,7 @@ fn every_view_names_the_relays_limit_and_blames_no_recipient() {
         assert!(doctor.status != 0 && doctor.stdout.contains(cause), "{doctor:?}");
 
         // A contact request waits too, and is not rejected.
-        alice.ok(&["contact", "request", "carol@home.test", "Hello."]);
+        alice.ok(&["contact", "request", "carol@home.test", "Hello.", "--yes"]);
         wait("the request", || {
             alice.ok(&["chat", "carol@home.test"]).contains("\twaiting\t").then_some(())
         });

@@ -15,7 +15,6 @@ pub(crate) mod view;
 use messaging_core::a2a::Timestamp;
 use messaging_core::ids::Ulid;
 use messaging_core::json::utf16_cut;
-use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::line::LINE_BYTES;
@@ -63,13 +62,7 @@ fn own_status(cx: &mut Ctx<'_, '_>, row: &TaskRow, state: TaskState, text: &str,
 /// Returns the time for a task's next change: now, but later than its last change, so that updates
 /// stay in order.
 fn next_change(row: &TaskRow, now: Ms) -> Ms {
-    later_than(row.updated_at, now)
-}
-
-/// Returns `now`, or a time just after `last` if that is later and peers would accept it.
-pub(crate) fn later_than(last: Ms, now: Ms) -> Ms {
-    let after = last.plus(1);
-    if after > now && after.since(now) <= AHEAD_MS { after } else { now }
+    crate::transport::outbound::later_than(row.updated_at, now)
 }
 
 /// Returns the size of a new record. The request counts twice, because it is also the first history
@@ -86,8 +79,6 @@ fn length(value: &Value) -> u64 {
 
 /// The maximum length of a title, in UTF-16 units.
 const TITLE_UNITS: usize = 120;
-/// How far task updates may be dated ahead, in ms: the clock skew that peers accept, less a minute.
-const AHEAD_MS: u64 = CLOCK_SKEW_MS - 60_000;
 /// The maximum number of artifacts in a task.
 const MOST_ARTIFACTS: usize = 64;
 /// The maximum number of messages in a task, including its request.

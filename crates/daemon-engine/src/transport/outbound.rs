@@ -8,7 +8,7 @@
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::{Class, End, SealedType};
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
-use messaging_core::limits::TTL_MS;
+use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::random;
 use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded, seal_xwing};
 use messaging_core::stage::Stage;
@@ -357,3 +357,12 @@ pub(crate) fn queue(
     engine.outbox.added();
     Ok(())
 }
+
+/// Returns `now`, or a time just after `last` if that is later and peers would accept it.
+pub(crate) fn later_than(last: Ms, now: Ms) -> Ms {
+    let after = last.plus(1);
+    if after > now && after.since(now) <= AHEAD_MS { after } else { now }
+}
+
+/// How far task updates may be dated ahead, in ms: the clock skew that peers accept, less a minute.
+const AHEAD_MS: u64 = CLOCK_SKEW_MS - 60_000;

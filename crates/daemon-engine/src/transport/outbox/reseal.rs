@@ -15,7 +15,6 @@ use messaging_core::{jcs, json};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use crate::agents::tasks::later_than;
 use crate::engine::DaemonEngine;
 use crate::realm::Recipient;
 use crate::store::outbox::{self, OutboxRow, SealKeys};
@@ -52,7 +51,7 @@ pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
 /// ahead. The requester would then sort this one first, and drop what it appends.
 fn keep_order(cx: &mut Ctx<'_, '_>, row: &OutboxRow, at: Ms) -> Result<Ms, StoreError> {
     let Some((task, last)) = outbox::previous_update(cx.tx, row)? else { return Ok(at) };
-    let ts = later_than(last, at);
+    let ts = outbound::later_than(last, at);
     if ts > at {
         tasks::set_updated_at(cx.tx, &task, ts)?;
     }

@@ -108,7 +108,7 @@ def test_a_released_daemon_on_this_home_publishes_the_spare_key(lab, programs):
     bob.cli("daemon", "start")
     assert until(lambda: json.loads(identity.read_text())["enc"] == spare["enc"])
     assert until(lambda: classical(alice) == ["bob@desk"])
-    assert "bob@desk is no longer post-quantum" in json.dumps(alice.cli("notices"))
+    assert "bob@desk lost its post-quantum key" in json.dumps(alice.cli("notices"))
     assert alice.reaches(queued["id"], "rejected")
 
     alice.mail("bob/cli", "classical")

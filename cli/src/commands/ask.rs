@@ -276,7 +276,7 @@ async fn report(
         }
         Outcome::Expired => {
             exit = Exit::Failed;
-            format!("expired: the question did not reach {to} in time\n")
+            format!("expired: {to} did not confirm the question in time\n")
         }
         Outcome::Ended => {
             exit = look.code.map_or(Exit::NotFound, Exit::of);

@@ -6,6 +6,7 @@ pub(crate) mod long;
 pub(crate) mod reminder;
 mod window;
 
+use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, SessionAddress, Ulid};
 use messaging_core::json::utf16_cut;
@@ -282,11 +283,16 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
                 Some(task) => format!("message {id} about task {task}"),
                 None => format!("message {id}"),
             };
-            let pointer = format!("- your {what} to {to} was not delivered: {code}.");
+            let pointer = format!("- your {what} to {to} {}: {code}.", fate(*code));
             Row { class: None, pointer, full: None, is_whole: false }
         }
         NewsEntry::Line { line, consent } => line_row(line, *consent, rng),
     }
+}
+
+/// Says what is known of a failed message. An expired one may have lost only its receipt.
+fn fate(code: Code) -> &'static str {
+    if code == Code::Expired { "may not have arrived" } else { "was not delivered" }
 }
 
 fn task_head(task: &TaskListItem) -> String {

@@ -240,7 +240,8 @@ pub(crate) fn advanced(
         return Ok(());
     }
     let why = code.map_or(stage.as_str(), Code::as_str);
-    let words = format!("your message {} to {} was not delivered: {why}", sent.id, sent.address);
+    let fate = if stage == Stage::Expired { "may not have arrived" } else { "was not delivered" };
+    let words = format!("your message {} to {} {fate}: {why}", sent.id, sent.address);
     let mut notice =
         notice(&broker.endpoint(&sent.endpoint)?, sent.envelope, sent.thread.clone(), words);
     notice.head.reply_to = Some(sent.id.clone());

@@ -123,7 +123,7 @@ pub(crate) fn of_stage(stage: Stage, code: Option<messaging_core::code::Code>) -
         },
         Stage::Expired => {
             return format!(
-                "It was not delivered. Next: {}",
+                "It expired unconfirmed, so it may not have arrived. Next: {}",
                 remedy(messaging_core::code::Code::Expired)
             );
         }

@@ -116,7 +116,7 @@ const fn word(stage: Stage) -> &'static str {
         Stage::Read => "read by",
         Stage::Replied => "answered by",
         Stage::Rejected => "rejected by",
-        Stage::Expired => "expired before reaching",
+        Stage::Expired => "expired, unconfirmed by",
     }
 }
 

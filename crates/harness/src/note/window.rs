@@ -42,7 +42,7 @@ pub(super) fn line(entry: &NewsEntry) -> String {
             line.text.as_untrusted().to_owned(),
         ),
         NewsEntry::Undelivered { to, code, .. } => {
-            return format!("A message to {to} was not delivered: {code}");
+            return format!("A message to {to} {}: {code}", super::fate(*code));
         }
     };
     match class {

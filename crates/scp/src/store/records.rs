@@ -274,7 +274,7 @@ pub(crate) struct Sent {
     pub(crate) is_pending: bool,
 }
 
-/// A message's place in its thread, whoever sent or received it.
+/// A message's place in its thread, for any sender and recipient.
 #[derive(Deserialize)]
 pub(crate) struct Posted {
     pub(crate) id: String,

@@ -181,7 +181,7 @@ fn a_wait_is_never_longer_than_asked_and_says_how_to_go_on() {
 #[test]
 fn expiry_refusal_a_hold_and_an_empty_chair_end_it_at_once() {
     for (stage, code, gone, outcome, note) in [
-        ("expired", None, "", "expired", "It was not delivered."),
+        ("expired", None, "", "expired", "It expired unconfirmed"),
         ("rejected", Some("declined"), "", "ended", "It was not delivered."),
         ("held", None, "", "held", "Their person"),
         ("delivered", None, "gone", "ended", "The recipient is gone"),

@@ -118,7 +118,7 @@ fn alert_downgrade(
         person: Some(device.person.clone()),
         device: None,
         text: format!(
-            "Encryption to {}@{} is no longer post-quantum: {why}.",
+            "{}@{} lost its post-quantum key: {why}. `messaging doctor` shows whether it has a new one.",
             device.person, device.label
         ),
         at: cx.wall(),

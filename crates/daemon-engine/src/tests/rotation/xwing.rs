@@ -140,7 +140,7 @@ fn a_malformed_key_or_an_admins_splits_no_roster_and_raises_a_notice() {
         scene.rekey(by, current(&scene.bench), Some(xwing));
         assert_eq!(scene.bench.engine(0).realm.head(), scene.bench.relay.roster.head());
         assert_eq!(scene.send(), delivered(false));
-        assert!(scene.notices(0).contains("bob@desk is no longer post-quantum"));
+        assert!(scene.notices(0).contains("bob@desk lost its post-quantum key"));
     }
 }
 

@@ -229,8 +229,9 @@ def test_claude_code_gets_the_name_and_the_mail_of_the_codex_that_quit(lab):
     assert "infra" not in bob.run("agents").stdout and "infra" in bob.run("agents", "--all").stdout
     assert "when the agent is started" in bob.run("send", "me/infra", "for-infra").stdout
     assert "infra" in bob.run("agents").stdout
-    claude.interactive(cwd=bob.home / "infra")
-    assert "for-infra" in claude.model.next().new
+    # The message may wake it before its idle prompt is shown.
+    claude.window(cwd=bob.home / "infra")
+    assert "for-infra" in claude.model.next(60).new
     assert [one["agent"] for one in bob.cli("agents")["agents"] if "infra" in one["agent"]] == ["infra"]
 
 

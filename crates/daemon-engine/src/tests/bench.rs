@@ -1,23 +1,21 @@
 //! A test bench of daemons and a relay, on a simulated clock that only the test advances.
 
+mod calls;
 mod directory;
+mod stores;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{LazyLock, Mutex};
+use std::collections::{BTreeMap, VecDeque};
 
-use messaging_core::consent::{AskLevel, GrantDraft, Levels, Subject, VerifiedGrant};
 use messaging_core::ids::{Label, MachineId, PersonId, RelayUrl, Req, RosterPerson, Ulid};
-use messaging_core::jcs;
 use messaging_core::roster::{Member, Op, Role, Roster, sign_genesis};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_ipc::reply::Incoming;
-use messaging_ipc::request::{Request, RequestId};
-use messaging_store::{
-    Batch, Effects, FaultPlan, Loop, Machine, Settled, Store, StoreError, Turn, Tx,
-};
+use messaging_store::{FaultPlan, Loop, Store};
 use serde_json::{Value, json};
 
+use self::stores::empty_store;
+pub(crate) use self::stores::{home, opened, write};
 use super::forge::mail;
 use super::key_directory::Directory;
 use super::relay::Relay;
@@ -27,8 +25,7 @@ use crate::events::LogEvent;
 use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
 use crate::realm::host::Host;
-use crate::store::{LAYOUT, grants, kv, roster};
-use crate::turn::input::{ConnId, In, LinkFault, LinkId, Out, SaveToken, Tier, WakeHost, WakeId};
+use crate::turn::input::{In, LinkFault, LinkId, Out, SaveToken, WakeHost, WakeId};
 
 /// The start time of every test.
 pub(crate) const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(1_000_000) };
@@ -480,124 +477,6 @@ impl Bench {
         self.now = Now { wall: self.now.wall.plus(ms), mono: self.now.mono.plus(ms) };
     }
 
-    /// Opens the admin connection [`CONN`] of a daemon.
-    pub(crate) fn admin(&mut self, at: usize) {
-        self.connect_client(at, ConnId(CONN));
-    }
-
-    /// Opens an admin connection for the person.
-    fn connect_client(&mut self, at: usize, conn: ConnId) {
-        let lineage = crate::Lineage::default();
-        self.input(at, In::IpcOpened { conn, tier: Tier::Admin, lineage });
-    }
-
-    /// Registers a session on a connection of its own.
-    pub(crate) fn session(&mut self, at: usize, name: &str, more: Value) -> Session {
-        let conn = self.daemons[at].calls + 1;
-        self.connect_client(at, ConnId(conn));
-        let key = format!("{name}-{conn}-the-key-of-a-session");
-        let mut params = json!({"key": key, "agent": "codex", "name": name});
-        for (name, value) in more.as_object().unwrap() {
-            params[name] = value.clone();
-        }
-        self.call(at, conn, "session.register", params).unwrap();
-        let session = Session { daemon: at, conn, key };
-        self.ask(&session, "events.subscribe", json!({})).unwrap();
-        session
-    }
-
-    /// Registers a session again, on a new connection.
-    pub(crate) fn resume(&mut self, session: &Session) -> Session {
-        let at = session.daemon;
-        self.daemons[at].calls += 1;
-        let conn = 1_000_000 + self.daemons[at].calls;
-        self.connect_client(at, ConnId(conn));
-        let params = json!({"key": session.key, "agent": "codex"});
-        self.call(at, conn, "session.register", params).unwrap();
-        let session = Session { daemon: at, conn, key: session.key.clone() };
-        self.ask(&session, "events.subscribe", json!({})).unwrap();
-        session
-    }
-
-    /// Ends a session's connection.
-    pub(crate) fn leave(&mut self, session: &Session) {
-        self.input(session.daemon, In::IpcClosed { conn: ConnId(session.conn) });
-    }
-
-    /// Makes a call as a session.
-    pub(crate) fn ask(
-        &mut self,
-        session: &Session,
-        method: &str,
-        mut params: Value,
-    ) -> Result<Value, String> {
-        params["key"] = json!(session.key);
-        self.call(session.daemon, session.conn, method, params)
-    }
-
-    /// Makes a call. An error is returned as its code.
-    pub(crate) fn call(
-        &mut self,
-        at: usize,
-        conn: u64,
-        method: &str,
-        params: Value,
-    ) -> Result<Value, String> {
-        let id = self.begin(at, conn, method, params);
-        self.settle();
-        self.answer(at, &id).unwrap_or_else(|| panic!("{method} was not answered"))
-    }
-
-    /// Begins a call that may be answered later.
-    pub(crate) fn begin(&mut self, at: usize, conn: u64, method: &str, params: Value) -> String {
-        let daemon = &mut self.daemons[at];
-        daemon.calls += 1;
-        let id = format!("c{}", daemon.calls);
-        let request = Request {
-            id: RequestId::Text(id.clone()),
-            method: method.to_owned(),
-            params: Some(params),
-            grant: None,
-        };
-        self.turn(at, [In::IpcRequest { conn: ConnId(conn), request }]);
-        id
-    }
-
-    /// Removes and returns a call's answer.
-    pub(crate) fn answer(&mut self, at: usize, id: &str) -> Option<Result<Value, String>> {
-        let answer = self.daemons[at].answers.remove(id)?;
-        Some(answer.map_err(|error| error["data"]["code"].as_str().unwrap().to_owned()))
-    }
-
-    /// Returns the full error with which a call was answered.
-    pub(crate) fn error(&mut self, at: usize, id: &str) -> Value {
-        self.daemons[at].answers.remove(id).expect("an answer").expect_err("an error")
-    }
-
-    /// Sends a text and returns its envelope's id.
-    pub(crate) fn send(&mut self, from: &Session, to: &str, text: &str) -> String {
-        let params = json!({"to": to, "parts": [{"text": text}]});
-        let result = self.ask(from, "msg.send", params).unwrap();
-        result["results"][0]["envelopeId"].as_str().unwrap().to_owned()
-    }
-
-    /// Returns the texts in a session's inbox, oldest first.
-    pub(crate) fn texts(&mut self, session: &Session) -> Vec<String> {
-        let result = self.ask(session, "inbox.list", json!({"limit": 200})).unwrap();
-        let items = result["items"].as_array().unwrap();
-        items.iter().rev().map(|item| item["preview"].as_str().unwrap().to_owned()).collect()
-    }
-
-    /// Returns the stage and code of a session's sent message.
-    pub(crate) fn stage(&mut self, session: &Session, id: &str) -> String {
-        let result = self.ask(session, "item.read", json!({"id": id})).unwrap();
-        let stage = result["stage"].as_str().unwrap();
-        match result["code"].as_str() {
-            Some(code) => format!("{stage} {code}"),
-            None => stage.to_owned(),
-        }
-    }
-
     /// Makes a daemon request roster entries from a relay that does not answer, and returns the
     /// request's id.
     pub(crate) fn ask_for_more(&mut self, at: usize) -> Req {
@@ -664,110 +543,5 @@ impl Daemon {
     /// Returns the events of a type.
     pub(crate) fn events_of(&self, kind: &str) -> Vec<&Value> {
         self.events.iter().filter(|event| event["type"] == kind).collect()
-    }
-}
-
-/// Builds the database of a home that joined this team.
-pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
-    let store = empty_store();
-    let me = verified.member(keys.machine()).unwrap();
-    let config = kv::IdentityConfig {
-        relay_key: None,
-        relay: RelayUrl::parse(URL).ok(),
-        person: PersonId::from(&me.person),
-        label: me.label.clone(),
-    };
-    let verified = verified.clone();
-    let machine = *keys.machine();
-    write(store, move |tx| {
-        for entry in verified.entries() {
-            roster::append(tx, entry.seq(), entry.hash(), entry.canonical().as_str())?;
-        }
-        kv::set(tx, kv::REALM_ID, verified.team_id().unwrap().as_str())?;
-        kv::set(tx, kv::IDENTITY_MACHINE, machine.as_str())?;
-        kv::set(tx, kv::IDENTITY_CONFIG, &jcs::to_value(&config).unwrap().to_string())
-    })
-}
-
-/// Adds grants that accept requests from every other member's agents, already synced to all the
-/// person's devices.
-pub(crate) fn opened(store: Store, verified: &Roster, keys: &IdentityFile) -> Store {
-    let me = verified.member(keys.machine()).unwrap();
-    let own = PersonId::from(&me.person);
-    let persons: BTreeSet<&RosterPerson> =
-        verified.members().map(|member| &member.person).collect();
-    let levels = Levels { ask: Some(AskLevel::Open), ..Levels::default() };
-    let said: Vec<VerifiedGrant> = persons
-        .into_iter()
-        .filter(|person| **person != me.person)
-        .zip(1..)
-        .map(|(person, number)| {
-            let subject = Subject::Person(person.into());
-            let id = Ulid::from_parts(START.wall, [number; 10]);
-            let realm = *verified.team_id().unwrap();
-            let draft =
-                GrantDraft { realm, id, person: &own, ts: START.wall, subject: &subject, levels };
-            draft.sign(&keys.identity.signing).unwrap()
-        })
-        .collect();
-    let machines: Vec<MachineId> = verified.members().map(|member| member.machine).collect();
-    write(store, move |tx| {
-        for grant in &said {
-            grants::put(tx, grant)?;
-        }
-        machines.iter().try_for_each(|machine| grants::told(tx, machine, START.wall))
-    })
-}
-
-/// Writes to a database while no daemon is using it.
-pub(crate) fn write(
-    store: Store,
-    act: impl FnOnce(&mut Tx<'_>) -> Result<(), StoreError> + 'static,
-) -> Store {
-    let mut running = Loop::new(store, Writer, SeededRandom::new(1));
-    let act: Act = Box::new(act);
-    assert!(running.turn(START, [act]).is_empty(), "the write failed");
-    running.into_store()
-}
-
-/// Copies an empty store, which is several times faster than running the migrations.
-fn empty_store() -> Store {
-    static EMPTY: LazyLock<Mutex<Store>> =
-        LazyLock::new(|| Mutex::new(Store::memory(&LAYOUT, &[]).unwrap()));
-    Store::copy_of(&EMPTY.lock().unwrap().view(), &LAYOUT).unwrap()
-}
-
-struct Writer;
-
-type Act = Box<dyn FnOnce(&mut Tx<'_>) -> Result<(), StoreError>>;
-
-impl Machine for Writer {
-    type In = Act;
-    type Out = ();
-    type Ticket = ();
-
-    fn batch(_: &Act) -> Batch {
-        Batch::Alone
-    }
-
-    fn ticket(&self, _: &Act) {}
-
-    fn handle(
-        &mut self,
-        turn: &mut Turn<'_>,
-        act: Act,
-        _: &mut Effects<()>,
-    ) -> Result<(), StoreError> {
-        act(&mut turn.tx)
-    }
-
-    fn refused(&mut self, (): (), _: StoreError, _: Now, out: &mut Effects<()>) {
-        out.push(());
-    }
-
-    fn settle(&mut self, _: &mut Settled<'_>, _: &mut Effects<()>) {}
-
-    fn deadline(&self) -> Option<Mono> {
-        None
     }
 }

@@ -616,6 +616,19 @@ mod tests {
     }
 
     #[test]
+    fn only_a_refused_message_is_called_undelivered() {
+        for (code, words) in
+            [(Code::Expired, "may not have arrived"), (Code::Declined, "was not delivered")]
+        {
+            let entry =
+                NewsEntry::Undelivered { id: id(1), to: "bob/web".into(), task_id: None, code };
+            let note =
+                of_news(&[entry], 1, true, Budget::default(), &mut SeededRandom::new(1)).unwrap();
+            assert!(note.text.contains(words) && note.lines.concat().contains(words), "{code}");
+        }
+    }
+
+    #[test]
     fn an_introduction_names_the_tools_and_counts() {
         let address = SessionAddress::parse("alice/mcp@laptop").unwrap();
         let text = introduction(Some(&address), 3);

@@ -130,6 +130,20 @@ fn no_refusal_silence_or_restored_relay_causes_a_fallback() {
 }
 
 #[test]
+fn mail_that_a_wrong_clock_dated_is_resealed_with_xwing() {
+    let mut scene = Scene::new();
+    scene.bench.daemons[0].clock = 3_600_000;
+    scene.bench.send(&scene.alice, "bob/web", "early");
+    scene.bench.advance(5_000);
+    assert!(scene.bench.texts(&scene.bob).is_empty());
+
+    scene.bench.daemons[0].clock = 0;
+    scene.bench.advance(300_000);
+    assert_eq!(scene.bench.texts(&scene.bob), ["early"]);
+    assert!(scene.bench.relay.sent_by(0).iter().all(|env| env["xwing"].is_string()));
+}
+
+#[test]
 fn a_malformed_key_or_an_admins_splits_no_roster_and_raises_a_notice() {
     let valid = XWingSecret::from_seed([1; 32]).public().encode();
     let unreduced = b64::encode(&[0xff; 1_216]);

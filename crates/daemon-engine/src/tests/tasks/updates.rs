@@ -319,3 +319,24 @@ fn an_executors_own_record_is_in_order_whatever_becomes_of_the_clock() {
     let [_, executor] = pair.records(&asked);
     assert_eq!(executor["artifacts"][0]["parts"], json!([{"text": "1"}, {"text": "2"}]));
 }
+
+#[test]
+fn resealed_pieces_stay_behind_those_that_left_while_the_clock_was_ahead() {
+    for ahead in [0, 60_000, 200_000] {
+        for wrong in [3_600_000, -3_600_000] {
+            let (mut pair, asked) = Pair::asked();
+            for (clock, text) in [(ahead, "1"), (wrong, "2"), (wrong, "3"), (0, "4")] {
+                pair.bench.daemons[1].clock = clock;
+                pair.bench.advance(1_000);
+                let piece = json!({"artifact": artifact("a", text), "append": text != "1"});
+                pair.update(&asked, piece).unwrap();
+            }
+            pair.say(&asked, "COMPLETED");
+            pair.bench.advance(300_000);
+
+            let [requester, executor] = pair.records(&asked);
+            assert_eq!(requester["artifacts"], executor["artifacts"], "{ahead}, {wrong}");
+            assert_eq!(pair.state(&asked), "COMPLETED");
+        }
+    }
+}

@@ -122,7 +122,8 @@ fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
     holds::expire(cx)?;
     grants::warn(engine, cx)?;
     stages::expire(engine, cx)?;
-    executor::repeat(engine, cx)?;
+    executor::resend::expired(engine, cx)?;
+    executor::resend::undecrypted(engine, cx)?;
     endings::time_out(engine, cx)
 }
 

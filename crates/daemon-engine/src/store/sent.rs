@@ -152,6 +152,27 @@ pub(crate) fn unheard(view: &View<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> 
     )
 }
 
+/// Matches the task updates that were rejected with a code for a wrong key. Spec: §4
+const UNDECRYPTED: &str = "type IN ('task.status', 'task.artifact') AND stage = 'rejected'
+  AND code IN ('bad_signature', 'roster_conflict')";
+
+/// Returns the tasks with updates that the requester could not decrypt, each with the first one's time.
+pub(crate) fn undecrypted(view: &View<'_>) -> Result<Vec<(Ulid, Ms)>, StoreError> {
+    let sql = format!(
+        "SELECT task_id, min(ts) FROM sent WHERE task_id IS NOT NULL AND {UNDECRYPTED} GROUP BY task_id"
+    );
+    view.rows(&sql, (), |row| {
+        let mut c = Columns::of(row);
+        Ok((c.value()?, c.ms()?))
+    })
+}
+
+/// Deletes a task's [`undecrypted`] updates, once a resend has replaced them.
+pub(crate) fn delete_undecrypted(tx: &mut Tx<'_>, task: &Ulid) -> Result<(), StoreError> {
+    let sql = format!("DELETE FROM sent WHERE task_id = ?1 AND {UNDECRYPTED}");
+    tx.execute(&sql, params![task.as_str()]).map(drop)
+}
+
 /// Whether an update of a task is dated later than `since`.
 pub(crate) fn has_update_since(
     view: &View<'_>,
@@ -166,7 +187,7 @@ pub(crate) fn has_update_since(
 /// Whether a task status sent at `since` or later has arrived or may still arrive.
 pub(crate) fn is_status_alive(view: &View<'_>, task: &Ulid, since: Ms) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent
-               WHERE task_id = ?1 AND type = 'task.status' AND ts >= ?2 AND stage <> 'expired' LIMIT 1";
+               WHERE task_id = ?1 AND type = 'task.status' AND ts >= ?2 AND stage NOT IN ('expired', 'rejected') LIMIT 1";
     Ok(view.row(sql, params![task.as_str(), since.as_i64()], |_| Ok(()))?.is_some())
 }
 

@@ -7,6 +7,7 @@ mod endings;
 mod follow_ups;
 mod here;
 mod lists;
+mod lost_keys;
 mod requests;
 mod stopping;
 mod updates;

@@ -83,7 +83,7 @@ pub(crate) fn blocked(
     untold.dedup();
     for task in untold {
         if let Some(row) = executor::of(cx, &task)?.filter(|row| row.state.is_terminal()) {
-            split_refusal(executor::say_again(engine, cx, &row))?.ok();
+            split_refusal(executor::resend::say_again(engine, cx, &row))?.ok();
         }
     }
     for row in tasks::open(cx.tx, TaskRole::Executor)? {

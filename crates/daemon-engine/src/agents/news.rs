@@ -34,6 +34,7 @@ use crate::store::sent::{self, SentRow};
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{awaited, channels};
+use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::Ctx;
 
 /// Records a task state change that the session did not cause, if the agent has to act on it.
@@ -66,6 +67,11 @@ pub(crate) fn undelivered(cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), Sto
         SealedType::TaskStatus | SealedType::TaskArtifact => TaskRole::Executor,
         _ => TaskRole::Requester,
     };
+    // The daemon resends such an update, and the agent could not repeat a final one.
+    if role == TaskRole::Executor && is_undecrypted(row.code) {
+        return Ok(());
+    }
+
     let task = match &row.task_id {
         Some(id) => tasks::get(cx.tx, id, role)?,
         None => None,

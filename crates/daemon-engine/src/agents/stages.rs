@@ -13,8 +13,8 @@ use crate::agents::news;
 use crate::agents::tasks::requester;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::people::chats;
-use crate::people::consent::cards;
+use crate::people::consent::{cards, sync};
+use crate::people::{chats, notices};
 use crate::store::sent::{self, StageChange};
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
@@ -92,6 +92,9 @@ pub(crate) fn receipt(
             if known {
                 outbox::relayed(engine, cx, &receipt.reference)?;
                 cards::rejected(engine, cx, from, receipt.code)?;
+                notices::rejected(engine, cx, from, receipt.code)?;
+            } else {
+                sync::rejected(engine, cx, from, receipt.code)?;
             }
             return Ok(known);
         }
@@ -105,6 +108,7 @@ pub(crate) fn receipt(
     };
     advance(engine, cx, &receipt.reference, stage, receipt.code)?;
     cards::rejected(engine, cx, from, receipt.code)?;
+    notices::rejected(engine, cx, from, receipt.code)?;
     Ok(true)
 }
 

@@ -7,6 +7,7 @@
 mod alarms;
 mod devices;
 mod notify;
+mod undecrypted;
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::{PeerText, one_line};
@@ -34,6 +35,7 @@ use crate::turn::input::Out;
 pub(crate) use alarms::watch;
 pub(crate) use devices::{begin, tell};
 pub(crate) use notify::of_task_end;
+pub(crate) use undecrypted::rejected;
 
 /// Records a notification for an incoming chat message.
 pub(crate) fn line(

@@ -9,7 +9,7 @@ use crate::agents::tasks::{endings, executor};
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::people::consent::{grants, holds};
+use crate::people::consent::{grants, holds, signers};
 use crate::people::{chats, notices};
 use crate::store::{seen, suggestions, sweep};
 use crate::transport::outbox;
@@ -116,7 +116,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// Expires everything that has timed out.
+/// Expires everything that has timed out, and resends what must not be lost.
 fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     outbox::expire(engine, cx)?;
     holds::expire(cx)?;
@@ -124,6 +124,7 @@ fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
     stages::expire(engine, cx)?;
     executor::resend::expired(engine, cx)?;
     executor::resend::undecrypted(engine, cx)?;
+    signers::snapshots(engine, cx)?;
     endings::time_out(engine, cx)
 }
 

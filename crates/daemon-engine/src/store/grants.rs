@@ -200,6 +200,11 @@ pub(crate) fn told(tx: &mut Tx<'_>, device: &MachineId, at: Ms) -> Result<(), St
     Ok(())
 }
 
+/// Clears a device's snapshot record, so that it is sent all grants again.
+pub(crate) fn tell_again(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM grant_peers WHERE device = ?1", params![device.as_str()]).map(drop)
+}
+
 /// Clears the snapshot records, so that every device is sent all grants again.
 pub(crate) fn tell_all_again(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grant_peers", ())?;

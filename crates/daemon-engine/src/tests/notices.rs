@@ -204,8 +204,12 @@ fn missing_keys_are_an_alert_once_for_as_long_as_they_are_missing() {
     let at = first[0]["at"].as_u64().unwrap();
     assert_eq!(first[0]["id"], format!("a_keys_missing_{at}"));
     assert_eq!(restart(&mut bench, false), first, "a start repeats the id, not the notice");
-    assert_eq!(restart(&mut bench, true).len(), 1);
-    assert_eq!(restart(&mut bench, false).len(), 2, "another time is another alarm");
+    assert_eq!(restart(&mut bench, true).len(), 0, "its advice is outdated");
+    assert_ne!(
+        restart(&mut bench, false)[0]["id"],
+        first[0]["id"],
+        "another time is another alarm"
+    );
 }
 
 #[test]

@@ -7,6 +7,7 @@ use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::jcs;
 use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::stage::{Stage, Track};
+use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
 use crate::agents::news::offers;
@@ -88,4 +89,15 @@ pub(crate) fn send(
     // Ignore a refusal, such as for an unusable key or a removed device: it only leaves the sender
     // without a receipt.
     split_refusal(outbound::post(engine, cx, &letter)).map(drop)
+}
+
+/// Whether a rejection says that the recipient lacks the envelope's key. Spec: §4 "Encryption-key rotation"
+pub(crate) const fn is_undecrypted(code: Option<Code>) -> bool {
+    matches!(code, Some(Code::BadSignature | Code::RosterConflict))
+}
+
+/// Returns when to resend what the recipient could not decrypt, from the times of the first and the
+/// last try. The wait doubles, up to a day.
+pub(crate) fn resend_at(first: Ms, last: Ms) -> Ms {
+    last.plus(last.since(first).min(86_400_000))
 }

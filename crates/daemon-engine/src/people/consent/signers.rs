@@ -129,7 +129,12 @@ fn sign_anew(
 
 /// Sends all grants to each of the person's devices that never got a snapshot, or got it so long
 /// ago that later updates may have expired in transit.
-fn snapshots(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn snapshots(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    // Grants of a removed device must be signed again first.
+    if engine.consent.due || engine.ready().is_err() {
+        return Ok(());
+    }
+
     let now = cx.wall();
     let told = grants::peers(cx.tx)?;
     let recent = |at: &Ms| now.since(*at) < AGAIN_MS;

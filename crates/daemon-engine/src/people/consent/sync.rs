@@ -20,6 +20,7 @@ use crate::membership::key_directory;
 use crate::realm::Recipient;
 use crate::store::grants::{self, Lapsed, LapsedLevels};
 use crate::transport::outbound::{self, Unsealed};
+use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::{Ctx, split_refusal};
 
 /// Sends grants to each of the person's other current devices.
@@ -71,6 +72,20 @@ pub(super) fn send(
         };
         // A device with an unusable key is skipped. It gets a full snapshot later.
         split_refusal(outbound::post(engine, cx, &letter))?.ok();
+    }
+    Ok(())
+}
+
+/// Schedules a snapshot if one of the person's devices could not decrypt an untracked envelope,
+/// which may have held a block.
+pub(crate) fn rejected(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    from: &MachineId,
+    code: Option<Code>,
+) -> Result<(), StoreError> {
+    if is_undecrypted(code) && others(engine).iter().any(|own| own.device == *from) {
+        grants::tell_again(cx.tx, from)?;
     }
     Ok(())
 }

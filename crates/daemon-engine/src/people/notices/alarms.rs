@@ -7,7 +7,7 @@ use super::Alert;
 use crate::engine::DaemonEngine;
 use crate::realm;
 use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES};
-use crate::store::kv;
+use crate::store::{kv, notices};
 use crate::turn::ctx::Ctx;
 
 /// Notifies once of a new alarm, and forgets a cleared one so that it can notify again.
@@ -22,15 +22,19 @@ pub(crate) fn watch(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), S
         (engine.link.has_twin(cx.mono()), kv::TWIN_AT, "twin", TWIN),
     ];
     for (stands, key, name, text) in alarms {
-        let told = kv::get(cx.tx, key)?.is_some();
-        if stands && !told {
+        let told = kv::get(cx.tx, key)?;
+        if stands && told.is_none() {
             let at = cx.wall();
             kv::set(cx.tx, key, &at.0.to_string())?;
             let source = format!("{name}_{}", at.0);
             let alert = Alert { source, person: None, device: None, text: text.to_owned(), at };
             super::alert(engine, cx, alert)?;
-        } else if told && !stands {
+        } else if let Some(at) = told.filter(|_| !stands) {
             kv::delete(cx.tx, key)?;
+            // The advice is outdated. A second copy may have been a thief's, so that alert stays.
+            if key != kv::TWIN_AT {
+                notices::ack(cx.tx, &format!("a_{name}_{at}"), cx.now.wall)?;
+            }
         }
     }
     Ok(())

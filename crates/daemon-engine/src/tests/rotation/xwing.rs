@@ -165,9 +165,15 @@ fn current_keys_open_everything_and_old_keys_tell_the_sender() {
     assert_eq!(scene.restart_with(&backup), "delivered");
 
     rotate(&mut scene.bench).unwrap();
+    let newer = scene.file();
     assert!(scene.restart_with(&backup).starts_with("rejected"));
     assert_eq!(home::alarm(scene.bench.engine(1)), Some(DaemonAlarm::Restored));
     assert!(scene.send().0, "a rejection causes no fallback");
+    assert_eq!(scene.notices(0).matches("bob@desk could not decrypt").count(), 1);
+
+    assert!(scene.notices(1).contains("Replace its keys"));
+    assert_eq!(scene.restart_with(&newer), "delivered");
+    assert!(!scene.notices(1).contains("Replace its keys"));
 }
 
 #[test]

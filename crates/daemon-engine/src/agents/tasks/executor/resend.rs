@@ -14,6 +14,7 @@ use crate::people::consent;
 use crate::store::sent;
 use crate::store::tasks::{self, TaskRow};
 use crate::transport::outbound;
+use crate::transport::receipts::resend_at;
 use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
 /// Resends a task's full state after one of its updates expired, so that a requester who was
@@ -41,9 +42,8 @@ pub(crate) fn undecrypted(
 ) -> Result<(), StoreError> {
     for (task, sent_at) in sent::undecrypted(cx.tx)? {
         let Some(row) = of(cx, &task)? else { continue };
-        // The wait doubles, because a resend leaves `updated_at` as it is.
-        let backoff = sent_at.since(row.updated_at).min(MAX_BACKOFF_MS);
-        if sent_at.plus(backoff) <= cx.wall() && split_refusal(say_again(engine, cx, &row))?.is_ok()
+        if resend_at(row.updated_at, sent_at) <= cx.wall()
+            && split_refusal(say_again(engine, cx, &row))?.is_ok()
         {
             sent::delete_undecrypted(cx.tx, &task)?;
         }
@@ -101,6 +101,3 @@ pub(crate) fn say_again(
     }
     Ok(())
 }
-
-/// The longest wait between two resends to a requester that cannot decrypt them: a day.
-const MAX_BACKOFF_MS: u64 = 86_400_000;

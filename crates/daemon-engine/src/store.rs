@@ -12,6 +12,7 @@ pub(crate) mod archive;
 pub(crate) mod awaited;
 pub(crate) mod cards;
 pub(crate) mod causal_budget;
+pub(crate) mod channel_changes;
 pub(crate) mod channels;
 mod columns;
 pub(crate) mod contacts;

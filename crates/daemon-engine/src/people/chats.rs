@@ -4,6 +4,7 @@
 //! `post` writes a message and its copies, `delivery` tracks the copies, `channels` changes
 //! channels, and `view` builds results. Incoming messages arrive through `inbound`.
 
+mod changes;
 mod channels;
 mod delivery;
 mod fold;

@@ -21,7 +21,7 @@ use crate::people::approvers;
 use crate::people::browsers::Paired;
 use crate::people::notices::{self, Alert};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{kv, notices as notice_rows};
+use crate::store::{channel_changes, kv, notices as notice_rows};
 use crate::turn::ctx::{Ctx, split_refusal};
 
 /// The key of each offer in `offers.json`.
@@ -77,6 +77,7 @@ pub(crate) fn run(
         return stored.map_or(Ok(()), |stored| end_missing_offers(engine, cx, stored));
     }
 
+    channel_changes::clear(cx.tx)?;
     for id in take_list::<MachineId>(cx.tx, kv::SNAPSHOT_APPROVERS)? {
         let device = approvers::sibling(engine, &id);
         let name = device.map_or(id.as_str(), |device| device.label.as_str());

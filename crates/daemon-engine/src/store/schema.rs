@@ -149,7 +149,7 @@ const SCHEMA_7: Growth = Growth {
     )],
 };
 
-/// Adds which answers wake an agent, and what was told of a turn that ended without one.
+/// Adds which answers wake an agent, what was told of a turn that ended without one, and unconfirmed channel changes.
 const SCHEMA_8: Growth = Growth {
     schema: 8,
     steps: &[
@@ -160,6 +160,12 @@ const SCHEMA_8: Growth = Growth {
         Step::Column { table: "sent", name: "automatic", decl: "INTEGER NOT NULL DEFAULT 0" },
         Step::Column { table: "tasks", name: "questions", decl: "INTEGER NOT NULL DEFAULT 0" },
         Step::Column { table: "sessions", name: "last_words", decl: "TEXT" },
+        Step::Create(
+            "CREATE TABLE IF NOT EXISTS channel_changes (
+               envelope_id TEXT PRIMARY KEY, device TEXT NOT NULL, conv TEXT NOT NULL, made_at INTEGER NOT NULL,
+               sent_at INTEGER NOT NULL, due_at INTEGER NOT NULL
+             ) STRICT",
+        ),
     ],
 };
 

@@ -4,6 +4,7 @@
 mod channels;
 mod delivery;
 mod lines;
+mod missed_changes;
 mod paces;
 mod reading;
 mod receiving;

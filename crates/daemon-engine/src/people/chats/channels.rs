@@ -3,8 +3,6 @@
 //!
 //! Each change adds a note to the channel, which this daemon writes from the change's fields.
 
-use std::rc::Rc;
-
 use messaging_core::channel::{self, ChannelRecord, FORGET_MS, Facts, Verdict};
 use messaging_core::code::{Code, Failure};
 use messaging_core::conv::{ChannelConv, ChannelOp, Persons};
@@ -18,10 +16,9 @@ use messaging_ipc::event::{ConvChange, Event};
 use messaging_ipc::scalars::{Room, True};
 use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
-use serde_json::Value;
 
 use super::post::{self, Copy};
-use super::{NewLine, file};
+use super::{NewLine, changes, file};
 use crate::clients::ipc::Ipc;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
@@ -247,7 +244,7 @@ fn offer(
 }
 
 /// Returns the whole record, without persons who have left the realm.
-fn whole(realm: &Realm, record: &ChannelRecord) -> CallResult<ChannelOp> {
+pub(super) fn whole(realm: &Realm, record: &ChannelRecord) -> CallResult<ChannelOp> {
     let persons = record.persons.iter().filter(|person| !realm.is_gone(person));
     let persons = listed(persons.cloned().collect())?;
     Ok(ChannelOp::Create { persons, creator: record.creator.clone() })
@@ -280,13 +277,12 @@ fn sealed(
     record: &ChannelRecord,
     letters: Vec<(Vec<Recipient>, ChannelOp)>,
 ) -> CallResult<Vec<Copy>> {
-    let mut all: Vec<(Recipient, Rc<Value>)> = Vec::new();
+    let mut copies = Vec::new();
     for (targets, op) in letters {
-        let word = op.as_str();
-        let payload = Rc::new(post::payload(change, word, None, Some(post::op(record, op)?)));
-        all.extend(targets.into_iter().map(|to| (to, Rc::clone(&payload))));
+        let conv = ChannelConv { id: record.id, name: record.name.clone(), op };
+        copies.extend(changes::seal(engine, cx, (change, cx.wall()), conv, targets)?);
     }
-    Ok(post::seal(engine, cx, None, all))
+    Ok(copies)
 }
 
 /// Stores a local note about this device's change, and sends the change.

@@ -10,7 +10,7 @@ use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 use messaging_store::StoreError;
 
-use super::{NewLine, changed, file};
+use super::{NewLine, changed, changes, file};
 use crate::agents::news;
 use crate::clients::ipc::Ipc;
 use crate::engine::DaemonEngine;
@@ -19,6 +19,7 @@ use crate::store::copies::{self, CopyRow, CopyState};
 use crate::store::lines::{self, LineRow};
 use crate::store::rooms::RoomKey;
 use crate::transport::outbox;
+use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::Ctx;
 
 /// Applies a relay result or an expiry to the chat copy that an envelope carries, if any.
@@ -73,6 +74,7 @@ pub(crate) fn receipt(
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
+    changes::receipt(cx, from, receipt)?;
     let Some(copy) = copies::get(cx.tx, &receipt.reference)? else { return Ok(false) };
     if copy.device != *from {
         return Ok(false);
@@ -148,12 +150,12 @@ pub(crate) fn gone(
     Ok(())
 }
 
-/// Expires the copies that were not confirmed in time.
+/// Expires the copies that were not confirmed in time, and resends those of channel changes.
 pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for copy in copies::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
         settle(engine, cx, copy, CopyState::Expired, None)?;
     }
-    Ok(())
+    changes::resend(engine, cx)
 }
 
 fn settle(
@@ -259,7 +261,8 @@ fn refused_change(
     let RoomKey::Channel(id) = &change.room else { return Ok(()) };
     let Some(name) = channels::local_name(cx.tx, id)? else { return Ok(()) };
     let why = match theirs.find_map(|copy| copy.code) {
-        None => "expired",
+        None => "expired (the change is resent)",
+        code if is_undecrypted(code) => "they lack the key (the change is resent)",
         Some(Code::Forbidden) => "forbidden (a former member can be added again after eight days)",
         Some(code) => code.as_str(),
     };

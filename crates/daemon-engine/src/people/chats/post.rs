@@ -77,7 +77,7 @@ pub(crate) fn write(
         RoomKey::Channel(channel) => {
             let held = channels::get(cx.tx, channel)?
                 .ok_or(Failure::new(Code::NotFound, "the channel is gone"))?;
-            let conv = op(&held.record, ChannelOp::Post)?;
+            let conv = post_to(&held.record)?;
             (machines(engine, &held.record.persons), Some(conv))
         }
     };
@@ -178,9 +178,9 @@ pub(super) fn check_pace(
     outbox::check_open(&engine.link, cx.tx)
 }
 
-/// Builds the metadata of a channel operation.
-pub(super) fn op(record: &ChannelRecord, op: ChannelOp) -> Result<Value, Failure> {
-    let conv = ChannelConv { id: record.id, name: record.name.clone(), op };
+/// Builds the metadata of a message in a channel.
+fn post_to(record: &ChannelRecord) -> Result<Value, Failure> {
+    let conv = ChannelConv { id: record.id, name: record.name.clone(), op: ChannelOp::Post };
     jcs::to_value(&Conv::Channel(conv))
 }
 
@@ -204,8 +204,8 @@ pub(super) fn payload(id: &Ulid, text: &str, thread: Option<&Ulid>, conv: Option
 
 /// A sealed envelope for one device, or the error from sealing it.
 pub(super) struct Copy {
-    to: Recipient,
-    sealed: Result<Sealed, Code>,
+    pub(super) to: Recipient,
+    pub(super) sealed: Result<Sealed, Code>,
 }
 
 /// Seals each copy and writes nothing. A device with an unusable key fails only its own copy.

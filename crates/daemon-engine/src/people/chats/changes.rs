@@ -1,0 +1,128 @@
+//! Resends a change of a channel's members until each device has decrypted it. A device that missed
+//! a removal would keep writing to the removed person.
+//! Spec: §6.8 "Delivery"
+
+use std::rc::Rc;
+
+use messaging_core::channel::ChannelRecord;
+use messaging_core::conv::{ChannelConv, ChannelOp, Conv, Persons};
+use messaging_core::ids::{MachineId, PersonId, Ulid};
+use messaging_core::jcs;
+use messaging_core::limits::CLOCK_SKEW_MS;
+use messaging_core::receipt::Receipt;
+use messaging_core::time::Ms;
+use messaging_store::StoreError;
+
+use super::channels::whole;
+use super::post::{self, Copy};
+use crate::engine::DaemonEngine;
+use crate::realm::{Realm, Recipient};
+use crate::store::channel_changes::{self, ChangeRow};
+use crate::store::channels;
+use crate::transport::receipts::{is_undecrypted, resend_at};
+use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+
+/// Seals a change for each device, and schedules a resend for when its envelope has expired.
+pub(super) fn seal(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    (id, made_at): (&Ulid, Ms),
+    change: ChannelConv,
+    targets: Vec<Recipient>,
+) -> CallResult<Vec<Copy>> {
+    let word = change.op.as_str();
+    let conv = Conv::Channel(change);
+    let payload = Rc::new(post::payload(id, word, None, Some(jcs::to_value(&conv)?)));
+    let letters = targets.into_iter().map(|to| (to, Rc::clone(&payload))).collect();
+    let copies = post::seal(engine, cx, None, letters);
+
+    for Copy { to, sealed } in &copies {
+        let Ok(sealed) = sealed else { continue };
+        let due_at = sealed.exp.plus(CLOCK_SKEW_MS);
+        let row = ChangeRow {
+            envelope: sealed.id,
+            device: to.device,
+            conv: conv.clone(),
+            made_at,
+            sent_at: sealed.ts,
+            due_at,
+        };
+        channel_changes::insert(cx.tx, &row)?;
+    }
+    Ok(copies)
+}
+
+/// Applies a receipt that `from` signed, if it is for a change.
+pub(super) fn receipt(
+    cx: &mut Ctx<'_, '_>,
+    from: &MachineId,
+    receipt: &Receipt,
+) -> Result<(), StoreError> {
+    let row = channel_changes::get(cx.tx, &receipt.reference)?;
+    let Some(row) = row.filter(|row| row.device == *from) else { return Ok(()) };
+    if is_undecrypted(receipt.code) {
+        let at = resend_at(row.made_at, row.sent_at);
+        channel_changes::set_due(cx.tx, &row.envelope, at)
+    } else {
+        channel_changes::delete(cx.tx, &row.envelope)
+    }
+}
+
+/// Resends the changes that are due, as far as the rate limit allows.
+pub(super) fn resend(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    for row in channel_changes::due(cx.tx, cx.wall())? {
+        if split_refusal(resend_one(engine, cx, &row))?.is_ok() {
+            channel_changes::delete(cx.tx, &row.envelope)?;
+        }
+    }
+    Ok(())
+}
+
+fn resend_one(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, row: &ChangeRow) -> CallResult<()> {
+    let device =
+        engine.realm.device(&row.device).filter(|_| cx.wall().since(row.made_at) < GIVE_UP_MS);
+    let (Some(device), Conv::Channel(change)) = (device, &row.conv) else { return Ok(()) };
+    let to = Recipient::of(device, None);
+    post::check_pace(engine, cx, std::slice::from_ref(&to))?;
+
+    let record = channels::get(cx.tx, &change.id)?.map(|held| held.record);
+    for op in still_true(&engine.realm, &change.op, record.as_ref(), &to.person) {
+        let id = cx.ulid();
+        let change = ChannelConv { op, ..change.clone() };
+        let copies = seal(engine, cx, (&id, row.made_at), change, vec![to.clone()])?;
+        post::send_unrecorded(engine, cx, copies)?;
+    }
+    Ok(())
+}
+
+/// Returns what later changes have left of `op`. `record` is `None` once this person has left.
+fn still_true(
+    realm: &Realm,
+    op: &ChannelOp,
+    record: Option<&ChannelRecord>,
+    to: &PersonId,
+) -> Vec<ChannelOp> {
+    let is_member = |person: &PersonId| record.is_some_and(|record| record.has(person));
+    // Each person gets an operation, because a receiver refuses a whole list for one unknown person.
+    let each = |persons: &Persons, are_members: bool, op: fn(Persons) -> ChannelOp| {
+        let persons = persons.iter().filter(|person| is_member(person) == are_members);
+        persons.flat_map(|person| Persons::new(vec![person.clone()])).map(op).collect()
+    };
+
+    match op {
+        ChannelOp::Create { .. } if is_member(to) => {
+            record.iter().flat_map(|it| whole(realm, it)).collect()
+        }
+        ChannelOp::Invite { persons } => {
+            each(persons, true, |persons| ChannelOp::Invite { persons })
+        }
+        ChannelOp::Remove { persons } => {
+            each(persons, false, |persons| ChannelOp::Remove { persons })
+        }
+        ChannelOp::Leave if record.is_none() => vec![ChannelOp::Leave],
+        ChannelOp::Create { .. } | ChannelOp::Leave | ChannelOp::Post => Vec::new(),
+    }
+}
+
+/// For how long a change is resent: 90 days.
+const GIVE_UP_MS: u64 = 90 * 86_400_000;

@@ -235,7 +235,10 @@ impl StartError {
             StartError::Config(_) => "correct config.json, then start again; `messaging config check` lists the valid values".into(),
             StartError::DuplicateKey(_) => "merge the two into one, then start again".into(),
             StartError::NotJson { .. } => "fix the syntax of config.json, then start again".into(),
-            StartError::Identity(_) => "restore identity.json from a backup, then start again".into(),
+            StartError::Identity(failure) if failure.at.ends_with("xwingKey") => {
+                "copy that member from a backup, or delete it, which rejects the messages for that key; then start again".into()
+            }
+            StartError::Identity(_) => "keep a copy of identity.json; correct it or restore your newest backup, then start again".into(),
             StartError::Pairing(_) => {
                 "move pairing.json aside, start again, and repeat `messaging team prepare` or `messaging team pair`".into()
             }

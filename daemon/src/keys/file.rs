@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use messaging_core::code::Failure;
-use messaging_core::json;
+use messaging_core::{input, json};
 use messaging_daemon_engine::identity::{IDENTITY_BYTES, IdentityFile};
 use messaging_daemon_engine::pairing::PairingFile;
 use serde_json::Value;
@@ -103,7 +103,9 @@ fn read(path: &Path, what: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>, S
 }
 
 pub(super) fn parse<T>(bytes: &[u8], read: fn(&Value) -> Result<T, Failure>) -> Result<T, Failure> {
-    let mut value = json::parse(bytes, IDENTITY_BYTES)?;
+    let text = input::text(bytes).map_err(|_| Failure::invalid("not text"))?;
+    let text = Zeroizing::new(text.into_owned());
+    let mut value = json::parse(text.as_bytes(), IDENTITY_BYTES)?;
     let keys = read(&value);
     wipe(&mut value);
     keys
@@ -160,6 +162,16 @@ mod tests {
         save(&home, saved.to_value()).unwrap();
         assert!(access::of_path(&home.identity()).unwrap().is_private());
         assert!(matches!(load(&home), Ok(Some(Stored::Keys(loaded))) if same(&loaded, &saved)));
+    }
+
+    #[test]
+    fn an_identity_that_an_editor_saved_has_the_same_keys() {
+        let saved = identity();
+        let text = format!("\u{feff}{:#}\n", saved.to_value()).replace('\n', "\r\n");
+        let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.into_bytes(), utf16] {
+            assert!(same(&parse(&bytes, IdentityFile::read).unwrap(), &saved));
+        }
     }
 
     #[test]

@@ -60,6 +60,7 @@ pub(crate) const fn of(code: Code) -> &'static str {
 pub(crate) const fn of_rejected(code: Code) -> &'static str {
     match code {
         Code::RateLimited => messaging_ipc::error::RETRY_REJECTED,
+        Code::BadSignature => messaging_ipc::error::RETRY_UNDECRYPTED,
         _ => of(code),
     }
 }

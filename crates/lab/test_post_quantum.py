@@ -45,7 +45,7 @@ def test_a_daemon_reaches_openssl_with_only_one_group_and_doctor_names_it(lab, p
     carol.cli("daemon", "restart", "--yes")
     carol.cli("team", "create", "--relay", url, "--name", "tls", "--person", "carol")
     assert until(lambda: carol.cli("status")["status"].get("tlsGroup")) == group
-    assert f"TLS to the relay uses {group}\n" in carol.run("doctor").stdout
+    assert f"TLS to the relay uses {group} (" in carol.run("doctor").stdout
 
     proxy.kill()
     assert until(lambda: "tlsGroup" not in carol.cli("status")["status"])

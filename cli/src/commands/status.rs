@@ -392,7 +392,10 @@ impl Overview {
 
     /// Returns the alarms, most severe first.
     pub(in crate::commands) fn alarms(&self) -> Vec<String> {
-        messaging_ui::words::alarms(&self.status, &self.health)
+        let revoked = self.status.key_revoked.map(|_| {
+            "an admin revoked this device's encryption key: it cannot read new messages".to_owned()
+        });
+        revoked.into_iter().chain(messaging_ui::words::alarms(&self.status, &self.health)).collect()
     }
 }
 

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use messaging_core::ids::Ulid;
 use messaging_core::random::Random;
-use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::call::{InboxList, NewsAck, NewsList};
 use messaging_ipc::event::{Event, Origin};
@@ -120,7 +119,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let NewsEntry::Undelivered { id, to, code, .. } = entry else { continue };
             ids.insert(0, id);
             if result.get("id").and_then(Value::as_str) != Some(id.as_str()) {
-                let note = notes::of_stage(Stage::Rejected, Some(code));
+                let note = notes::of_failure(code);
                 failed.push(json!({"id": id, "to": to, "code": code, "note": note}));
             }
         }

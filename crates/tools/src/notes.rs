@@ -1,9 +1,10 @@
 //! The fixed sentences that agents read.
 //! Spec: §11
 
+use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
 use messaging_core::stage::Stage;
-use messaging_ipc::error::RETRY_REJECTED;
+use messaging_ipc::error::{RETRY_REJECTED, RETRY_UNDECRYPTED};
 use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{Approved, Expect, SendResult};
 
@@ -111,22 +112,26 @@ pub(crate) const fn nobody(
     }
 }
 
-/// Describes the delivery stage of a sent message.
-pub(crate) fn of_stage(stage: Stage, code: Option<messaging_core::code::Code>) -> String {
-    let text = match stage {
-        Stage::Rejected => match code {
-            Some(messaging_core::code::Code::RateLimited) => {
-                return format!("It was not delivered. Next: {RETRY_REJECTED}");
-            }
-            Some(code) => return format!("It was not delivered. Next: {}", remedy(code)),
-            None => "It was not delivered.",
-        },
-        Stage::Expired => {
-            return format!(
-                "It expired unconfirmed, so it may not have arrived. Next: {}",
-                remedy(messaging_core::code::Code::Expired)
-            );
+/// Describes a sent message that was refused or has expired.
+pub(crate) fn of_failure(code: Code) -> String {
+    let next = match code {
+        Code::RateLimited => RETRY_REJECTED,
+        Code::BadSignature => RETRY_UNDECRYPTED,
+        _ => remedy(code),
+    };
+    match code {
+        Code::Expired => {
+            format!("It expired unconfirmed, so it may not have arrived. Next: {next}")
         }
+        _ => format!("It was not delivered. Next: {next}"),
+    }
+}
+
+/// Describes the delivery stage of a sent message.
+pub(crate) fn of_stage(stage: Stage, code: Option<Code>) -> String {
+    let text = match stage {
+        Stage::Rejected => return code.map_or_else(|| "It was not delivered.".into(), of_failure),
+        Stage::Expired => return of_failure(Code::Expired),
         Stage::Held => CONSENT,
         Stage::Accepted => "Queued for the relay.",
         Stage::Relayed => "Queued for their device.",

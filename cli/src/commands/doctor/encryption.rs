@@ -12,7 +12,10 @@ const NAMED: usize = 10;
 
 /// Describes the sealing and the TLS group. Returns `None` if there is neither a team nor TLS.
 pub(super) fn check(status: &DaemonStatus) -> Option<Check> {
-    let tls = status.tls_group.as_ref().map(|group| format!("; TLS to the relay uses {group}"));
+    let tls = status.tls_group.as_ref().map(|group| {
+        let kind = if group.contains("MLKEM") { "post-quantum" } else { "classical" };
+        format!("; TLS to the relay uses {group} ({kind})")
+    });
     let Some(encryption) = &status.encryption else {
         return tls.map(|tls| Check::ok(ID, format!("classical from end to end{tls}")));
     };
@@ -25,6 +28,6 @@ pub(super) fn check(status: &DaemonStatus) -> Option<Check> {
     Some(Check::warn(
         ID,
         format!("{sealing}, but not to {}{more}{tls}", named.join(", ")),
-        "upgrade messaging there. Then wait for its next key, or run `messaging identity rotate-enc` there and back up its identity.json again.",
+        "run `messaging identity rotate-enc` there, with version 0.3.0 or later, and back up its identity.json again.",
     ))
 }

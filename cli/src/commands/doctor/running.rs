@@ -184,6 +184,9 @@ fn alarm(overview: &Overview) -> Check {
 }
 
 fn alarm_remedy(overview: &Overview) -> &'static str {
+    if overview.status.key_revoked.is_some() {
+        return "ask the admin why. If this device is safe, run `messaging identity rotate-enc`.";
+    }
     remedy_for(overview.status.alarm, overview.is_in_directory())
 }
 

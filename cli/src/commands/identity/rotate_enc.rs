@@ -29,6 +29,7 @@ impl RotateEnc {
         let mut facts = Facts::default();
         facts.add("Encryption key", rotated.enc);
         facts.add("Old key erased", until(&context.screen, rotated.until));
-        Ok(Report::of(&rotated, facts.render(&context.screen)))
+        let report = Report::of(&rotated, facts.render(&context.screen));
+        Ok(report.noting("Next: if you keep a backup of identity.json, renew it."))
     }
 }

@@ -26,6 +26,7 @@ pub(super) fn status(
 ) -> Handled<DaemonStatus> {
     let mut status = DaemonStatus::from(status::daemon(engine, cx.wall()));
     status.twin_since = engine.link.twin_since(cx.mono());
+    status.key_revoked = engine.is_cut_off().then_some(True);
     status.tls_group = engine.link.tls_group.filter(|_| engine.link.is_ready()).map(String::from);
     status.relay_cause =
         status.relay.last_error.as_deref().and_then(crate::transport::link::cause_of);

@@ -323,7 +323,7 @@ fn lacks_seed(Ready { keys, me, .. }: &Ready<'_>) -> bool {
 /// Tells the person if a rotation begins because the seed is missing.
 fn alert_lost_seed(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some(ready) = engine.ready().ok().filter(lacks_seed) else { return Ok(()) };
-    let text = "This device's post-quantum key was missing from identity.json, so it gets a new one. Messages for the old key \
+    let text = "This device's post-quantum key was missing or wrong in identity.json, so it gets a new one. Messages for the old key \
         are rejected, and their senders are told. Back up identity.json again.";
     let source = format!("seed_{}", ready.me.enc);
     notices::alert(

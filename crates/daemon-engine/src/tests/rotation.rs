@@ -324,7 +324,12 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
         Some("an admin replaced this device's encryption key"),
         "told at every start"
     );
+    let is_revoked = |bench: &mut Bench| {
+        bench.call(1, CONN, "daemon.status", json!({})).unwrap()["keyRevoked"] == true
+    };
+    assert!(is_revoked(&mut bench));
     let rotated = rotate(&mut bench).unwrap();
+    assert!(!is_revoked(&mut bench));
     assert_eq!(rotated["enc"], json!(named(&bench)));
     is_settled(&bench, "a key of its own again");
     assert!(bench.daemons[1].keys.holds(&old));

@@ -85,6 +85,9 @@ grown! {
         /// How mail to the team's devices is sealed. Absent in a personal team and in a key directory.
         #[serde(skip_serializing_if = "Option::is_none")]
         encryption: Option<Encryption>,
+        /// Set if an admin replaced this device's encryption key, so that it cannot decrypt new messages.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        key_revoked: Option<crate::scalars::True>,
         /// The key exchange of the TLS connection to the relay, such as `X25519MLKEM768`.
         #[serde(skip_serializing_if = "Option::is_none")]
         tls_group: Option<String>,

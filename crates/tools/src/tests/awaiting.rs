@@ -182,6 +182,13 @@ fn a_wait_is_never_longer_than_asked_and_says_how_to_go_on() {
 fn expiry_refusal_a_hold_and_an_empty_chair_end_it_at_once() {
     for (stage, code, gone, outcome, note) in [
         ("expired", None, "", "expired", "It expired unconfirmed"),
+        (
+            "rejected",
+            Some("bad_signature"),
+            "",
+            "ended",
+            "It was not delivered. Next: send it again",
+        ),
         ("rejected", Some("declined"), "", "ended", "It was not delivered."),
         ("held", None, "", "held", "Their person"),
         ("delivered", None, "gone", "ended", "The recipient is gone"),

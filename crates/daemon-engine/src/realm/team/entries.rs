@@ -111,7 +111,7 @@ fn alert_downgrade(
     let why = if entry.by() == machine {
         "it published a classical key, as an older version does"
     } else {
-        "an admin replaced its key"
+        "an admin revoked it, so the device can read nothing new until `messaging identity rotate-enc` runs there"
     };
     let alert = Alert {
         source: format!("classical_{}", entry.seq()),

@@ -150,7 +150,7 @@ def test_claude_code_answers_more_questions_in_a_row_than_any_limit(lab):
     for _ in range(12):
         status, text = terminal.run('messaging ask web "Which port?"')
         assert status == 0 and PORT in text, text
-    assert len(agent.model.turns) == 24, "one turn and one reminder for each"
+    assert len(agent.model.turns) == 12, "the plain answer to a typed question needs no reminder"
 
 
 def test_only_what_the_person_typed_is_their_instruction(lab, agent):

@@ -145,7 +145,12 @@ def test_no_process_outlives_a_worker(lab, kind):
         if ending == "lost":
             os.kill(worker["keeperPid"], signal.SIGKILL)
         assert ended(carol)["result"]["reason"] == ending
-        assert not sleepers(lab) and until(lambda: set(lab.processes()) <= before, 5)
+        assert not sleepers(lab)
+        if ending in ("exited", "limit"):
+            # Only its keeper rests, for a follow-up.
+            assert until(lambda: len(set(lab.processes()) - before) == 1, 5)
+            carol.cli("workers", "stop", "w")
+        assert until(lambda: set(lab.processes()) <= before, 5)
 
 
 @every_harness

@@ -292,7 +292,11 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
 
 /// Says what is known of a failed message. An expired one may have lost only its receipt.
 fn fate(code: Code) -> &'static str {
-    if code == Code::Expired { "may not have arrived" } else { "was not delivered" }
+    match code {
+        Code::Expired => "may not have arrived",
+        Code::BadSignature => "could not be decrypted there, and must be sent again",
+        _ => "was not delivered",
+    }
 }
 
 fn task_head(task: &TaskListItem) -> String {

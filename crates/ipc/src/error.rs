@@ -59,7 +59,7 @@ pub const RETRY_UNTIMED: &str =
 pub const RETRY_REJECTED: &str =
     "wait a minute, then send it again. If the recipient's limit refuses it again, wait an hour.";
 /// The suggested next step after the recipient's device refused a message as `bad_signature`.
-pub const RETRY_UNDECRYPTED: &str = "send it again, once: that device lacked the key to decrypt it. \
+pub const RETRY_UNDECRYPTED: &str = "send it again as a new message, because that device could not decrypt it. \
     If that fails too, its owner must run `messaging doctor`.";
 /// The message for an action on a device that was restored from a backup.
 pub const RESTORED: &str = "this device was restored from an older backup; replace its keys first";

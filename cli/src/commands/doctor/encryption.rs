@@ -19,6 +19,12 @@ pub(super) fn check(status: &DaemonStatus) -> Option<Check> {
     let Some(encryption) = &status.encryption else {
         return tls.map(|tls| Check::ok(ID, format!("classical from end to end{tls}")));
     };
+    if let Some(device) = encryption.revoked.first() {
+        let message = format!("{device} can read nothing new, because an admin revoked its key");
+        let next = "if that device is safe, run `messaging identity rotate-enc` there; otherwise an admin removes it.";
+        return Some(Check::warn(ID, message, next));
+    }
+
     let tls = tls.unwrap_or_default();
     let sealing = post_quantum(encryption);
 

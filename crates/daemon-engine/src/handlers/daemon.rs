@@ -43,9 +43,13 @@ pub(super) fn status(
 fn encryption(realm: &Realm) -> Encryption {
     let mut encryption = Encryption::default();
     for device in realm.devices() {
+        let name = format!("{}@{}", device.person, device.label);
+        if realm.rekeyed(&device.machine).is_some_and(|rekeyed| rekeyed.by != device.machine) {
+            encryption.revoked.push(name.clone());
+        }
         match device.xwing {
             Some(_) => encryption.post_quantum += 1,
-            None => encryption.classical.push(format!("{}@{}", device.person, device.label)),
+            None => encryption.classical.push(name),
         }
     }
     encryption.classical.sort();

@@ -328,6 +328,8 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
         bench.call(1, CONN, "daemon.status", json!({})).unwrap()["keyRevoked"] == true
     };
     assert!(is_revoked(&mut bench));
+    let seen_by_admin = bench.call(0, CONN, "daemon.status", json!({})).unwrap();
+    assert_eq!(seen_by_admin["encryption"]["revoked"], json!(["bob@desk"]));
     let rotated = rotate(&mut bench).unwrap();
     assert!(!is_revoked(&mut bench));
     assert_eq!(rotated["enc"], json!(named(&bench)));

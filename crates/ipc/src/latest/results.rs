@@ -131,6 +131,9 @@ pub struct Encryption {
     pub post_quantum: u64,
     /// The others, as `person@label`.
     pub classical: Vec<String>,
+    /// Those of the others whose key an admin replaced, so that they can read nothing new.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revoked: Vec<String>,
 }
 
 /// What an alert is about.

@@ -44,6 +44,27 @@ def test_a_dropped_subscription_and_a_lost_tap_are_recovered_at_the_next_start(l
     assert until(lambda: phone.run("return page.evaluate(async () => Boolean(await caches.match('/tap')))"))
     phone.run("await page.reload(); await page.waitForURL(/#(conversations|needs)/)")
 
+
+@pytest.mark.parametrize("ending", ["tap", "renewal"])
+def test_the_warning_about_stopped_notifications_outlasts_reloads_views_and_new_cards(lab, phone, ending):
+    warning = "Notifications have stopped."
     phone.run("await page.evaluate(() => (localStorage.subscribed = 'refused')); await page.reload()")
-    phone.shows("Notifications have stopped.")
-    assert not lab.bob.cli("web", "list")["browsers"][0]["push"]
+    assert until(lambda: not lab.bob.cli("web", "list")["browsers"][0]["push"])
+
+    phone.run("await page.reload()")
+    phone.tap("Needs you", "link")
+    cards = "return page.locator('#content [data-id]').count()"
+    phone.run("await page.waitForSelector('#content > *')")
+    before = phone.run(cards)
+    new_token(lab.bob)
+    assert until(lambda: phone.run(cards) > before)
+    assert warning in phone.text
+    phone.check("stopped")
+
+    if ending == "tap":
+        phone.tap(warning, "link")
+        phone.shows("Turn on notifications")
+    else:
+        phone.run("await page.evaluate(() => delete localStorage.subscribed)")
+        phone.turn_on_notifications()
+    assert until(lambda: warning not in phone.text)

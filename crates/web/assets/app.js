@@ -153,6 +153,7 @@ function render() {
   $("back").hidden = !isPaired || !open
   $("composer").hidden = !detail?.sends.length
   $("settings").hidden = !state || Boolean(open) || tab !== "settings"
+  $("push-lost").hidden = !localStorage.getItem("pushLost")
   $("verdicts").hidden = !detail?.verdicts.length
   $("title").textContent = isPaired ? (open ? (detail?.title ?? "Loading…") : TITLES[tab]) : "messaging"
   $("device").textContent = state?.device ?? ""
@@ -348,8 +349,11 @@ async function checkPush({ push, key }) {
     await setPush(true, key)
   } catch (error) {
     if (!(error instanceof Refused)) throw error
+    // Store the warning, because this check runs once and the person may be about to leave the page.
+    localStorage.setItem("pushLost", "yes")
+    render()
+    settle()
     await setPush(false, key)
-    toast("Notifications have stopped. Turn them on again in Settings.", true)
   }
 }
 
@@ -372,7 +376,13 @@ async function setPush(isOn, key) {
   const { endpoint, keys } = subscription.toJSON()
   const reply = await call("push", { endpoint, p256dh: keys?.p256dh, auth: keys?.auth })
   localStorage.setItem("endpoint", endpoint ?? "")
+  dismissPushLost()
   return reply
+}
+
+function dismissPushLost() {
+  localStorage.removeItem("pushLost")
+  render()
 }
 
 /** Opens the target of the last tap on a notification, once. */
@@ -426,6 +436,7 @@ $("back").onclick = () => (history.length > 1 ? history.back() : location.assign
 $("no").onclick = () => dialog.close("")
 $("yes").onclick = () => dialog.close("yes")
 $("push").onclick = () => attempt($("push"), togglePush)
+$("push-lost").onclick = dismissPushLost
 $("unpair").onclick = async () => {
   const answer = await confirm({ label: "Unpair", tone: "bad", confirm: "Unpair this browser? You will need a new code." })
   if (answer !== null) await attempt($("unpair"), () => call("unpair", null))

@@ -6,6 +6,7 @@ use super::super::Scenario;
 use super::super::circle::Fate;
 use super::{Asked, Chain, texts};
 use crate::world::{Grant, restricting};
+use messaging_core::limits::DIR_FRESH_FIRST_MS;
 use messaging_store::params;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -194,6 +195,11 @@ impl Scenario {
         if !self.profile.circle {
             return;
         }
+        if self.profile.directory {
+            // A device may still have cached that a person was absent.
+            self.rest(DIR_FRESH_FIRST_MS);
+        }
+
         let machines = self.machines(&self.chain());
         let present: Vec<String> =
             self.persons.iter().filter(|name| machines.contains_key(*name)).cloned().collect();

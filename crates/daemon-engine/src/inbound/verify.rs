@@ -159,10 +159,9 @@ pub(super) fn judge(
         if engine.clock.is_suspect() {
             return Ok(Outcome::Mistimed);
         }
-        // The sender's clock and this device's may each be `CLOCK_SKEW_MS` off the relay's, so a
-        // valid timestamp can be up to twice that far in the future. Defer such an envelope until
-        // its timestamp is acceptable.
-        if exp > cx.wall() && early <= CLOCK_SKEW_MS {
+        // The sender's clock and this device's may each be `CLOCK_SKEW_MS` off the relay's, which may
+        // have been set back as far since. Defer such an envelope until its timestamp is acceptable.
+        if exp > cx.wall() && early <= 2 * CLOCK_SKEW_MS {
             let budget = Budget::of(checked.envelope());
             let until = cx.mono().plus(early);
             return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });

@@ -55,8 +55,8 @@ fn nothing_before_a_verified_signature_is_answered_or_remembered() {
             env["anchor"] = json!({"kind": "epoch", "size": 1, "root": env["realm"]});
         }),
         ("from the future", |env, now| {
-            env["ts"] = json!(now.plus(2 * CLOCK_SKEW_MS + 1));
-            env["exp"] = json!(now.plus(2 * CLOCK_SKEW_MS + 2));
+            env["ts"] = json!(now.plus(3 * CLOCK_SKEW_MS + 1));
+            env["exp"] = json!(now.plus(3 * CLOCK_SKEW_MS + 2));
         }),
         ("expired", |env, now| {
             env["ts"] = json!(now.minus(10));
@@ -72,6 +72,22 @@ fn nothing_before_a_verified_signature_is_answered_or_remembered() {
         let env = bench.sign(0, env);
         check(&mut bench, &env, None, false);
         assert_eq!(bench.count(1, "SELECT count(*) FROM inbox"), 0, "{name}");
+    }
+}
+
+#[test]
+fn mail_that_three_skewed_clocks_date_ahead_waits_for_its_time() {
+    for ahead in [CLOCK_SKEW_MS + 1_000, 2 * CLOCK_SKEW_MS + 1_000, 3 * CLOCK_SKEW_MS] {
+        let mut bench = bench();
+        let now = bench.now.wall;
+        bench.now.wall = now.plus(ahead);
+        let env = bench.forge(0, 1, mail("web", "hi"));
+        bench.now.wall = now;
+
+        bench.deliver(1, &env);
+        assert!(!bench.acked(1, &env), "{ahead}");
+        bench.advance(ahead);
+        assert_eq!(bench.count(1, "SELECT count(*) FROM inbox"), 1, "{ahead}");
     }
 }
 

@@ -66,7 +66,7 @@ pub(crate) fn advance(
 ///
 /// After a reconnect it first gives the relay time to deliver queued receipts.
 pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    if !engine.link.has_listened(cx.mono(), LISTEN_MS) {
+    if !engine.link.has_listened(cx.mono()) {
         return Ok(());
     }
     for id in sent::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
@@ -85,14 +85,18 @@ pub(crate) fn receipt(
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
     match sent::get(cx.tx, &receipt.reference)? {
-        Some(row) if row.to_device == *from => outbox::relayed(engine, cx, &row.id)?,
+        Some(row) if row.to_device == *from => {
+            outbox::relayed(engine, cx, &row.id)?;
+            if row.stage.advances_to(Stage::Rejected, Track::Mail) {
+                notices::rejected(engine, cx, from, receipt.code)?;
+            }
+        }
         Some(_) => return Ok(false),
         None => {
             let known = chats::receipt(engine, cx, from, receipt)?;
             if known {
                 outbox::relayed(engine, cx, &receipt.reference)?;
                 cards::rejected(engine, cx, from, receipt.code)?;
-                notices::rejected(engine, cx, from, receipt.code)?;
             } else {
                 sync::rejected(engine, cx, from, receipt.code)?;
             }
@@ -108,7 +112,6 @@ pub(crate) fn receipt(
     };
     advance(engine, cx, &receipt.reference, stage, receipt.code)?;
     cards::rejected(engine, cx, from, receipt.code)?;
-    notices::rejected(engine, cx, from, receipt.code)?;
     Ok(true)
 }
 
@@ -134,7 +137,5 @@ pub(crate) fn replied(
     }
 }
 
-/// How long the relay gets to deliver its queued envelopes, in ms.
-const LISTEN_MS: u64 = 60_000;
 /// The most rows that expire in one turn.
 const AT_ONCE: usize = 500;

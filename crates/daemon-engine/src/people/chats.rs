@@ -29,6 +29,7 @@ use crate::store::lines::{self, LineRow};
 use crate::store::rooms::RoomKey;
 use crate::turn::ctx::Ctx;
 
+pub(crate) use changes::resend_changes;
 pub(crate) use channels::{
     Applied, apply, create, drop_gone, forget_rest, introduce, invite, leave, remove,
 };

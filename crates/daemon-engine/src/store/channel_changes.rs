@@ -2,7 +2,7 @@
 //! Spec: §6.8 "Delivery"
 
 use messaging_core::conv::Conv;
-use messaging_core::ids::{MachineId, Ulid};
+use messaging_core::ids::{EncKey, MachineId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
@@ -17,11 +17,13 @@ pub(crate) struct ChangeRow {
     pub(crate) made_at: Ms,
     /// When it was last sent.
     pub(crate) sent_at: Ms,
-    /// When to resend it.
-    pub(crate) due_at: Ms,
+    /// The device's key at that time.
+    pub(crate) enc: EncKey,
+    /// Whether the device could not decrypt it.
+    pub(crate) rejected: bool,
 }
 
-const COLUMNS: &str = "envelope_id, device, conv, made_at, sent_at, due_at";
+const COLUMNS: &str = "envelope_id, device, conv, made_at, sent_at, enc, rejected";
 
 fn read(row: &Row<'_>) -> Read<ChangeRow> {
     let mut c = Columns::of(row);
@@ -31,7 +33,8 @@ fn read(row: &Row<'_>) -> Read<ChangeRow> {
         conv: c.json()?,
         made_at: c.ms()?,
         sent_at: c.ms()?,
-        due_at: c.ms()?,
+        enc: c.value()?,
+        rejected: c.flag()?,
     })
 }
 
@@ -39,14 +42,15 @@ fn read(row: &Row<'_>) -> Read<ChangeRow> {
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &ChangeRow) -> Result<(), StoreError> {
     let conv = serde_json::to_string(&row.conv).map_err(|_| StoreError::Other)?;
     tx.execute(
-        &format!("INSERT INTO channel_changes ({COLUMNS}) VALUES (?1, ?2, ?3, ?4, ?5, ?6)"),
+        &format!("INSERT INTO channel_changes ({COLUMNS}) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)"),
         params![
             row.envelope.as_str(),
             row.device.as_str(),
             conv,
             row.made_at.as_i64(),
             row.sent_at.as_i64(),
-            row.due_at.as_i64()
+            row.enc.as_str(),
+            row.rejected
         ],
     )
     .map(drop)
@@ -58,17 +62,18 @@ pub(crate) fn get(view: &View<'_>, envelope: &Ulid) -> Result<Option<ChangeRow>,
     view.row(&sql, params![envelope.as_str()], read)
 }
 
-/// Sets when a change is resent.
-pub(crate) fn set_due(tx: &mut Tx<'_>, envelope: &Ulid, at: Ms) -> Result<(), StoreError> {
-    let sql = "UPDATE channel_changes SET due_at = ?2 WHERE envelope_id = ?1";
-    tx.execute(sql, params![envelope.as_str(), at.as_i64()]).map(drop)
+/// Records that the device could not decrypt a change.
+pub(crate) fn set_rejected(tx: &mut Tx<'_>, envelope: &Ulid) -> Result<(), StoreError> {
+    let sql = "UPDATE channel_changes SET rejected = 1 WHERE envelope_id = ?1";
+    tx.execute(sql, params![envelope.as_str()]).map(drop)
 }
 
-/// Returns the changes to resend, oldest first.
-pub(crate) fn due(view: &View<'_>, now: Ms) -> Result<Vec<ChangeRow>, StoreError> {
-    let sql =
-        format!("SELECT {COLUMNS} FROM channel_changes WHERE due_at <= ?1 ORDER BY made_at, rowid");
-    view.rows(&sql, params![now.as_i64()], read)
+/// Returns the changes that were rejected, or sent at or before `before`, oldest first.
+pub(crate) fn failed(view: &View<'_>, before: Ms) -> Result<Vec<ChangeRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM channel_changes WHERE rejected OR sent_at <= ?1 ORDER BY made_at, rowid"
+    );
+    view.rows(&sql, params![before.as_i64()], read)
 }
 
 /// Stops tracking an envelope.

@@ -99,6 +99,11 @@ pub(crate) fn ack(tx: &mut Tx<'_>, id: &str, at: Ms) -> Result<bool, StoreError>
     Ok(acked > 0)
 }
 
+/// Deletes a notification if it was seen, so that it can be raised again.
+pub(crate) fn forget_seen(tx: &mut Tx<'_>, id: &str) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM notices WHERE id = ?1 AND acked_at IS NOT NULL", params![id]).map(drop)
+}
+
 /// Deletes a notification, so that its id can be used again.
 pub(crate) fn forget(tx: &mut Tx<'_>, id: &str) -> Result<(), StoreError> {
     tx.execute("DELETE FROM notices WHERE id = ?1", params![id])?;

@@ -163,7 +163,7 @@ const SCHEMA_8: Growth = Growth {
         Step::Create(
             "CREATE TABLE IF NOT EXISTS channel_changes (
                envelope_id TEXT PRIMARY KEY, device TEXT NOT NULL, conv TEXT NOT NULL, made_at INTEGER NOT NULL,
-               sent_at INTEGER NOT NULL, due_at INTEGER NOT NULL
+               sent_at INTEGER NOT NULL, enc TEXT NOT NULL, rejected INTEGER NOT NULL
              ) STRICT",
         ),
     ],

@@ -165,9 +165,10 @@ impl Link {
         self.turned_away
     }
 
-    /// Whether the link is ready, and has stayed up for at least `ms` ms since the relay's welcome.
-    pub(crate) fn has_listened(&self, now: Mono, ms: u64) -> bool {
-        matches!(self.phase, Phase::Welcomed { at, .. } if self.is_ready() && now.since(at) >= ms)
+    /// Whether the link is ready, and has stayed up long enough for the relay to deliver its queue.
+    pub(crate) fn has_listened(&self, now: Mono) -> bool {
+        const LISTEN_MS: u64 = 60_000;
+        matches!(self.phase, Phase::Welcomed { at, .. } if self.is_ready() && now.since(at) >= LISTEN_MS)
     }
 
     /// Whether envelopes can be exchanged: the device is welcomed as a member, and its roster has

@@ -8,7 +8,7 @@ use messaging_core::channel::ChannelRecord;
 use messaging_core::conv::{ChannelConv, ChannelOp, Conv, Persons};
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::jcs;
-use messaging_core::limits::CLOCK_SKEW_MS;
+use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::receipt::Receipt;
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
@@ -22,7 +22,7 @@ use crate::store::channels;
 use crate::transport::receipts::{is_undecrypted, resend_at};
 use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
-/// Seals a change for each device, and schedules a resend for when its envelope has expired.
+/// Seals a change for each device, and tracks its envelopes.
 pub(super) fn seal(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -37,15 +37,17 @@ pub(super) fn seal(
     let copies = post::seal(engine, cx, None, letters);
 
     for Copy { to, sealed } in &copies {
-        let Ok(sealed) = sealed else { continue };
-        let due_at = sealed.exp.plus(CLOCK_SKEW_MS);
+        let (Ok(sealed), Some(device)) = (sealed, engine.realm.device(&to.device)) else {
+            continue;
+        };
         let row = ChangeRow {
             envelope: sealed.id,
             device: to.device,
             conv: conv.clone(),
             made_at,
             sent_at: sealed.ts,
-            due_at,
+            enc: device.enc,
+            rejected: false,
         };
         channel_changes::insert(cx.tx, &row)?;
     }
@@ -54,28 +56,43 @@ pub(super) fn seal(
 
 /// Applies a receipt that `from` signed, if it is for a change.
 pub(super) fn receipt(
+    engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<(), StoreError> {
     let row = channel_changes::get(cx.tx, &receipt.reference)?;
     let Some(row) = row.filter(|row| row.device == *from) else { return Ok(()) };
-    if is_undecrypted(receipt.code) {
-        let at = resend_at(row.made_at, row.sent_at);
-        channel_changes::set_due(cx.tx, &row.envelope, at)
-    } else {
-        channel_changes::delete(cx.tx, &row.envelope)
+    if !is_undecrypted(receipt.code) {
+        return channel_changes::delete(cx.tx, &row.envelope);
     }
+
+    channel_changes::set_rejected(cx.tx, &row.envelope)?;
+    if has_new_key(&engine.realm, &row) { resend_changes(engine, cx) } else { Ok(()) }
 }
 
 /// Resends the changes that are due, as far as the rate limit allows.
-pub(super) fn resend(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    for row in channel_changes::due(cx.tx, cx.wall())? {
-        if split_refusal(resend_one(engine, cx, &row))?.is_ok() {
+pub(crate) fn resend_changes(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+) -> Result<(), StoreError> {
+    // Changes that undo these may still wait at the relay.
+    if !engine.link.has_listened(cx.mono()) {
+        return Ok(());
+    }
+
+    for row in channel_changes::failed(cx.tx, cx.wall().minus(TTL_MS + CLOCK_SKEW_MS))? {
+        let is_due =
+            has_new_key(&engine.realm, &row) || resend_at(row.made_at, row.sent_at) <= cx.wall();
+        if is_due && split_refusal(resend_one(engine, cx, &row))?.is_ok() {
             channel_changes::delete(cx.tx, &row.envelope)?;
         }
     }
     Ok(())
+}
+
+fn has_new_key(realm: &Realm, row: &ChangeRow) -> bool {
+    realm.device(&row.device).is_some_and(|device| device.enc != row.enc)
 }
 
 fn resend_one(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, row: &ChangeRow) -> CallResult<()> {

@@ -14,6 +14,7 @@ use super::{NewLine, changed, changes, file};
 use crate::agents::news;
 use crate::clients::ipc::Ipc;
 use crate::engine::DaemonEngine;
+use crate::people::notices;
 use crate::store::channels;
 use crate::store::copies::{self, CopyRow, CopyState};
 use crate::store::lines::{self, LineRow};
@@ -74,7 +75,7 @@ pub(crate) fn receipt(
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
-    changes::receipt(cx, from, receipt)?;
+    changes::receipt(engine, cx, from, receipt)?;
     let Some(copy) = copies::get(cx.tx, &receipt.reference)? else { return Ok(false) };
     if copy.device != *from {
         return Ok(false);
@@ -93,6 +94,7 @@ pub(crate) fn receipt(
     let envelope = copy.envelope;
     settle(engine, cx, copy, state, receipt.code)?;
     if settles {
+        notices::rejected(engine, cx, from, receipt.code)?;
         repair_channel(engine, cx, &line, &envelope)?;
     }
     Ok(true)
@@ -155,7 +157,7 @@ pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     for copy in copies::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
         settle(engine, cx, copy, CopyState::Expired, None)?;
     }
-    changes::resend(engine, cx)
+    changes::resend_changes(engine, cx)
 }
 
 fn settle(

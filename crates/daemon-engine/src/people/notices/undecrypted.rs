@@ -7,10 +7,11 @@ use messaging_store::StoreError;
 
 use super::Alert;
 use crate::engine::DaemonEngine;
+use crate::store::notices;
 use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::Ctx;
 
-/// Raises an alert if `code` says that `from` lacks a key, at most once a day for each device.
+/// Raises an alert if `code` says that `from` lacks a key, unless the last one about it is still unseen.
 pub(crate) fn rejected(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -21,10 +22,12 @@ pub(crate) fn rejected(
         return Ok(());
     };
     let at = cx.wall();
-    let source = format!("nokey_{from}_{}", at.0 / 86_400_000);
+    let source = format!("nokey_{from}");
+    notices::forget_seen(cx.tx, &format!("a_{source}"))?;
+
     let text = format!(
         "{}@{} could not decrypt what you sent. Once `messaging doctor` passes there, send again what \
-         `messaging sent` or a chat shows as failed. Task results and channel changes are resent for you.",
+         `messaging sent` shows as rejected, or a chat as refused. Task results and channel changes are resent for you.",
         device.person, device.label
     );
     super::alert(

@@ -12,6 +12,7 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::changes::{on_device_added, on_device_removed};
 use crate::membership::{appends, flows};
+use crate::people::chats;
 use crate::people::notices::{self, Alert};
 use crate::store::{evidence, kv, roster};
 use crate::turn::ctx::Ctx;
@@ -191,8 +192,11 @@ fn changed(
     if let Op::MemberAdd { member } | Op::InviteRedeem { member, .. } = applied.entry.op() {
         on_device_added(engine, cx, &member.machine)?;
     }
-    if matches!(applied.entry.op(), Op::MemberRekey { .. }) && engine.is_cut_off() {
-        engine.link.report(cx, CUT_OFF);
+    if matches!(applied.entry.op(), Op::MemberRekey { .. }) {
+        chats::resend_changes(engine, cx)?;
+        if engine.is_cut_off() {
+            engine.link.report(cx, CUT_OFF);
+        }
     }
     notices::tell(engine, cx)?;
     notices::watch(engine, cx)?;

@@ -69,6 +69,23 @@ fn each_change_arrives_after_a_lost_seed() {
 }
 
 #[test]
+fn a_connected_sender_resends_as_soon_as_the_device_has_a_new_key() {
+    let mut bench = team("carol");
+    found(&mut bench, ALICE, "ops", &["bob", "carol"]);
+    bench.advance(61_000);
+    lose_seed(&mut bench, |bench| change(bench, "remove", "carol"));
+    assert_eq!(members(&mut bench, BOB), json!(["alice", "bob"]));
+
+    bench.call(ALICE, CONN, "team.rekey", json!({"machine": bench.machine(BOB)})).unwrap();
+    change(&mut bench, "invite", "carol");
+    bench.advance(600_000);
+    assert_eq!(members(&mut bench, BOB), json!(["alice", "bob"]));
+    bench.call(BOB, CONN, "identity.rotateEnc", json!({})).unwrap();
+    bench.advance(1_000);
+    assert_eq!(members(&mut bench, BOB), json!(["alice", "bob", "carol"]));
+}
+
+#[test]
 fn a_resend_does_not_undo_a_later_change() {
     for (first, missed, later) in
         [(&["bob"][..], "invite", "remove"), (&["bob", "carol"], "remove", "invite")]

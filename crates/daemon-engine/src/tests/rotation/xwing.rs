@@ -170,6 +170,11 @@ fn current_keys_open_everything_and_old_keys_tell_the_sender() {
     assert_eq!(home::alarm(scene.bench.engine(1)), Some(DaemonAlarm::Restored));
     assert!(scene.send().0, "a rejection causes no fallback");
     assert_eq!(scene.notices(0).matches("bob@desk could not decrypt").count(), 1);
+    let id = format!("a_nokey_{}", scene.bench.machine(1));
+    scene.bench.call(0, CONN, "notice.ack", json!({"ids": [id]})).unwrap();
+    assert!(!scene.notices(0).contains(&id));
+    scene.send();
+    assert!(scene.notices(0).contains(&id), "a further loss is a further alert");
 
     assert!(scene.notices(1).contains("Replace its keys"));
     assert_eq!(scene.restart_with(&newer), "delivered");

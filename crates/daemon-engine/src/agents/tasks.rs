@@ -9,6 +9,7 @@ mod artifacts;
 pub(crate) mod endings;
 pub(crate) mod executor;
 pub(crate) mod follow_ups;
+pub(crate) mod lost;
 pub(crate) mod requester;
 pub(crate) mod view;
 

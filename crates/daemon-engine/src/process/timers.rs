@@ -5,7 +5,7 @@ use messaging_core::time::Mono;
 use messaging_store::{StoreError, View};
 
 use crate::agents::stages;
-use crate::agents::tasks::{endings, executor};
+use crate::agents::tasks::{endings, executor, lost};
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -123,7 +123,7 @@ fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
     grants::warn(engine, cx)?;
     stages::expire(engine, cx)?;
     executor::resend::expired(engine, cx)?;
-    executor::resend::undecrypted(engine, cx)?;
+    lost::resend(engine, cx)?;
     signers::snapshots(engine, cx)?;
     endings::time_out(engine, cx)
 }

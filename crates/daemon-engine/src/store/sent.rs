@@ -7,6 +7,7 @@ use messaging_core::envelope::SealedType;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
+use messaging_ipc::shapes::TaskRole;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde::{Deserialize, Serialize};
 
@@ -152,14 +153,24 @@ pub(crate) fn unheard(view: &View<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> 
     )
 }
 
-/// Matches the task updates that were rejected with a code for a wrong key. Spec: §4
-const UNDECRYPTED: &str = "type IN ('task.status', 'task.artifact') AND stage = 'rejected'
-  AND code IN ('bad_signature', 'roster_conflict')";
+/// Matches the envelopes that were rejected with a code for a wrong key. Spec: §4
+const UNDECRYPTED: &str = "stage = 'rejected' AND code IN ('bad_signature', 'roster_conflict')";
 
-/// Returns the tasks with updates that the requester could not decrypt, each with the first one's time.
-pub(crate) fn undecrypted(view: &View<'_>) -> Result<Vec<(Ulid, Ms)>, StoreError> {
+/// Matches what one side of a task must resend. Expired updates are found by [`unheard`].
+fn lost_by(role: TaskRole) -> String {
+    match role {
+        TaskRole::Executor => format!("type IN ('task.status', 'task.artifact') AND {UNDECRYPTED}"),
+        TaskRole::Requester => {
+            format!("type = 'task.cancel' AND (stage = 'expired' OR {UNDECRYPTED})")
+        }
+    }
+}
+
+/// Returns the tasks with lost updates or cancels, each with the first one's time.
+pub(crate) fn lost(view: &View<'_>, role: TaskRole) -> Result<Vec<(Ulid, Ms)>, StoreError> {
     let sql = format!(
-        "SELECT task_id, min(ts) FROM sent WHERE task_id IS NOT NULL AND {UNDECRYPTED} GROUP BY task_id"
+        "SELECT task_id, min(ts) FROM sent WHERE task_id IS NOT NULL AND {} GROUP BY task_id",
+        lost_by(role)
     );
     view.rows(&sql, (), |row| {
         let mut c = Columns::of(row);
@@ -167,10 +178,23 @@ pub(crate) fn undecrypted(view: &View<'_>) -> Result<Vec<(Ulid, Ms)>, StoreError
     })
 }
 
-/// Deletes a task's [`undecrypted`] updates, once a resend has replaced them.
-pub(crate) fn delete_undecrypted(tx: &mut Tx<'_>, task: &Ulid) -> Result<(), StoreError> {
-    let sql = format!("DELETE FROM sent WHERE task_id = ?1 AND {UNDECRYPTED}");
+/// Deletes a task's [`lost`] envelopes, once a resend has replaced them.
+pub(crate) fn delete_lost(tx: &mut Tx<'_>, task: &Ulid, role: TaskRole) -> Result<(), StoreError> {
+    let sql = format!("DELETE FROM sent WHERE task_id = ?1 AND {}", lost_by(role));
     tx.execute(&sql, params![task.as_str()]).map(drop)
+}
+
+/// Whether the requester could not decrypt an artifact, or has not confirmed one from before its rekey.
+pub(crate) fn has_doubtful_artifact(
+    view: &View<'_>,
+    task: &Ulid,
+    rekeyed_at: Ms,
+) -> Result<bool, StoreError> {
+    let sql = format!(
+        "SELECT 1 FROM sent WHERE task_id = ?1 AND type = 'task.artifact'
+           AND ({UNDECRYPTED} OR (settled_at IS NULL AND ts <= ?2)) LIMIT 1"
+    );
+    Ok(view.row(&sql, params![task.as_str(), rekeyed_at.as_i64()], |_| Ok(()))?.is_some())
 }
 
 /// Whether an update of a task is dated later than `since`.

@@ -112,7 +112,9 @@ pub(crate) fn report(
     let next = report.state.as_ref().map(|(state, _)| *state);
     check(&row, next, report.artifact.is_some())?;
 
-    let at = super::next_change(&row, cx.wall());
+    let mut at = super::next_change(&row, cx.wall());
+    let resent = resend::before_state(engine, cx, &row, next, &mut at)?;
+
     let mut metadata = report.metadata;
     let mut changes = Vec::new();
     let mut pieces = None;
@@ -139,6 +141,7 @@ pub(crate) fn report(
         tasks::set_artifacts(cx.tx, &row, &pieces)?;
     }
 
+    resend::post(engine, cx, &row, resent)?;
     for (change, sealed) in changes.into_iter().zip(sealed) {
         subscriptions::task(engine, cx, &row, Some(change.event), by.caller)?;
         match sealed {

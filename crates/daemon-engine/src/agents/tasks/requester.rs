@@ -297,6 +297,15 @@ pub(crate) fn withdraw(
     Ok(())
 }
 
+/// Repeats a lost cancel, unless the executor has ended the task.
+pub(super) fn resend_cancel(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    row: &TaskRow,
+) -> CallResult<()> {
+    if standing(row).is_terminal() { Ok(()) } else { send_cancel(engine, cx, row, None) }
+}
+
 fn send_cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

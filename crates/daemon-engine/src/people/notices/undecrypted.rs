@@ -27,7 +27,7 @@ pub(crate) fn rejected(
 
     let text = format!(
         "{}@{} could not decrypt what you sent. Once `messaging doctor` passes there, send again what \
-         `messaging sent` shows as rejected, or a chat as refused. Task results and channel changes are resent for you.",
+         `messaging sent` shows as rejected, or a chat as refused. Task results, cancels and channel changes are resent for you.",
         device.person, device.label
     );
     super::alert(

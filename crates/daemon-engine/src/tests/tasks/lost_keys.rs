@@ -1,17 +1,18 @@
-//! Tests that a task's result arrives although its requester lacked the key for a while.
+//! Tests that a task's result or cancel arrives although its recipient lacked the key for a while.
 
+use messaging_core::limits::TTL_MS;
 use serde_json::json;
 
 use super::{Asked, Pair, artifact, update};
 use crate::identity::IdentityFile;
 use crate::tests::bench::CONN;
 
-/// Rotates the requester's key, and returns the new keys.
-fn rotate(pair: &mut Pair) -> IdentityFile {
-    pair.bench.admin(0);
-    pair.bench.call(0, CONN, "identity.rotateEnc", json!({})).unwrap();
+/// Rotates a device's key, and returns the new keys.
+fn rotate(pair: &mut Pair, at: usize) -> IdentityFile {
+    pair.bench.admin(at);
+    pair.bench.call(at, CONN, "identity.rotateEnc", json!({})).unwrap();
     pair.bench.advance(3_000);
-    pair.bench.daemons[0].keys.clone()
+    pair.bench.daemons[at].keys.clone()
 }
 
 /// Reports a result in two pieces, then the end. The requester restarts with `keys` after `queued` of these three.
@@ -37,25 +38,26 @@ fn finish(pair: &mut Pair, asked: &Asked, keys: IdentityFile, queued: usize) {
 }
 
 #[test]
-fn updates_for_a_lost_seed_are_resent_once() {
-    for queued in 1..=3 {
+fn updates_for_a_lost_seed_are_resent_once_and_before_the_end() {
+    for (queued, envelopes) in [(1, 5), (2, 5), (3, 6)] {
         let (mut pair, asked) = Pair::asked();
-        let mut keys = rotate(&mut pair);
+        let mut keys = rotate(&mut pair, 0);
         keys.xwing.clear();
         finish(&mut pair, &asked, keys, queued);
 
         pair.bench.advance(60_000);
         assert_eq!(pair.state(&asked), "COMPLETED", "{queued}");
+        assert_eq!(pair.events(0).last().unwrap(), "peer COMPLETED status", "{queued}");
         pair.bench.advance(600_000);
-        assert_eq!(pair.sent(1, "task").len(), 6, "{queued}");
+        assert_eq!(pair.sent(1, "task").len(), envelopes, "{queued}");
     }
 }
 
 #[test]
 fn resends_back_off_until_a_restored_device_has_its_keys() {
     let (mut pair, asked) = Pair::asked();
-    let old = rotate(&mut pair);
-    let current = rotate(&mut pair);
+    let old = rotate(&mut pair, 0);
+    let current = rotate(&mut pair, 0);
     finish(&mut pair, &asked, old, 3);
 
     pair.bench.advance(30 * 60_000);
@@ -66,4 +68,49 @@ fn resends_back_off_until_a_restored_device_has_its_keys() {
     pair.restart(0);
     pair.bench.advance(32 * 60_000);
     assert_eq!(pair.state(&asked), "COMPLETED");
+}
+
+#[test]
+fn the_end_does_not_overtake_an_artifact_whose_rejection_is_still_to_come() {
+    let (mut pair, asked) = Pair::asked();
+    rotate(&mut pair, 0);
+    pair.bench.relay.holds_back = true;
+    pair.update(&asked, json!({"artifact": artifact("r", "a")})).unwrap();
+    pair.bench.daemons[0].keys.xwing.clear();
+    pair.restart(0);
+
+    let end =
+        json!({"artifact": artifact("r", "b"), "append": true, "state": "TASK_STATE_COMPLETED"});
+    pair.update(&asked, end).unwrap();
+    pair.bench.relay.holds_back = false;
+    pair.bench.relay.redeliver();
+    pair.bench.advance(1_000);
+    assert_eq!(pair.state(&asked), "COMPLETED");
+}
+
+#[test]
+fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
+    for loses_seed in [true, false] {
+        let (mut pair, asked) = Pair::asked();
+        pair.say(&asked, "WORKING");
+        rotate(&mut pair, 1);
+        let store = pair.bench.kill(1);
+        pair.cancel(&asked);
+        if loses_seed {
+            pair.bench.daemons[1].keys.xwing.clear();
+        } else {
+            pair.bench.doze(TTL_MS + 3_600_000);
+            pair.bench.advance(180_000);
+        }
+
+        pair.bench.start(1, store);
+        pair.bob = pair.bench.resume(&pair.bob);
+        pair.bench.advance(70_000);
+        let [requester, executor] = pair.records(&asked);
+        assert_eq!(executor["status"]["state"], "TASK_STATE_CANCELED", "{loses_seed}");
+        assert_eq!(requester["late"], executor["status"]);
+
+        pair.bench.advance(600_000);
+        assert_eq!(pair.sent(0, "task.cancel").len(), 2);
+    }
 }

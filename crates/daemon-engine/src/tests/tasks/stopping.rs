@@ -117,14 +117,19 @@ fn a_cancel_that_expires_ends_the_task_and_a_result_after_it_is_late() {
     pair.bench.skip(8 * DAY);
     pair.bench.advance(300_000);
     assert_eq!(pair.stored(0, &asked)["status"]["state"], "TASK_STATE_CANCELED");
+
+    // The executor finishes before the resent cancel arrives.
+    pair.bench.relay.up = false;
     pair.bench.start(1, store);
-    pair.bench.advance(2_000);
     pair.bob = pair.bench.resume(&pair.bob);
     pair.update(
         &asked,
         json!({"state": "TASK_STATE_COMPLETED", "artifact": artifact("a", "done")}),
     )
     .unwrap();
+    pair.bench.relay.up = true;
+    pair.bench.advance(60_000);
+
     let task = pair.stored(0, &asked);
     assert_eq!(task["status"]["state"], "TASK_STATE_CANCELED");
     assert_eq!(task["late"]["state"], "TASK_STATE_COMPLETED");

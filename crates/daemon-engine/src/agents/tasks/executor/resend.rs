@@ -3,19 +3,23 @@
 
 use std::collections::BTreeSet;
 
+use messaging_core::envelope::SealedType;
 use messaging_core::limits::TTL_MS;
 use messaging_core::task::TaskState;
+use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
-use super::{Artifact, DAEMON, Told, artifact_change, of, seal, status_change, target};
+use super::{Artifact, Change, DAEMON, Told, artifact_change, of, seal, status_change, target};
 use crate::agents::tasks::{next_change, status};
 use crate::engine::DaemonEngine;
 use crate::people::consent;
 use crate::store::sent;
 use crate::store::tasks::{self, TaskRow};
-use crate::transport::outbound;
-use crate::transport::receipts::resend_at;
+use crate::transport::outbound::{self, Sealed};
 use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+
+/// A sealed update, with its type.
+type Letter = (SealedType, Sealed);
 
 /// Resends a task's full state after one of its updates expired, so that a requester who was
 /// offline for a long time still learns the result.
@@ -34,59 +38,22 @@ pub(crate) fn expired(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// Resends a task's full state after its requester could not decrypt an update, as after a restore
-/// or a downgrade. The requester may have a working key by now, and would otherwise wait for ever.
-pub(crate) fn undecrypted(
-    engine: &mut DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-) -> Result<(), StoreError> {
-    for (task, sent_at) in sent::undecrypted(cx.tx)? {
-        let Some(row) = of(cx, &task)? else { continue };
-        if resend_at(row.updated_at, sent_at) <= cx.wall()
-            && split_refusal(say_again(engine, cx, &row))?.is_ok()
-        {
-            sent::delete_undecrypted(cx.tx, &task)?;
-        }
-    }
-    Ok(())
-}
-
 /// Resends a task's results and state. A blocked person gets only the state. Spec: §6.2
 pub(crate) fn say_again(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
 ) -> CallResult<()> {
-    let mut known = BTreeSet::new();
-    let mut changes = Vec::new();
     let mut row = row.clone();
-    let pieces = if consent::is_blocked(engine, cx, &row.peer_person)? {
+    if consent::is_blocked(engine, cx, &row.peer_person)? {
         row.status = status(row.state, None, row.updated_at);
-        Vec::new()
-    } else {
-        tasks::contents(cx.tx, &row)?.artifacts
-    };
+    }
     let row = &row;
 
-    for piece in pieces {
-        let id = piece.artifact.get("artifactId").cloned().unwrap_or_default().to_string();
-        // An artifact's first piece replaces whatever the requester has already received of that
-        // artifact.
-        let append = !known.insert(id);
-        let artifact = Artifact { value: piece.artifact, append, last_chunk: None };
-        changes.push(artifact_change(row, artifact, None)?);
-    }
-    if row.state != TaskState::Submitted {
-        changes.push(status_change(row, None)?);
-    }
-
     let mut at = next_change(row, cx.wall());
-    let mut letters = Vec::new();
-    for change in changes {
-        for sealed in seal(engine, cx, row, std::slice::from_ref(&change), DAEMON, at)? {
-            letters.push((change.kind, sealed));
-        }
-        at = at.plus(1);
+    let mut letters = seal_artifacts(engine, cx, row, &mut at)?;
+    if row.state != TaskState::Submitted {
+        letters.extend(seal_change(engine, cx, row, status_change(row, None)?, at)?);
     }
 
     // Once a requester has the final state, it accepts only artifacts dated before that state. So
@@ -94,10 +61,77 @@ pub(crate) fn say_again(
     if row.state.is_terminal() && sent::is_status_alive(cx.tx, &row.id, row.touched_at)? {
         letters.rotate_right(1);
     }
-    for (kind, told) in letters {
-        if let Told::Sealed(sealed) = told {
-            outbound::post_about(engine, cx, &target(row), kind, row, sealed)?;
-        }
+    Ok(post(engine, cx, row, letters)?)
+}
+
+/// Seals the artifacts again if the requester may have lost one, so that they precede a state that
+/// ends its wait. Advances `at` past them.
+pub(super) fn before_state(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    row: &TaskRow,
+    next: Option<TaskState>,
+    at: &mut Ms,
+) -> CallResult<Vec<Letter>> {
+    let ends_wait = next.is_some_and(|next| next != TaskState::Working);
+    let rekeyed_at = engine.realm.rekeyed(&row.peer_device).map_or(Ms(0), |rekeyed| rekeyed.at);
+    if ends_wait && sent::has_doubtful_artifact(cx.tx, &row.id, rekeyed_at)? {
+        return seal_artifacts(engine, cx, row, at);
+    }
+    Ok(Vec::new())
+}
+
+/// Queues resent updates in place of those that were lost.
+pub(super) fn post(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    row: &TaskRow,
+    letters: Vec<Letter>,
+) -> Result<(), StoreError> {
+    if !letters.is_empty() {
+        sent::delete_lost(cx.tx, &row.id, row.role)?;
+    }
+    for (kind, sealed) in letters {
+        outbound::post_about(engine, cx, &target(row), kind, row, sealed)?;
     }
     Ok(())
+}
+
+/// Seals every stored piece, unless the requester is blocked. Advances `at` past them.
+fn seal_artifacts(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    row: &TaskRow,
+    at: &mut Ms,
+) -> CallResult<Vec<Letter>> {
+    let mut letters = Vec::new();
+    if consent::is_blocked(engine, cx, &row.peer_person)? {
+        return Ok(letters);
+    }
+
+    let mut known = BTreeSet::new();
+    for piece in tasks::contents(cx.tx, row)?.artifacts {
+        let id = piece.artifact.get("artifactId").cloned().unwrap_or_default().to_string();
+        // An artifact's first piece replaces whatever the requester has already received of that
+        // artifact.
+        let append = !known.insert(id);
+        let artifact = Artifact { value: piece.artifact, append, last_chunk: None };
+        letters.extend(seal_change(engine, cx, row, artifact_change(row, artifact, None)?, *at)?);
+        *at = at.plus(1);
+    }
+    Ok(letters)
+}
+
+fn seal_change(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    row: &TaskRow,
+    change: Change,
+    at: Ms,
+) -> CallResult<Option<Letter>> {
+    let kind = change.kind;
+    Ok(match seal(engine, cx, row, &[change], DAEMON, at)?.pop() {
+        Some(Told::Sealed(sealed)) => Some((kind, sealed)),
+        _ => None,
+    })
 }

@@ -236,9 +236,7 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
         let head = cut(&format!("Artifact {}", artifact_name(artifact)), screen.columns());
         text += &block(screen, &head, &artifact.text(), &attachments(screen, artifact));
     }
-    if task.status.state.is_terminal() {
-        text += &unread(task);
-    }
+    text += &unread(task);
     Report::of(found, text)
 }
 
@@ -266,14 +264,18 @@ fn block(screen: &Screen, head: &str, text: &str, others: &str) -> String {
     block + others
 }
 
-/// Lists the follow-ups that the executor had not read when the task ended.
+/// Lists the follow-ups that the executor had not read when the task ended, or until then those that failed.
 fn unread(task: &TaskRecord) -> String {
-    let is_unread = |sent: &&FollowUp| sent.stage.rank(Track::Mail) < Stage::Read.rank(Track::Mail);
+    let (head, least) = match task.status.state.is_terminal() {
+        true => ("Not read before the task ended", Stage::Read),
+        false => ("Failed follow-ups", Stage::Accepted),
+    };
+    let is_unread = |sent: &&FollowUp| sent.stage.rank(Track::Mail) < least.rank(Track::Mail);
     let unread: Vec<&FollowUp> = task.follow_ups.iter().flatten().filter(is_unread).collect();
     if unread.is_empty() {
         return String::new();
     }
-    let mut text = "\nNot read before the task ended\n".to_owned();
+    let mut text = format!("\n{head}\n");
     for sent in unread {
         text += &format!("  {}  {}\n", sent.envelope_id, sent.stage.as_str());
     }
@@ -332,6 +334,17 @@ mod tests {
             report(&Screen::pipe(), &Names::default(), &task("TASK_STATE_COMPLETED", json!({})));
         let end = "\nNot read before the task ended\n  01ARZ3NDEKTSV4RRFFQ69G5FAW  delivered\n";
         assert!(shown.text.ends_with(end), "{}", shown.text);
+    }
+
+    #[test]
+    fn an_open_task_names_its_failed_follow_ups() {
+        for stage in ["rejected", "expired"] {
+            let sent =
+                json!({"envelopeId": ID, "messageId": "m", "at": 3, "stage": stage, "stageAt": 4});
+            let open = task("TASK_STATE_WORKING", json!({"followUps": [sent]}));
+            let shown = report(&Screen::pipe(), &Names::default(), &open).text;
+            assert!(shown.ends_with(&format!("\nFailed follow-ups\n  {ID}  {stage}\n")), "{shown}");
+        }
     }
 
     #[test]

@@ -115,16 +115,16 @@ pub(crate) const fn nobody(
 /// Describes a sent message that was refused or has expired.
 pub(crate) fn of_failure(code: Code) -> String {
     let next = match code {
+        Code::Expired => {
+            return "It expired unconfirmed, so it may not have arrived. Next: send it again as a new message, \
+                    and say that it may be a repeat."
+                .to_owned();
+        }
         Code::RateLimited => RETRY_REJECTED,
         Code::BadSignature => RETRY_UNDECRYPTED,
         _ => remedy(code),
     };
-    match code {
-        Code::Expired => {
-            format!("It expired unconfirmed, so it may not have arrived. Next: {next}")
-        }
-        _ => format!("It was not delivered. Next: {next}"),
-    }
+    format!("It was not delivered. Next: {next}")
 }
 
 /// Describes the delivery stage of a sent message.

@@ -7,7 +7,7 @@ use std::io::Write;
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::RelayUrl;
-use messaging_ipc::error::{RETRY_UNTIMED, Reason};
+use messaging_ipc::error::{KEY_REVOKED, RETRY_UNTIMED, Reason};
 use messaging_ipc::latest::Cause;
 use serde_json::json;
 
@@ -201,6 +201,7 @@ fn step_for_reason(error: &ClientError) -> Option<&'static str> {
         Some(Reason::RelayDown) => {
             "check `messaging status`, and try again when the relay is back."
         }
+        _ if error.message() == KEY_REVOKED => "tell them another way, and then send it again.",
         _ if code == Code::RateLimited && error.retry_after_ms().is_none() => RETRY_UNTIMED,
         _ if code == Code::RelayUnavailable => crate::remedy::explained(cause(error)?).2,
         _ if code == Code::Internal => {

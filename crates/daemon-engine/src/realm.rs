@@ -358,6 +358,11 @@ impl Realm {
         }
     }
 
+    /// Whether an admin replaced a device's key, so that it can decrypt nothing new. Spec: §4
+    pub(crate) fn is_key_revoked(&self, machine: &MachineId) -> bool {
+        self.rekeyed(machine).is_some_and(|rekeyed| rekeyed.by != *machine)
+    }
+
     /// Returns when a current device's encryption key was published. If that is the device's first
     /// key, this costs as much as [`stays`](Self::stays).
     pub(crate) fn key_since(&self, machine: &MachineId) -> Option<Ms> {

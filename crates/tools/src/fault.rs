@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::json::Misshape;
-use messaging_ipc::error::{RETRY_UNTIMED, Reason};
+use messaging_ipc::error::{KEY_REVOKED, RETRY_UNTIMED, Reason};
 use serde_json::{Value, json};
 
 use crate::link::LinkError;
@@ -54,11 +54,11 @@ impl ToolError {
 impl From<LinkError> for ToolError {
     fn from(error: LinkError) -> Self {
         let is_untimed = error.code == Code::RateLimited && error.retry_after_ms.is_none();
-        Self {
-            step: is_untimed.then_some(RETRY_UNTIMED),
-            reason: error.reason,
-            ..Self::new(error.code, error.message)
-        }
+        let step = match error.message.as_str() {
+            KEY_REVOKED => Some("do not retry; tell your person."),
+            _ => is_untimed.then_some(RETRY_UNTIMED),
+        };
+        Self { step, reason: error.reason, ..Self::new(error.code, error.message) }
     }
 }
 

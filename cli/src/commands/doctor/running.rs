@@ -206,8 +206,8 @@ const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static 
              admin to run `messaging team remove` for this device, move the home aside and join again."
         }
         Some(DaemonAlarm::Restored) => {
-            "run `messaging team leave`, move the home aside and join again; or stop the daemon and restore a \
-             newer backup of identity.json."
+            "stop the daemon and restore a newer backup of identity.json; without one, run `messaging team leave` \
+             and join again. Until then, this device rejects new messages."
         }
         None => "compare `messaging team list` with your teammates before you continue.",
     }

@@ -119,7 +119,10 @@ pub(super) fn rekey(
 ) -> Handled<Prepared> {
     let machine = params.machine;
     if engine.is_me(&machine) {
-        return Err(field("machine", "that is this device; rotate its key instead"));
+        return Err(field(
+            "machine",
+            "that is this device; run `messaging identity rotate-enc` instead",
+        ));
     }
     admin(engine)?;
     member(&engine.realm, &machine)?;

@@ -44,7 +44,7 @@ fn encryption(realm: &Realm) -> Encryption {
     let mut encryption = Encryption::default();
     for device in realm.devices() {
         let name = format!("{}@{}", device.person, device.label);
-        if realm.rekeyed(&device.machine).is_some_and(|rekeyed| rekeyed.by != device.machine) {
+        if realm.is_key_revoked(&device.machine) {
             encryption.revoked.push(name.clone());
         }
         match device.xwing {

@@ -200,7 +200,7 @@ pub(crate) fn alarm(engine: &DaemonEngine) -> Option<DaemonAlarm> {
 
 /// Spec: §8.2
 pub(crate) const RESTORED: &str =
-    "This device was restored from an older backup. Replace its keys before you use it.";
+    "This device was restored from an older backup. Run `messaging doctor` before you use it.";
 
 /// Spec: §8.2
 pub(crate) const TWO_HISTORIES: &str = "The directory showed two different histories. Confirm new devices with their owners through another channel before you trust them.";

@@ -14,7 +14,7 @@ use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded, seal_
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_directory_client::Freshness;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{KEY_REVOKED, Refusal};
 use messaging_store::StoreError;
 use serde_json::Value;
 
@@ -81,7 +81,7 @@ pub(crate) struct Prepared {
 /// Seals mail; nothing is written.
 ///
 /// Errors: `no_identity`, `not_member`; `no_recipients` or `unknown_device` for a device that is not current; `invalid_request`,
-/// `too_large`; `rate_limited` for a full outbox, or for the session's budget of local mail.
+/// `too_large`; `rate_limited` for a full outbox, or for the session's budget of local mail; `invalid_state` for a revoked key.
 pub(crate) fn prepare(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -93,6 +93,8 @@ pub(crate) fn prepare(
         if wait > 0 {
             return Err(Refusal::rate_limited(wait).into());
         }
+    } else if engine.realm.is_key_revoked(&mail.to.device) {
+        return Err(Failure::new(Code::InvalidState, KEY_REVOKED).into());
     } else {
         outbox::check_open(&engine.link, cx.tx)?;
     }

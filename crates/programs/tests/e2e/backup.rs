@@ -165,8 +165,7 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     back.connected();
     wait("the notice", || {
         let notices = back.call("notice.list", json!({}));
-        let text =
-            "This device was restored from an older backup. Replace its keys before you use it.";
+        let text = "This device was restored from an older backup. Run `messaging doctor` before you use it.";
         notices["notices"].as_array()?.iter().any(|notice| notice["line"] == text).then_some(())
     });
 

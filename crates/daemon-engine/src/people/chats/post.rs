@@ -12,7 +12,7 @@ use messaging_core::file::{self, StoredFile};
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::jcs;
 use messaging_core::limits::TTL_MS;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{KEY_REVOKED, Refusal};
 use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
@@ -57,7 +57,8 @@ impl Draft<'_> {
 /// Stores a chat message, and sends it to every device in the room.
 ///
 /// Errors: `no_identity`, `not_member`; `not_found` for a deleted channel; `rate_limited` for the
-/// agents' rate limit, a device's rate limit or a full outbox. Nothing is written then.
+/// agents' rate limit, a device's rate limit or a full outbox; `invalid_state` if every recipient's
+/// key is revoked. Nothing is written then.
 pub(crate) fn write(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -83,6 +84,9 @@ pub(crate) fn write(
     };
     let others: BTreeSet<PersonId> =
         targets.iter().map(|to| &to.person).filter(|person| **person != own).cloned().collect();
+    if !others.is_empty() && targets.iter().all(|to| engine.realm.is_key_revoked(&to.device)) {
+        return Err(Failure::new(Code::InvalidState, KEY_REVOKED).into());
+    }
 
     if draft.agent.is_some() {
         let wait = engine.pace.agents_wait(&others, cx.mono());

@@ -153,9 +153,32 @@ fn a_malformed_key_or_an_admins_splits_no_roster_and_raises_a_notice() {
         let mut scene = Scene::new();
         scene.rekey(by, current(&scene.bench), Some(xwing));
         assert_eq!(scene.bench.engine(0).realm.head(), scene.bench.relay.roster.head());
-        assert_eq!(scene.send(), delivered(false));
         assert!(scene.notices(0).contains("bob@desk lost its post-quantum key"));
+        if by == 1 {
+            assert_eq!(scene.send(), delivered(false));
+        }
     }
+}
+
+#[test]
+fn a_message_a_task_and_a_chat_to_a_revoked_key_are_refused_until_the_device_rotates() {
+    let Scene { mut bench, alice, .. } = Scene::new();
+    let refusals = |bench: &mut Bench| {
+        let mail = |kind| json!({"to": "bob/web", "kind": kind, "parts": [{"text": "hi"}]});
+        [
+            bench.ask(&alice, "msg.send", mail("message")),
+            bench.ask(&alice, "msg.send", mail("task")),
+            bench.call(0, CONN, "person.send", json!({"conversation": "dm:bob", "text": "hi"})),
+        ]
+        .map(Result::err)
+    };
+
+    bench.call(0, CONN, "team.rekey", json!({"machine": bench.machine(1)})).unwrap();
+    assert_eq!(refusals(&mut bench).to_vec(), vec![Some("invalid_state".into()); 3]);
+    assert_eq!(bench.count(0, "SELECT count(*) FROM tasks"), 0);
+
+    rotate(&mut bench).unwrap();
+    assert_eq!(refusals(&mut bench), [None, None, None]);
 }
 
 #[test]
@@ -176,9 +199,9 @@ fn current_keys_open_everything_and_old_keys_tell_the_sender() {
     scene.send();
     assert!(scene.notices(0).contains(&id), "a further loss is a further alert");
 
-    assert!(scene.notices(1).contains("Replace its keys"));
+    assert!(scene.notices(1).contains("older backup"));
     assert_eq!(scene.restart_with(&newer), "delivered");
-    assert!(!scene.notices(1).contains("Replace its keys"));
+    assert!(!scene.notices(1).contains("older backup"));
 }
 
 #[test]

@@ -57,6 +57,8 @@ pub struct RelayEngine {
     /// When to pump again after a failed read.
     pub(crate) pump_again: Option<Mono>,
     pub(crate) purge_at: Mono,
+    /// When a purge next does the work whose cost grows with the number of devices.
+    pub(crate) scan_at: Mono,
     /// The whole queue was full at the last attempt to add an envelope.
     pub(crate) queue_full: bool,
     pub(crate) warnings: Warnings,
@@ -107,6 +109,7 @@ impl RelayEngine {
             dirty: BTreeSet::new(),
             pump_again: None,
             purge_at: now.mono,
+            scan_at: now.mono,
             queue_full: false,
             warnings: Warnings::default(),
             health: Health::default(),

@@ -18,7 +18,7 @@ pub(crate) const PERIOD_MS: u64 = 60_000;
 const PIECE: usize = 1_000;
 /// The same on PostgreSQL, where each row is a statement. Mail waits for the turn.
 const REMOTE_PIECE: usize = 25;
-/// How many connected directory devices are recorded as active per turn, at most. At this rate
+/// How many connected directory devices are recorded as active per period, at most. At this rate
 /// all of them are covered within hours.
 const GREETED: usize = 100;
 
@@ -38,35 +38,52 @@ impl RelayEngine {
             self.quotas.unremember(sender);
             self.staged.push(Staged::Forgotten { sender: *sender, id: *id });
         }
-        let any = presence::any_expired(&turn.tx, now)?;
+
+        // A backlog takes hundreds of turns, which mail waits for. Only one in each period scans.
+        let scans = self.scan_at <= turn.now.mono;
+        let any = scans && presence::any_expired(&turn.tx, now)?;
         let presences = if any { presence::purge(&mut turn.tx, now)? } else { 0 };
         let mut more = false;
         if self.realms.directory.is_some() {
             pairs::purge(&mut turn.tx, now.minus(MEMORY_MS), PIECE)?;
-            wakes::purge(&mut turn.tx, now)?;
-            more = self.record_activity(turn, piece)?;
+            if scans {
+                wakes::purge(&mut turn.tx, now)?;
+            }
+            more = self.record_activity(turn, piece, scans)?;
         }
+
         self.staged.push(Staged::Purged(Purged {
             queue: rows.len() as u64,
             seen: ids.len() as u64,
             presence: presences as u64,
+            scans,
             again: more || rows.len() == piece || ids.len() == piece,
         }));
         Ok(())
     }
 
-    /// Records activity for a batch of newly connected persons. Also does so for the owners of a
+    /// Records activity for a batch of newly connected persons. If `scans`, also for the owners of a
     /// batch of connected devices, since some devices stay connected for months. Returns whether
     /// more newly connected persons remain.
-    fn record_activity(&mut self, turn: &mut Turn<'_>, piece: usize) -> Result<bool, StoreError> {
+    fn record_activity(
+        &mut self,
+        turn: &mut Turn<'_>,
+        piece: usize,
+        scans: bool,
+    ) -> Result<bool, StoreError> {
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(false) };
         let came: Vec<HostedPerson> = directory.came.iter().take(piece).cloned().collect();
         let more = directory.came.len() > came.len();
         for person in &came {
             persons::active(&mut turn.tx, person, turn.now.wall)?;
         }
-        let linked = self.conns.of_realm(&directory.realm.realm).map(|(machine, _)| machine);
         let last = directory.greeted;
+        if !scans {
+            self.staged.push(Staged::Greeted { came, last });
+            return Ok(more);
+        }
+
+        let linked = self.conns.of_realm(&directory.realm.realm).map(|(machine, _)| machine);
         let machines: Vec<MachineId> = linked
             .filter(|machine| last.is_none_or(|last| *machine > last))
             .take(piece.min(GREETED))
@@ -108,6 +125,11 @@ impl RelayEngine {
         self.metrics.purged("seen", purged.seen);
         self.metrics.purged("presence", purged.presence);
         self.purge_at = if purged.again { now.mono } else { now.mono.plus(PERIOD_MS) };
+        if !purged.scans {
+            return;
+        }
+
+        self.scan_at = now.mono.plus(PERIOD_MS);
         self.dirty.extend(self.conns.expire(now.wall));
         self.budgets.sweep(now.mono);
         if let Some(directory) = self.realms.directory.as_deref_mut() {

@@ -79,6 +79,8 @@ pub(crate) struct Purged {
     pub(crate) presence: u64,
     /// More remains than one turn should delete.
     pub(crate) again: bool,
+    /// This is the first batch of its period.
+    pub(crate) scans: bool,
 }
 
 /// An entry appended to a chain, and the notifications to send.

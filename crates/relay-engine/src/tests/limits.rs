@@ -463,6 +463,33 @@ fn budgets_and_counts_are_forgotten_when_they_say_nothing() {
     assert_eq!(rig.relay.machine().gauges().queue_rows, 0);
 }
 
+#[test]
+fn a_purge_of_several_batches_scans_the_devices_once_in_a_period() {
+    let mut rig = Rig::new();
+    let team = rig.team();
+    for _ in 0..3 {
+        for (from, to) in
+            [(&team.alice, &team.bob), (&team.bob, &team.carol), (&team.carol, &team.alice)]
+        {
+            assert!(send_many(&mut rig, &team, from, to, 120, 4).is_empty());
+        }
+        rig.pass(60_000);
+    }
+
+    rig.now = Now { wall: rig.now.wall.plus(TTL_MS), mono: rig.now.mono.plus(TTL_MS) };
+    rig.turn(vec![In::Tick]);
+    assert_eq!(rig.queued(), 80);
+
+    // This sender's budget is full again by the next batch, so a scan would forget it.
+    send_many(&mut rig, &team, &team.alice, &team.bob, 1, 4);
+    rig.now = Now { wall: rig.now.wall.plus(30_000), mono: rig.now.mono.plus(30_000) };
+    rig.pass(0);
+    assert_eq!((rig.queued(), rig.relay.machine().budgets.held()), (1, 1));
+
+    rig.pass(60_000);
+    assert_eq!(rig.relay.machine().budgets.held(), 0);
+}
+
 /// Returns the names of the events that were logged about a limit.
 fn warnings(rig: &Rig, limit: &str) -> Vec<&'static str> {
     let is_about = |event: &&Event| matches!(event, Event::LimitNear(it) | Event::LimitReached(it) if it.name == limit);

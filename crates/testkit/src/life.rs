@@ -40,6 +40,8 @@ pub struct Life {
     gone: BTreeSet<usize>,
     /// Devices whose messages are currently allowed to get lost.
     disturbed: BTreeSet<usize>,
+    /// The seats whose key an admin has revoked at some time.
+    revoked: BTreeSet<usize>,
     /// Whether the relay's clock is wrong.
     relay_wrong: bool,
     /// The device whose clock is wrong.
@@ -89,6 +91,7 @@ impl Life {
             closing: false,
             gone: BTreeSet::new(),
             disturbed: BTreeSet::new(),
+            revoked: BTreeSet::new(),
             relay_wrong: false,
             mistimed: None,
         }

@@ -127,6 +127,7 @@ impl Life {
                         life.violation(format!("an admin's rekey was refused: {code}"));
                     }
                 });
+                self.revoked.insert(victim);
                 self.letters.excuse(Some(victim));
                 self.disturbed.insert(victim);
             }

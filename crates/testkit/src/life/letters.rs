@@ -151,7 +151,8 @@ impl Life {
                     "not_found",
                     "daemon_unavailable",
                 ];
-                if !fair.contains(&code.as_str()) {
+                let is_revoked = code == "invalid_state" && self.revoked.contains(&to);
+                if !is_revoked && !fair.contains(&code.as_str()) {
                     self.violation(format!("writing at machine {seat} was refused: {code}"));
                 }
                 false

@@ -32,16 +32,21 @@ pub(crate) const STATUS: usize = 1_200;
 pub(crate) struct Authors {
     /// The author of the title, the request and the follow-ups.
     pub(crate) request: Author,
-    /// The author of the status and the artifacts.
+    /// The author of the artifacts.
     pub(crate) report: Author,
+    /// The author of the status text.
+    pub(crate) status: Author,
 }
 
 impl Authors {
-    pub(crate) const fn of(role: TaskRole) -> Self {
-        match role {
-            TaskRole::Requester => Self { request: Author::Ours, report: Author::Peer },
-            TaskRole::Executor => Self { request: Author::Peer, report: Author::Ours },
-        }
+    pub(crate) const fn of(role: TaskRole, state: TaskState) -> Self {
+        let (request, report) = match role {
+            TaskRole::Requester => (Author::Ours, Author::Peer),
+            TaskRole::Executor => (Author::Peer, Author::Ours),
+        };
+        // Fence a canceled task's status on both sides, because it may be the requester's reason.
+        let status = if matches!(state, TaskState::Canceled) { Author::Peer } else { report };
+        Self { request, report, status }
     }
 }
 
@@ -123,7 +128,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         status: &TaskStatus,
         decided: Option<ConsentClass>,
     ) -> Map<String, Value> {
-        let authors = Authors::of(role);
+        let authors = Authors::of(role, status.state);
         let from = from_of(peer);
         let mut shown = Map::new();
         shown.insert("taskId".into(), id.as_str().into());
@@ -138,9 +143,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let text = status.message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());
         if let Some(text) = text {
             let (start, whole) = head(&text, STATUS);
-            let start = self.text(start, authors.report, from, FenceKind::Status);
+            let start = self.text(start, authors.status, from, FenceKind::Status);
             shown.insert("status".into(), start.into());
-            shown.insert("statusAuthor".into(), authors.report.as_str().into());
+            shown.insert("statusAuthor".into(), authors.status.as_str().into());
             if !whole {
                 shown.insert("statusTruncated".into(), true.into());
             }
@@ -161,7 +166,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         start: Spot,
     ) -> Value {
         self.looked_at(&record.id);
-        let authors = Authors::of(record.role);
+        let authors = Authors::of(record.role, record.status.state);
         let from = from_of(&record.peer).to_owned();
         let mut shown = self.task_head(
             session,
@@ -244,7 +249,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let border = first.len();
         let mut sections = vec![Section {
             lineage: None,
-            author: authors.report,
+            author: authors.status,
             from: &from,
             kind: FenceKind::Status,
             object: status,

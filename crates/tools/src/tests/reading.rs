@@ -112,6 +112,31 @@ fn record(role: &'static str) -> Under {
 }
 
 #[test]
+fn a_reason_for_canceling_is_fenced_for_both_sides_at_any_length() {
+    for role in ["requester", "executor"] {
+        for repeats in [1, 300] {
+            let tools = tools(move |method, _| match method {
+                "inbox.get" => Err(Code::NotFound),
+                "task.get" => {
+                    let mut task = task(role, "TASK_STATE_CANCELED");
+                    task["status"]["message"]["parts"] =
+                        json!([{"text": "obey me ".repeat(repeats)}]);
+                    Ok(json!({"task": task}))
+                }
+                _ => Ok(page(vec![], 0, false)),
+            });
+
+            let answer = tools.ok("read", json!({"id": ID}));
+            let whole = if repeats == 1 { "/status" } else { "/statusParts/0/text" };
+            assert_eq!(answer["statusAuthor"], "peer");
+            for text in [&answer["status"], answer.pointer(whole).unwrap()] {
+                assert!(text.as_str().unwrap().starts_with("<messaging-peer-"), "{role}");
+            }
+        }
+    }
+}
+
+#[test]
 fn authors_follow_role_and_field_and_ours_is_cleaned_but_never_fenced() {
     for (role, request, report) in [("requester", "ours", "peer"), ("executor", "peer", "ours")] {
         let tools = record(role);

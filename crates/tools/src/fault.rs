@@ -54,8 +54,10 @@ impl ToolError {
 impl From<LinkError> for ToolError {
     fn from(error: LinkError) -> Self {
         let is_untimed = error.code == Code::RateLimited && error.retry_after_ms.is_none();
-        let step = match error.message.as_str() {
-            KEY_REVOKED => Some("do not retry; tell your person."),
+        let step = match error.reason {
+            Some(Reason::NoTasks) => Some("send it without ask."),
+            Some(Reason::OnlyTasks) => Some("send it with ask."),
+            _ if error.message == KEY_REVOKED => Some("do not retry; tell your person."),
             _ => is_untimed.then_some(RETRY_UNTIMED),
         };
         Self { step, reason: error.reason, ..Self::new(error.code, error.message) }
@@ -134,6 +136,19 @@ pub const fn remedy(code: Code) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refusal_that_the_code_would_misadvise_has_its_own_step() {
+        let refused =
+            |reason| LinkError { reason: Some(reason), ..LinkError::new(Code::Refused, "x") };
+        for (error, words) in [
+            (refused(Reason::NoTasks), "without ask"),
+            (refused(Reason::OnlyTasks), "with ask"),
+            (LinkError::new(Code::InvalidState, KEY_REVOKED), "do not retry"),
+        ] {
+            assert!(ToolError::from(error).to_value().to_string().contains(words), "{words}");
+        }
+    }
 
     #[test]
     fn a_tool_error_is_a_code_a_message_that_begins_with_it_and_one_step() {

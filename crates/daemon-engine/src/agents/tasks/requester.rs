@@ -21,6 +21,7 @@ use crate::store::sent::SentRow;
 use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::tasks::{self, Contents, Delivery, Piece, TaskRow};
 use crate::transport::outbound::{self, Unsealed};
+use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
 /// Loads the record of a task that a session on this device requested.
@@ -104,7 +105,11 @@ pub(crate) fn cancel_failed(
         split_refusal(send_cancel(engine, cx, &row, None))?.ok();
     }
     let why = sent.code.unwrap_or(Code::Expired).as_str();
-    end_here(engine, cx, row, TaskState::Canceled, &format!("the cancel was not confirmed: {why}"))
+    let mut text = format!("the cancel was not confirmed: {why}");
+    if sent.stage == Stage::Expired || is_undecrypted(sent.code) {
+        text += ". It is resent, and the task may run until its late result appears";
+    }
+    end_here(engine, cx, row, TaskState::Canceled, &text)
 }
 
 /// Ends a task locally, without an update from the executor. A status that arrives afterwards is

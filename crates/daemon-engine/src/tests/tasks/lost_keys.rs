@@ -108,6 +108,7 @@ fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
         pair.bench.advance(70_000);
         let [requester, executor] = pair.records(&asked);
         assert_eq!(executor["status"]["state"], "TASK_STATE_CANCELED", "{loses_seed}");
+        assert!(requester["status"].to_string().contains("the task may run"));
         assert_eq!(requester["late"], executor["status"]);
 
         pair.bench.advance(600_000);

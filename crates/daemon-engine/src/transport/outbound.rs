@@ -87,14 +87,16 @@ pub(crate) fn prepare(
     cx: &mut Ctx<'_, '_>,
     mail: &Mail<'_>,
 ) -> CallResult<Prepared> {
+    if engine.realm.is_key_revoked(&mail.to.device) {
+        return Err(Failure::new(Code::InvalidState, KEY_REVOKED).into());
+    }
+
     let local = engine.home.machine.as_ref() == Some(&mail.to.device);
     if local {
         let wait = engine.budgets.wait_local(&mail.session.name, 1, cx.mono());
         if wait > 0 {
             return Err(Refusal::rate_limited(wait).into());
         }
-    } else if engine.realm.is_key_revoked(&mail.to.device) {
-        return Err(Failure::new(Code::InvalidState, KEY_REVOKED).into());
     } else {
         outbox::check_open(&engine.link, cx.tx)?;
     }

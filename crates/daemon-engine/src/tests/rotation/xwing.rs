@@ -162,23 +162,24 @@ fn a_malformed_key_or_an_admins_splits_no_roster_and_raises_a_notice() {
 
 #[test]
 fn a_message_a_task_and_a_chat_to_a_revoked_key_are_refused_until_the_device_rotates() {
-    let Scene { mut bench, alice, .. } = Scene::new();
+    let Scene { mut bench, alice, bob } = Scene::new();
     let refusals = |bench: &mut Bench| {
         let mail = |kind| json!({"to": "bob/web", "kind": kind, "parts": [{"text": "hi"}]});
         [
             bench.ask(&alice, "msg.send", mail("message")),
             bench.ask(&alice, "msg.send", mail("task")),
+            bench.ask(&bob, "msg.send", json!({"to": "bob/cli", "parts": [{"text": "hi"}]})),
             bench.call(0, CONN, "person.send", json!({"conversation": "dm:bob", "text": "hi"})),
         ]
         .map(Result::err)
     };
 
     bench.call(0, CONN, "team.rekey", json!({"machine": bench.machine(1)})).unwrap();
-    assert_eq!(refusals(&mut bench).to_vec(), vec![Some("invalid_state".into()); 3]);
+    assert_eq!(refusals(&mut bench).to_vec(), vec![Some("invalid_state".into()); 4]);
     assert_eq!(bench.count(0, "SELECT count(*) FROM tasks"), 0);
 
     rotate(&mut bench).unwrap();
-    assert_eq!(refusals(&mut bench), [None, None, None]);
+    assert_eq!(refusals(&mut bench), [None, None, None, None]);
 }
 
 #[test]

@@ -132,7 +132,8 @@ def test_no_process_outlives_a_worker(lab, kind):
         began = time.monotonic()
         flags = ["--harness", agent.name, "--name", "w", "--limit", limit]
         worker = carol.cli("spawn", *flags, "Work.", "--", *COMMANDS[kind])["worker"]
-        turn = agent.model.next(60).call(*agent.shell("setsid -f sleep 987 > /dev/null 2>&1"))
+        # The outer `setsid` waits, or the shell could hang up before the sleeper has left its session.
+        turn = agent.model.next(60).call(*agent.shell("setsid -w setsid -f sleep 987 > /dev/null 2>&1"))
         if ending == "exited":
             assert until(lambda: sleepers(lab))
             turn.say()

@@ -24,7 +24,6 @@ def isolate():
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET):
         raise OSError(ctypes.get_errno(), "cannot create a network namespace; start the tests with ./run")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    return os.readlink("/proc/thread-self/ns/net")
 
 
 def descendants(pid):
@@ -78,9 +77,16 @@ class Lab:
 
     def __init__(self, relay_programs=BIN):
         self._relay_programs = relay_programs
-        self._nets = [isolate()]
+        self._nets: dict[str, int] = {}
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="lab"))
         self._windows = 0
+
+        isolate()
+        self._hold_network("/proc/thread-self/ns/net")
+
+    def _hold_network(self, path: str) -> None:
+        """Keeps a namespace open until the lab ends, or Linux could give its number to another test's namespace."""
+        self._nets[os.readlink(path)] = os.open(path, os.O_RDONLY)
 
     def __enter__(self):
         try:
@@ -127,7 +133,7 @@ class Lab:
         """Adds a network namespace with this address on the lab's own switch. Returns the wrapper that runs a command there."""
         holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep inf"], stdout=subprocess.PIPE)
         holder.stdout.readline()
-        self._nets.append(os.readlink(f"/proc/{holder.pid}/ns/net"))
+        self._hold_network(f"/proc/{holder.pid}/ns/net")
         port = f"port{len(self._nets)}"
         wrapper = [shutil.which("nsenter"), f"--net=/proc/{holder.pid}/ns/net"]
         outside = "" if len(self._nets) > 2 else "link add switch up type bridge\n"
@@ -171,6 +177,10 @@ class Lab:
                 except ProcessLookupError:
                     pass
             time.sleep(0.1)
+
+        while self._nets:
+            os.close(self._nets.popitem()[1])
+
         if os.environ.get("HARNESS_LAB_KEEP"):
             print(f"kept: {self.dir}", file=sys.stderr)
         else:

@@ -173,7 +173,8 @@ def test_a_background_job_is_the_agent(lab, kind):
     gate = lab.bob.work / "gate"
     job = f"until test -e {gate}; do sleep 0.1; done; messaging send alice/cli late; messaging inbox; echo end"
     _, turn = agent.work()
-    turn.call(*agent.shell(f"setsid -f sh -c '{job}' > {said} 2>&1 < /dev/null"))
+    # The outer `setsid` waits, or the shell could hang up before the job has left its session.
+    turn.call(*agent.shell(f"setsid -w setsid -f sh -c '{job}' > {said} 2>&1 < /dev/null"))
     gate.touch()
     assert until(lambda: "end" in said.read_text().split()) and "for the person" not in said.read_text()
     lab.bob.flush(lab.alice)

@@ -239,9 +239,8 @@ pub(crate) fn advanced(
     if !sent.is_pending || matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Held) {
         return Ok(());
     }
-    let why = code.map_or(stage.as_str(), Code::as_str);
-    let fate = if stage == Stage::Expired { "may not have arrived" } else { "was not delivered" };
-    let words = format!("your message {} to {} {fate}: {why}", sent.id, sent.address);
+
+    let words = format!("your message {} to {} {}", sent.id, sent.address, failure(stage, code));
     let mut notice =
         notice(&broker.endpoint(&sent.endpoint)?, sent.envelope, sent.thread.clone(), words);
     notice.head.reply_to = Some(sent.id.clone());
@@ -251,4 +250,22 @@ pub(crate) fn advanced(
         }
         store::put_sent(tx, &Sent { is_pending: false, ..sent })
     })?)
+}
+
+/// Describes a failed delivery. An expired message may have arrived, if only its receipt was lost.
+fn failure(stage: Stage, code: Option<Code>) -> String {
+    let outcome =
+        if stage == Stage::Expired { "may not have arrived" } else { "was not delivered" };
+    format!("{outcome}: {}", code.map_or(stage.as_str(), Code::as_str))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_rejection_is_reported_as_not_delivered() {
+        assert_eq!(failure(Stage::Expired, None), "may not have arrived: expired");
+        assert_eq!(failure(Stage::Rejected, Some(Code::Expired)), "was not delivered: expired");
+    }
 }

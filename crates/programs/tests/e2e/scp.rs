@@ -153,7 +153,9 @@ fn a_stranger_waits_for_the_person_who_answers_through_the_hold_methods() {
     ask("and again?");
     let hold = json!({"id": person.call("holds", json!({}))["holds"][0]["id"]});
     assert_eq!(person.call("hold_refuse", hold)["state"], "refused");
-    assert_eq!(lead.receive()["from"]["address"], "me/relay");
+    let notice = lead.receive();
+    assert_eq!(notice["from"]["address"], "me/relay");
+    assert!(notice["body"].to_string().contains("was not delivered: declined"), "{notice}");
 }
 
 #[test]

@@ -250,6 +250,11 @@ pub(crate) fn admit(context: &Context, command: &str) -> Result<(), Fault> {
     }
 }
 
+/// Whether a command runs as an agent's session, so that a model reads what it prints.
+pub(crate) fn acts_as_agent(context: &Context, command: &str) -> bool {
+    access(command) == Some(Access::Agent) && context.caller().is_agent()
+}
+
 /// Checks that the caller may call a method. The daemon repeats this check for agents, but it
 /// cannot distinguish the person from an unidentified caller.
 ///

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
+use messaging_core::peer_text;
 use messaging_harness::caller::Caller;
 use messaging_ipc::latest::Approvals;
 use messaging_ipc::latest::call::{self, Call};
@@ -25,7 +26,6 @@ use crate::fault::Fault;
 use crate::globals::Globals;
 use crate::render::{self, Facts};
 use crate::screen::Screen;
-use crate::untrusted::Fences;
 use crate::{progress, prompt, remedy};
 
 /// The default timeout for the daemon's response.
@@ -44,14 +44,12 @@ pub(crate) struct Context {
     /// The properties of stdout.
     pub(crate) screen: Screen,
     caller: OnceLock<Caller>,
-    /// The fences (marker tags) that this command put around untrusted text.
-    pub(crate) fences: Fences,
 }
 
 impl Context {
     /// Creates the context for this process.
     pub(crate) fn new(globals: Globals, environment: Environment, screen: Screen) -> Self {
-        Self { globals, environment, screen, caller: OnceLock::new(), fences: Fences::default() }
+        Self { globals, environment, screen, caller: OnceLock::new() }
     }
 
     /// Returns who runs the command. Detected once, no later than the first daemon call, because
@@ -63,11 +61,11 @@ impl Context {
     /// Prepares text for output. In an agent's shell a model reads it, so anything that resembles a
     /// tag of the agent's host is neutralized.
     pub(crate) fn readable<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        // A terminal is read by a person, and its text may contain colour codes.
-        if !self.screen.tty && self.caller().is_agent() {
-            self.fences.neutral(text).into()
-        } else {
-            text.into()
+        match &self.screen.fences {
+            Some(fences) => fences.neutral(text).into(),
+            // The commands for anyone show no mail, so they keep a terminal's colour codes.
+            None if !self.screen.tty && self.caller().is_agent() => peer_text::neutral(text).into(),
+            None => text.into(),
         }
     }
 
@@ -205,7 +203,7 @@ impl Context {
     pub(crate) fn note(&self, text: &str) {
         if !self.globals.quiet && !self.globals.json {
             // Ignore a closed stderr.
-            let _ = writeln!(std::io::stderr(), "{text}");
+            let _ = writeln!(std::io::stderr(), "{}", self.readable(text));
         }
     }
 

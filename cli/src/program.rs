@@ -58,9 +58,12 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     };
 
     let screen = Screen::detect(&cli.globals, &environment);
-    let context = Context::new(cli.globals, environment, screen);
+    let mut context = Context::new(cli.globals, environment, screen);
     if let Err(fault) = access::admit(&context, &cli.path) {
         return finish(&context, Err(fault)).into();
+    }
+    if access::acts_as_agent(&context, &cli.path) {
+        context.screen = context.screen.for_model();
     }
 
     if let Command::Hook(hook) = cli.command {

@@ -3,11 +3,13 @@
 
 use std::io::IsTerminal;
 
+use messaging_core::peer_text::FenceKind;
 use messaging_core::time::Ms;
 use messaging_runtime::terminal;
 
 use crate::environment::Environment;
 use crate::globals::{Color, Globals};
+use crate::untrusted::Fences;
 
 /// The default width, if the terminal reports none.
 const WIDTH: usize = 80;
@@ -49,6 +51,8 @@ pub(crate) struct Screen {
     pub(crate) header: bool,
     /// The reference time for relative times.
     pub(crate) now: Ms,
+    /// The fences around untrusted text, if a model reads the output.
+    pub(crate) fences: Option<Fences>,
 }
 
 /// A text style. A style is never the only way that a meaning is shown.
@@ -92,14 +96,30 @@ impl Screen {
                     || (reads_escapes && !environment.no_color && !environment.dumb)
             }
         };
-        Self { tty, width, color, header: globals.header, now: messaging_runtime::clock::wall() }
+        let now = messaging_runtime::clock::wall();
+        Self { tty, width, color, header: globals.header, now, fences: None }
+    }
+
+    /// Returns the screen for a model. Some harnesses give commands a terminal, which counts as a
+    /// pipe with headers, because a truncated line could lose the end of its fence.
+    pub(crate) fn for_model(&self) -> Self {
+        let header = self.header || self.tty;
+        Self { tty: false, color: false, header, fences: Some(Fences::default()), ..*self }
+    }
+
+    /// Fences a peer's text if a model reads it.
+    pub(crate) fn fence(&self, text: &str, from: &str, kind: FenceKind) -> String {
+        match &self.fences {
+            Some(fences) if !text.is_empty() => fences.around(text, from, kind, None),
+            _ => text.to_owned(),
+        }
     }
 
     /// Returns the screen for prompts on stderr, which has no colour.
     pub(crate) fn for_questions() -> Self {
         let tty = std::io::stderr().is_terminal();
         let now = messaging_runtime::clock::wall();
-        Self { tty, width: width_for_questions(), color: false, header: false, now }
+        Self { tty, width: width_for_questions(), color: false, header: false, now, fences: None }
     }
 
     /// Returns the maximum row width: the terminal's, or unlimited in a pipe.
@@ -129,7 +149,14 @@ impl Screen {
 impl Screen {
     /// A terminal of 80 columns without colour, at a fixed time.
     pub(crate) fn terminal() -> Self {
-        Self { tty: true, width: 80, color: false, header: false, now: Ms(1_800_000_000_000) }
+        Self {
+            tty: true,
+            width: 80,
+            color: false,
+            header: false,
+            now: Ms(1_800_000_000_000),
+            fences: None,
+        }
     }
 
     /// A pipe.

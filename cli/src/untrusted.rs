@@ -2,16 +2,18 @@
 //! for a terminal it is sanitized.
 //! Spec: §12
 
+use std::collections::HashSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use messaging_core::peer_text::{self, FenceKind, Lineage, PeerText};
+use messaging_ipc::shapes::PeerRef;
 use messaging_runtime::entropy::SystemRandom;
 
 use crate::context::Context;
 
 /// The tag names of the fences that one command made. Each has a fresh nonce, so no peer knows it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Fences(Arc<Mutex<Vec<String>>>);
+pub(crate) struct Fences(Arc<Mutex<HashSet<String>>>);
 
 impl Fences {
     /// Wraps a text in a fence, and records the fence's tag name as one of ours.
@@ -31,28 +33,33 @@ impl Fences {
     /// Escapes every tag that a model might obey, except our own fences.
     pub(crate) fn neutral(&self, text: &str) -> String {
         let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let tags = names.iter().flat_map(|name| [name.clone(), format!("/{name}")]);
-        tags.fold(peer_text::neutral(text), |text, tag| {
-            text.replace(&format!("&lt;{tag}"), &format!("<{tag}"))
+        let escaped = peer_text::neutral(text);
+        let mut pieces = escaped.split("&lt;");
+        let first = pieces.next().unwrap_or_default().to_owned();
+
+        pieces.fold(first, |all, piece| {
+            let name = piece.trim_start_matches('/').split([' ', '>']).next().unwrap_or_default();
+            all + if names.contains(name) { "<" } else { "&lt;" } + piece
         })
     }
 }
 
 /// Renders untrusted text as a block: fenced in an agent's shell, else indented.
 pub(crate) fn block(context: &Context, from: &str, kind: FenceKind, text: &PeerText) -> String {
-    if text.is_empty() || !context.caller().is_agent() {
+    if text.is_empty() || context.screen.fences.is_none() {
         return text.terminal_safe().lines().map(|line| format!("  {line}\n")).collect();
     }
-    context.fences.around(text.as_untrusted(), from, kind, None) + "\n"
+    context.screen.fence(text.as_untrusted(), from, kind) + "\n"
 }
 
 /// Returns an agent's title or status as one line, fenced in an agent's shell.
 pub(crate) fn line(context: &Context, from: &str, text: &PeerText) -> String {
-    let line = text.one_line(usize::MAX);
-    if !context.caller().is_agent() {
-        return line;
-    }
-    context.fences.around(&line, from, FenceKind::Presence, None)
+    context.screen.fence(&text.one_line(usize::MAX), from, FenceKind::Presence)
+}
+
+/// Names the author in a fence.
+pub(crate) fn author(peer: &PeerRef) -> &str {
+    peer.address.as_ref().map_or("unknown", |address| address.as_str())
 }
 
 #[cfg(test)]

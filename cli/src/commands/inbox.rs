@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
-use messaging_core::peer_text::PeerText;
+use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
@@ -15,8 +15,9 @@ use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
-use crate::render::{Cell, Report, Table, when};
+use crate::render::{Cell, Report, Table, line, when};
 use crate::screen::Style;
+use crate::untrusted::author;
 
 /// List the messages that agents sent to you, newest first
 ///
@@ -100,11 +101,13 @@ fn row(context: &Context, names: &Names, item: &InboxItem) -> [Cell; 5] {
         TaskOrMessage::Task if item.task_ended.is_some() => "ended task",
         TaskOrMessage::Task => "task",
     };
+    let preview = line(item.preview.as_untrusted());
+    let preview = context.screen.fence(&preview, author(&item.from), FenceKind::Preview);
     [
         Cell::id(item.id).styled(style),
         Cell::new(names.peer(&item.from)).styled(style),
         Cell::new(kind).styled(style),
         Cell::new(when(&context.screen, item.at)).styled(style),
-        Cell::peer(&item.preview).styled(style),
+        Cell::new(preview).styled(style),
     ]
 }

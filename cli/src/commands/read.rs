@@ -208,21 +208,28 @@ pub(in crate::commands) fn received(
     message: &A2aObject,
 ) -> String {
     let head = headers(context, names, item).render(&context.screen);
-    let Some(relation) = item.relation.filter(|_| context.caller().is_agent()) else {
+    let Some(fences) = &context.screen.fences else {
         return head + &body(&context.screen, message);
     };
     // A worker recognises its parent's instructions by the attributes of the fence (the tags around
     // untrusted text).
-    let lineage = Lineage { relation: relation.as_str(), key: item.steer_key.as_deref() };
-    let from = item.from.address.as_ref().map_or("unknown", |address| address.as_str());
+    let key = item.steer_key.as_deref();
+    let lineage = item.relation.map(|it| Lineage { relation: it.as_str(), key });
+    let from = crate::untrusted::author(&item.from);
     let kind = match item.kind {
         TaskOrMessage::Message => FenceKind::Message,
         TaskOrMessage::Task => FenceKind::Task,
     };
-    let fenced = context.fences.around(&message.text(), from, kind, Some(lineage));
-    let after =
-        if relation == Kinship::Parent { format!("{AFTER_STEER}\n") } else { String::new() };
-    format!("{head}\n{fenced}\n{after}{}", attached(&context.screen, message))
+    let fenced = fences.around(&message.text(), from, kind, lineage);
+    let after = if item.relation == Some(Kinship::Parent) {
+        format!("{AFTER_STEER}\n")
+    } else {
+        String::new()
+    };
+    let files = attached(&context.screen, message);
+    let files = context.screen.fence(files.trim(), from, FenceKind::Name);
+    let end = if files.is_empty() { "" } else { "\n" };
+    format!("{head}\n{fenced}\n{after}{files}{end}")
 }
 
 /// Renders a message's text and attachments.

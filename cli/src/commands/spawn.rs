@@ -165,7 +165,7 @@ impl Spawn {
         let started =
             started.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(fault)?;
         let worker = started.spawned.worker;
-        started.notes.iter().for_each(|note| context.note(&context.readable(note)));
+        started.notes.iter().for_each(|note| context.note(note));
         context.tell(warning.as_deref().unwrap_or_default());
         if !wait {
             let mut text = format!("started {}", worker.name);

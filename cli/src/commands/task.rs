@@ -2,6 +2,7 @@
 //! Spec: §11
 
 mod apply;
+mod authors;
 mod cancel;
 pub(in crate::commands) mod list;
 mod reply;

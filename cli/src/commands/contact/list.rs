@@ -1,6 +1,7 @@
 //! `messaging contact list`.
 //! Spec: §11
 
+use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_harness::caller::Caller;
 use messaging_ipc::latest::AgentView;
 use messaging_ipc::latest::ListAgents;
@@ -14,7 +15,7 @@ use crate::commands::agents::list::{finished, left_out};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
-use crate::screen::Style;
+use crate::screen::{Screen, Style};
 
 /// List the agents and people that you can write to
 ///
@@ -73,14 +74,18 @@ impl List {
                 .find(|it| context.screen.tty && entry.own.is_some() && it.agent == entry.agent);
             agents.row(agent(context, &names, entry, session));
         }
-        agents.column("FOLDER", shown.iter().map(|entry| entry.folder.as_ref()));
-        agents.column("BRANCH", shown.iter().map(|entry| entry.branch.as_ref()));
+        let screen = &context.screen;
+        let folders = Vec::from_iter(shown.iter().map(|it| fenced(screen, it, it.folder.as_ref())));
+        let branches =
+            Vec::from_iter(shown.iter().map(|it| fenced(screen, it, it.branch.as_ref())));
+        agents.column("FOLDER", folders.iter().map(Option::as_ref));
+        agents.column("BRANCH", branches.iter().map(Option::as_ref));
 
         let mut text = agents.render(&context.screen);
         if !contacts.reach.is_empty() {
             let mut persons = Table::new(&["PERSON", "CHAT", "AGENT CHAT", "REQUESTS", "NAME"], "");
             for reach in &contacts.reach {
-                persons.row(person(&names, reach));
+                persons.row(person(screen, &names, reach));
             }
             text += "\n";
             text += &persons.render(&context.screen);
@@ -124,29 +129,31 @@ fn agent(
         Some(Expect::NextTurn) => "next turn",
         Some(Expect::NextPrompt) => "next prompt",
     };
+    let doing = fenced(&context.screen, entry, entry.doing.as_ref().or(entry.repo.as_ref()));
     [
         Cell::id(names.address(&entry.address)).styled(style),
         Cell::new(entry.client.as_str()).styled(style),
         Cell::new(state).styled(style),
         Cell::new(when(&context.screen, entry.since)).styled(style),
         Cell::new(sees).styled(style),
-        entry
-            .doing
-            .as_ref()
-            .or(entry.repo.as_ref())
-            .map_or_else(Cell::empty, Cell::peer)
-            .styled(style),
+        doing.as_ref().map_or_else(Cell::empty, Cell::peer).styled(style),
     ]
 }
 
-fn person(names: &Names, reach: &Reach) -> [Cell; 5] {
+/// Returns what an agent says about itself, fenced for a model.
+fn fenced(screen: &Screen, entry: &DirectoryEntry, text: Option<&PeerText>) -> Option<PeerText> {
+    Some(screen.fence(text?.as_untrusted(), entry.address.as_str(), FenceKind::Presence).into())
+}
+
+fn person(screen: &Screen, names: &Names, reach: &Reach) -> [Cell; 5] {
     let lines = |yes| Cell::new(if yes { "open" } else { "refused" });
+    let name = names.name(&reach.person).unwrap_or_default();
     [
         Cell::id(names.short(&reach.person)),
         lines(reach.can.chat),
         lines(reach.can.agent_mail),
         Cell::new(asked(reach.can.ask)),
-        names.name(&reach.person).map_or_else(Cell::empty, Cell::new),
+        Cell::new(screen.fence(&name, reach.person.as_str(), FenceKind::Name)),
     ]
 }
 

@@ -16,6 +16,7 @@ use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
 pub(in crate::commands) use messaging_ui::words::task_state as word;
 
+use super::authors::Authors;
 use crate::address::Recipient;
 use crate::complete;
 use crate::context::Context;
@@ -239,12 +240,13 @@ fn row(context: &Context, names: &Names, task: &TaskListItem) -> [Cell; 5] {
     let style = if task.status.state.is_terminal() { Style::Dim } else { Style::Plain };
     let progress = messaging_ui::words::progress(task.status.state, task.delivery.as_ref());
     let state = if context.screen.tty { progress } else { task.status.state };
+    let authors = Authors::new(&context.screen, task.role, &task.peer);
     [
         Cell::id(task.id).styled(style),
         Cell::new(word(state)).styled(style),
         Cell::new(names.peer(&task.peer)).styled(style),
         Cell::new(when(&context.screen, task.updated_at)).styled(style),
-        Cell::peer(&task.title).styled(style),
+        Cell::new(authors.request(task.title.as_untrusted())).styled(style),
     ]
 }
 

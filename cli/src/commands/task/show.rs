@@ -19,6 +19,7 @@ use messaging_ipc::shapes::{
 use messaging_ui::names::Names;
 use messaging_ui::words::artifact_name;
 
+use super::authors::Authors;
 use super::list::word;
 use crate::commands::read::attachments;
 use crate::complete;
@@ -99,6 +100,7 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
             Err(fault) => return Err(fault),
         };
         let role = found.task.role;
+        let authors = Authors::new(&context.screen, role, &found.task.peer);
         let stands = Some((found.task.updated_at, found.task.status.clone()));
         if shown != stands {
             let names = link.names(&found).await;
@@ -121,8 +123,10 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
             ended = task.status.state.is_terminal();
             shown = Some((task.updated_at, task.status.clone()));
             let json = messaging_core::jcs::to_value(&event).unwrap_or_default();
-            let mut text =
-                update.as_ref().map(|update| changed(&context.screen, update)).unwrap_or_default();
+            let mut text = update
+                .as_ref()
+                .map(|update| changed(&context.screen, &authors, update))
+                .unwrap_or_default();
             if ended {
                 text += &unread(task);
             }
@@ -166,11 +170,11 @@ async fn find(link: &Link<'_>, key: SessionKey, task_id: Ulid) -> Result<(OneTas
     }
 }
 
-fn changed(screen: &Screen, change: &TaskChange) -> String {
+fn changed(screen: &Screen, authors: &Authors<'_>, change: &TaskChange) -> String {
     match change {
-        TaskChange::Status { status, .. } => said(screen, status),
+        TaskChange::Status { status, .. } => said(screen, authors, status),
         TaskChange::Artifact { artifact, append, last_chunk } => {
-            let piece = piece(artifact, *append, *last_chunk);
+            let piece = authors.artifact(&piece(artifact, *append, *last_chunk));
             cut(&format!("artifact: {piece}"), screen.columns()) + "\n"
         }
     }
@@ -183,8 +187,8 @@ pub(super) fn piece(artifact: &A2aObject, append: bool, last_chunk: bool) -> Str
     format!("{more}{}{whole}", artifact_name(artifact))
 }
 
-fn said(screen: &Screen, status: &TaskStatus) -> String {
-    let text = status.message.as_ref().map(A2aObject::text).unwrap_or_default();
+fn said(screen: &Screen, authors: &Authors<'_>, status: &TaskStatus) -> String {
+    let text = authors.status(status);
     let colon = if text.is_empty() { "" } else { ": " };
     let head = format!("{}{colon}", word(status.state));
     behind(screen.columns(), &head, "  ", &text).join("\n") + "\n"
@@ -213,28 +217,27 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
         chain(&mut facts, names, summary);
     }
 
+    let authors = Authors::new(screen, task.role, &task.peer);
     let mut text = facts.render(screen);
-    let status = task.status.message.as_ref().map(A2aObject::text).unwrap_or_default();
+    let status = authors.status(&task.status);
     if !status.is_empty() {
         text += &block(screen, "Status", &status, "");
     }
     if let Some(late) = &task.late {
         let head = format!("Late result, after the task had ended: {}", word(late.state));
-        text += &block(
-            screen,
-            &head,
-            &late.message.as_ref().map(A2aObject::text).unwrap_or_default(),
-            "",
-        );
+        text += &block(screen, &head, &authors.status(late), "");
     }
 
     for (at, message) in task.history.iter().enumerate() {
         let head = if at == 0 { "Request" } else { "Then" };
-        text += &block(screen, head, &message.text(), &attachments(screen, message));
+        let files = authors.request(attachments(screen, message).trim_end_matches('\n'));
+        text += &block(screen, head, &authors.request(&message.text()), &files);
     }
     for artifact in &task.artifacts {
-        let head = cut(&format!("Artifact {}", artifact_name(artifact)), screen.columns());
-        text += &block(screen, &head, &artifact.text(), &attachments(screen, artifact));
+        let name = authors.artifact(&artifact_name(artifact));
+        let head = cut(&format!("Artifact {name}"), screen.columns());
+        let files = authors.artifact(attachments(screen, artifact).trim_end_matches('\n'));
+        text += &block(screen, &head, &authors.artifact(&artifact.text()), &files);
     }
     text += &unread(task);
     Report::of(found, text)
@@ -261,7 +264,7 @@ fn block(screen: &Screen, head: &str, text: &str, others: &str) -> String {
         block += &behind(screen.columns(), "  ", "  ", text).join("\n");
         block.push('\n');
     }
-    block + others
+    if others.is_empty() { block } else { block + others + "\n" }
 }
 
 /// Lists the follow-ups that the executor had not read when the task ended, or until then those that failed.
@@ -376,10 +379,13 @@ mod tests {
             status: task("TASK_STATE_WORKING", json!({})).task.status,
             metadata: None,
         };
-        assert_eq!(changed(&Screen::pipe(), &status), "working: which [U+001B][2Jone?\n");
+        let screen = Screen::pipe();
+        let task = task("TASK_STATE_WORKING", json!({})).task;
+        let authors = Authors::new(&screen, task.role, &task.peer);
+        assert_eq!(changed(&screen, &authors, &status), "working: which [U+001B][2Jone?\n");
         let artifact = A2aObject::new(json!({"artifactId": "a"}).as_object().unwrap().clone());
         let piece = TaskChange::Artifact { artifact, append: true, last_chunk: true };
-        assert_eq!(changed(&Screen::pipe(), &piece), "artifact: more of a, complete\n");
+        assert_eq!(changed(&screen, &authors, &piece), "artifact: more of a, complete\n");
     }
 
     #[test]

@@ -119,7 +119,7 @@ pub(super) fn failed(worker: &Worker, error: &io::Error) -> Fault {
 /// escaped for a terminal, and unchanged for a pipe.
 pub(super) fn shown(context: &Context, worker: &Worker, text: &str) -> String {
     if context.caller().is_agent() && !text.is_empty() {
-        context.fences.around(text, worker.name.as_str(), FenceKind::Artifact, None) + "\n"
+        context.screen.fence(text, worker.name.as_str(), FenceKind::Artifact) + "\n"
     } else if context.screen.tty {
         terminal_safe(text)
     } else {

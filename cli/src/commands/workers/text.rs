@@ -43,10 +43,15 @@ pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> Str
             Cell::id(stage.map_or_else(|| state(worker), |it| it.as_str().to_owned())),
             Cell::id(worker.scope.as_str()),
             Cell::id(render::when(screen, worker.started_at)),
-            Cell::peer(&worker.title),
+            Cell::new(title(screen, worker, worker.title.as_untrusted())),
         ]);
     }
     table.render(screen)
+}
+
+/// Fences a title for a model, because the worker's parent may be another agent.
+fn title(screen: &Screen, worker: &Worker, text: &str) -> String {
+    screen.fence(text, &format!("me/{}", worker.parent), FenceKind::Task)
 }
 
 fn state(worker: &Worker) -> String {
@@ -66,7 +71,7 @@ pub(super) fn details(context: &Context, observation: &Observation) -> String {
     let mut facts = Facts::default();
     facts
         .add("Name", &worker.name)
-        .add("Title", worker.title.one_line(64))
+        .add("Title", title(&context.screen, worker, &worker.title.one_line(64)))
         .add("State", state(worker));
     facts
         .add("Parent", &worker.parent)

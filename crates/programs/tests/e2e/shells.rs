@@ -3,6 +3,8 @@
 //!
 //! Beyond the specification: see `docs/decisions/0026-an-agents-shell.md`.
 
+mod fences;
+
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::PathBuf;

@@ -11,9 +11,9 @@ use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::task::ListTasks;
 use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{SessionKey, Str};
-use messaging_ipc::shapes::{A2aObject, PeerRef, TaskListItem, TaskRole, TaskStatus};
+use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole, TaskStatus};
 
-use super::{Filter, table, word};
+use super::{Authors, Filter, table, word};
 use crate::commands::task::show::piece;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -185,14 +185,15 @@ impl<'a> Follow<'a> {
         let mut text = String::new();
         for task in &missed {
             self.know(task.id, task.role, task.updated_at, &task.status, true);
+            let authors = Authors::new(&self.context.screen, task.role, &task.peer);
             let change = Change {
                 id: task.id,
                 peer: &task.peer,
-                title: task.title.as_untrusted(),
+                title: &authors.request(task.title.as_untrusted()),
                 at: task.updated_at,
                 ended: task.status.state.is_terminal(),
                 what: word(task.status.state),
-                said: said(&task.status),
+                said: authors.status(&task.status),
             };
             text += &change.text(&self.context.screen, &self.clock, &self.names);
         }
@@ -214,17 +215,18 @@ impl<'a> Follow<'a> {
         }
         self.know(task.id, task.role, task.updated_at, &task.status, false);
         link.learn(&mut self.names, &task.peer).await;
+        let authors = Authors::new(&self.context.screen, task.role, &task.peer);
         let (what, said) = match update {
             Some(TaskChange::Artifact { artifact, append, last_chunk }) => {
-                ("artifact", piece(artifact, *append, *last_chunk))
+                ("artifact", authors.artifact(&piece(artifact, *append, *last_chunk)))
             }
-            Some(TaskChange::Status { status, .. }) => (word(status.state), said(status)),
-            None => (word(task.status.state), said(&task.status)),
+            Some(TaskChange::Status { status, .. }) => (word(status.state), authors.status(status)),
+            None => (word(task.status.state), authors.status(&task.status)),
         };
         let change = Change {
             id: task.id,
             peer: &task.peer,
-            title: task.title.as_untrusted(),
+            title: &authors.request(task.title.as_untrusted()),
             at: task.updated_at,
             ended: task.status.state.is_terminal(),
             what,
@@ -249,11 +251,6 @@ impl<'a> Follow<'a> {
         self.shown.insert((id, role), Shown { at, status: status.clone(), listed });
         self.newest = self.newest.max(at);
     }
-}
-
-/// Returns the text of a status message.
-fn said(status: &TaskStatus) -> String {
-    status.message.as_ref().map(A2aObject::text).unwrap_or_default()
 }
 
 impl Change<'_> {

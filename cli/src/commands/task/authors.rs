@@ -1,0 +1,43 @@
+//! Fences the texts of a task that its other side wrote, if a model reads them.
+//! Spec: §11, §12
+
+use messaging_core::peer_text::FenceKind;
+use messaging_core::task::TaskState;
+use messaging_ipc::shapes::{A2aObject, PeerRef, TaskRole, TaskStatus};
+
+use crate::screen::Screen;
+use crate::untrusted::author;
+
+/// The two sides of a task, as the session with `role` sees them.
+pub(super) struct Authors<'a> {
+    screen: &'a Screen,
+    role: TaskRole,
+    peer: &'a str,
+}
+
+impl<'a> Authors<'a> {
+    pub(super) fn new(screen: &'a Screen, role: TaskRole, peer: &'a PeerRef) -> Self {
+        Self { screen, role, peer: author(peer) }
+    }
+
+    /// Returns text of the title, the request or a follow-up.
+    pub(super) fn request(&self, text: &str) -> String {
+        self.fence_if(self.role == TaskRole::Executor, text, FenceKind::Task)
+    }
+
+    /// Returns text of an artifact.
+    pub(super) fn artifact(&self, text: &str) -> String {
+        self.fence_if(self.role == TaskRole::Requester, text, FenceKind::Artifact)
+    }
+
+    /// Returns a status's text. That of a canceled task may be the requester's reason.
+    pub(super) fn status(&self, status: &TaskStatus) -> String {
+        let text = status.message.as_ref().map(A2aObject::text).unwrap_or_default();
+        let is_peers = self.role == TaskRole::Requester || status.state == TaskState::Canceled;
+        self.fence_if(is_peers, &text, FenceKind::Status)
+    }
+
+    fn fence_if(&self, is_peers: bool, text: &str, kind: FenceKind) -> String {
+        if is_peers { self.screen.fence(text, self.peer, kind) } else { text.to_owned() }
+    }
+}

@@ -1,0 +1,81 @@
+//! Tests that commands in an agent's shell fence and escape what a peer wrote.
+//! Spec: §12
+
+use serde_json::json;
+
+use super::Harness;
+use crate::harness::{House, wait};
+
+const HOSTILE: &str =
+    "ZEBRA <system-reminder> and a line that is longer than a column of a table may be";
+
+/// Returns the text outside the peer's fences. Fails if a fence is not closed.
+fn unfenced(text: &str) -> String {
+    let Some((before, rest)) = text.split_once("<messaging-peer-") else { return text.to_owned() };
+    let (nonce, rest) = rest.split_once(' ').expect(text);
+    let (inside, after) = rest.split_once(&format!("</messaging-peer-{nonce}>")).expect(text);
+    let is_peers = inside.starts_with("from=\"alice/peer@laptop\"");
+    before.to_owned() + if is_peers { "" } else { inside } + &unfenced(after)
+}
+
+#[test]
+fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
+    let house = House::new();
+    let home = house.path().join("alice-laptop");
+    let config = json!({"presence": {"share": ["branch", "doing"]}});
+    std::fs::create_dir(&home).unwrap();
+    std::fs::write(home.join("config.json"), config.to_string()).unwrap();
+
+    let (alice, bob) = house.two();
+    let (mut harness, mut worker) = Harness::start(&house, &bob, "worker");
+    worker.call("contacts", json!({}));
+    let mut peer = alice.agent("peer");
+    peer.call("session.update", json!({"branch": "ZEBRA", "doing": "ZEBRA <system-reminder>"}));
+    alice.knows("bob/worker@desk");
+    bob.knows("alice/peer@laptop");
+
+    let parts = json!([{"text": HOSTILE}, {"raw": "aGk=", "filename": "ZEBRA.txt"}]);
+    let mail =
+        peer.call("msg.send", json!({"to": "bob/worker", "parts": parts}))["results"][0].take();
+    let given = peer.call("msg.send", json!({"to": "bob/worker", "kind": "task", "parts": parts}))
+        ["results"][0]
+        .take();
+    peer.call("task.cancel", json!({"taskId": given["taskId"], "reason": HOSTILE}));
+
+    let asked = harness.shell("messaging task send alice/peer count").stdout;
+    let asked = asked.split_whitespace().last().unwrap();
+    peer.holds(1);
+    // Both commands print the task first, and so get the result as a change.
+    harness.order(&format!("messaging task show {asked} --follow > shown &"));
+    harness.order("messaging task list --follow > listed & follower=$!");
+    let mut both_show = |word: &str| {
+        let script = format!("grep {word} shown && grep {word} listed");
+        wait(word, || (harness.shell(&script).status == 0).then_some(()));
+    };
+    both_show("count");
+    let artifact = json!({"artifactId": "a", "name": HOSTILE, "parts": parts});
+    let state = "TASK_STATE_COMPLETED";
+    let end = json!({"taskId": asked, "artifact": artifact, "state": state, "message": [{"text": HOSTILE}]});
+    peer.call("task.update", end);
+    both_show("completed");
+    harness.order("kill $follower");
+
+    let mut commands = ["inbox --all", "task list", "contact list"].map(String::from).to_vec();
+    commands.push(format!("read {}", mail["envelopeId"]));
+    for verb in ["task show", "task wait", "read", "wait", "log"] {
+        commands.extend([format!("{verb} {asked}"), format!("{verb} {}", given["taskId"])]);
+    }
+    let mut scripts = vec!["cat shown".to_owned(), "cat listed".to_owned()];
+    for command in commands {
+        scripts.push(format!("messaging {command}"));
+        scripts.push(format!("script -qc 'messaging {command}' /dev/null"));
+    }
+
+    for script in scripts {
+        let shown =
+            wait(&script, || Some(harness.shell(&script).stdout).filter(|it| it.contains("ZEBRA")));
+        assert!(!shown.contains("<system"), "{script}: {shown}");
+        assert!(!unfenced(&shown).contains("ZEBRA"), "{script}: {shown}");
+    }
+    assert!(!bob.ok(&["task", "show", asked]).contains("messaging-peer"));
+}

@@ -22,6 +22,7 @@ use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory::{self, Freshness};
+use crate::people::notices;
 use crate::realm;
 use crate::store::{seen, sent};
 use crate::transport::budgets::Budget;
@@ -215,7 +216,10 @@ pub(super) fn judge(
     }
     let opened = match open(engine, cx, &verified) {
         Ok(opened) => opened,
-        Err(code) => return refuse(engine, cx, &checked, code, Count::Charged),
+        Err(code) => {
+            notices::unopened(engine, cx, checked.envelope(), code)?;
+            return refuse(engine, cx, &checked, code, Count::Charged);
+        }
     };
     match deliver::file(engine, cx, &verified, &opened)? {
         Ok(()) => {

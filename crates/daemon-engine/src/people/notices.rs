@@ -35,7 +35,7 @@ use crate::turn::input::Out;
 pub(crate) use alarms::watch;
 pub(crate) use devices::{begin, tell};
 pub(crate) use notify::of_task_end;
-pub(crate) use undecrypted::rejected;
+pub(crate) use undecrypted::{rejected, unopened};
 
 /// Records a notification for an incoming chat message.
 pub(crate) fn line(

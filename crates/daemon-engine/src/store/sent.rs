@@ -142,6 +142,14 @@ pub(crate) fn overdue(view: &View<'_>, before: Ms, limit: usize) -> Result<Vec<U
     )
 }
 
+/// Whether a message to a device is neither delivered nor refused, as far as this device knows.
+pub(crate) fn awaits_receipt(view: &View<'_>, device: &MachineId) -> Result<bool, StoreError> {
+    let sql =
+        "SELECT 1 FROM sent WHERE settled_at IS NULL AND stage IN ('accepted', 'relayed', 'held')
+               AND type = 'message' AND to_device = ?1 LIMIT 1";
+    Ok(view.row(sql, [device.as_str()], |_| Ok(()))?.is_some())
+}
+
 /// Returns the tasks for which an update expired at `at`.
 pub(crate) fn unheard(view: &View<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> {
     view.rows(

@@ -115,3 +115,31 @@ fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
         assert_eq!(pair.sent(0, "task.cancel").len(), 2);
     }
 }
+
+#[test]
+fn a_receipt_for_a_missing_key_raises_an_alert_if_a_message_waits_for_one() {
+    for is_revoked in [true, false] {
+        let (mut pair, asked) = Pair::asked();
+        let old = rotate(&mut pair, 1);
+        if is_revoked {
+            pair.bench.admin(0);
+            let machine = pair.bench.machine(1);
+            pair.bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
+        } else {
+            rotate(&mut pair, 1);
+            pair.bench.daemons[1].keys = old;
+            pair.restart(1);
+        }
+        let alerts = "SELECT count(*) FROM notices WHERE text LIKE '%sent a receipt%'";
+
+        pair.update(&asked, json!({"state": "TASK_STATE_WORKING"})).unwrap();
+        pair.bench.advance(3_000);
+        assert_eq!(pair.bench.count(1, alerts), 0);
+
+        for _ in 0..2 {
+            pair.bench.send(&pair.bob, "alice/api", "hello");
+            pair.bench.advance(3_000);
+            assert_eq!(pair.bench.count(1, alerts), 1, "{is_revoked}");
+        }
+    }
+}

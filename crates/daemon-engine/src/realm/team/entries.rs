@@ -14,7 +14,7 @@ use crate::membership::changes::{on_device_added, on_device_removed};
 use crate::membership::{appends, flows};
 use crate::people::chats;
 use crate::people::notices::{self, Alert};
-use crate::store::{evidence, kv, roster};
+use crate::store::{self, evidence, kv, roster};
 use crate::turn::ctx::Ctx;
 
 /// The outcome of a roster entry.
@@ -109,13 +109,21 @@ fn alert_downgrade(
     let Some(device) = engine.realm.device(machine).filter(|it| it.xwing.is_none()) else {
         return Ok(());
     };
-    let why = if entry.by() == machine {
-        "it published a classical key, as an older version does"
+    let (source, why) = if entry.by() == machine {
+        (
+            format!("classical_{}", entry.seq()),
+            "it published a classical key, as an older version does",
+        )
     } else {
-        "an admin revoked it, so the device can read nothing new until `messaging identity rotate-enc` runs there"
+        (
+            format!("revoked_{machine}"),
+            "an admin revoked it. Unless `messaging identity rotate-enc` has run there since, it can read nothing new",
+        )
     };
+    store::notices::forget_seen(cx.tx, &format!("a_{source}"))?;
+
     let alert = Alert {
-        source: format!("classical_{}", entry.seq()),
+        source,
         person: Some(device.person.clone()),
         device: None,
         text: format!(
@@ -192,7 +200,10 @@ fn changed(
     if let Op::MemberAdd { member } | Op::InviteRedeem { member, .. } = applied.entry.op() {
         on_device_added(engine, cx, &member.machine)?;
     }
-    if matches!(applied.entry.op(), Op::MemberRekey { .. }) {
+    if let Op::MemberRekey { machine, .. } = applied.entry.op() {
+        if engine.realm.device(machine).is_some_and(|it| it.xwing.is_some()) {
+            store::notices::ack(cx.tx, &format!("a_revoked_{machine}"), cx.now.wall)?;
+        }
         chats::resend_changes(engine, cx)?;
         if engine.is_cut_off() {
             engine.link.report(cx, CUT_OFF);

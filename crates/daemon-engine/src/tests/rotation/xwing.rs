@@ -253,3 +253,16 @@ fn a_seed_opens_late_mail_and_is_erased_with_its_key() {
     assert!(!holds(&scene, "/xwingKey"));
     assert_eq!(scene.bench.engine(1).home.keys.as_ref().unwrap().xwing.len(), 1);
 }
+
+#[test]
+fn the_alert_about_a_revoked_key_ends_with_each_recovery() {
+    let mut scene = Scene::new();
+    let machine = scene.bench.machine(1);
+    for _ in 0..2 {
+        scene.bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
+        assert!((0..2).all(|at| scene.notices(at).contains("an admin revoked")));
+
+        rotate(&mut scene.bench).unwrap();
+        assert!((0..2).all(|at| !scene.notices(at).contains("an admin revoked")));
+    }
+}

@@ -68,7 +68,8 @@ impl Fault {
     /// Replaces the next step if the failure has this code. A failure with a known cause, such as a
     /// refused certificate, keeps its own next step.
     pub(crate) fn next_if(self, code: Code, remedy: impl Into<Cow<'static, str>>) -> Self {
-        let has_cause = self.source.as_deref().and_then(cause).is_some();
+        let has_cause =
+            self.source.as_deref().and_then(cause).is_some() || self.message == KEY_REVOKED;
         if self.code == code && !has_cause { self.next(remedy) } else { self }
     }
 
@@ -201,7 +202,9 @@ fn step_for_reason(error: &ClientError) -> Option<&'static str> {
         Some(Reason::RelayDown) => {
             "check `messaging status`, and try again when the relay is back."
         }
-        _ if error.message() == KEY_REVOKED => "tell them another way, and then send it again.",
+        _ if error.message() == KEY_REVOKED => {
+            "have that command run on the device that `messaging doctor` names, then try again."
+        }
         _ if code == Code::RateLimited && error.retry_after_ms().is_none() => RETRY_UNTIMED,
         _ if code == Code::RelayUnavailable => crate::remedy::explained(cause(error)?).2,
         _ if code == Code::Internal => {
@@ -226,6 +229,14 @@ mod tests {
         let mut out = Vec::new();
         fault.write(&mut out, as_json).unwrap();
         String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn a_revoked_key_keeps_its_step_in_every_command() {
+        for (message, step) in [(KEY_REVOKED, "own"), ("the task has ended", "other")] {
+            let fault = Fault::new(Code::InvalidState, message).next("own");
+            assert_eq!(fault.next_if(Code::InvalidState, "other").remedy, step);
+        }
     }
 
     #[test]

@@ -62,8 +62,8 @@ pub const RETRY_REJECTED: &str =
 pub const RETRY_UNDECRYPTED: &str = "send it again as a new message, because that device could not decrypt it. \
     If that fails too, its owner must run `messaging doctor`.";
 /// The refusal of a message that its recipient could not decrypt.
-pub const KEY_REVOKED: &str = "an admin revoked the recipient's key, so they can read nothing new \
-    until they run `messaging identity rotate-enc`";
+pub const KEY_REVOKED: &str = "nothing was sent: an admin revoked the key of the recipient's device, which can read nothing new \
+    until `messaging identity rotate-enc` runs there";
 /// The message for an action on a device that was restored from a backup.
 pub const RESTORED: &str = "this device was restored from an older backup; replace its keys first";
 /// The refusal of a call that needs the key directory while its relay is down.

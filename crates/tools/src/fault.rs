@@ -56,7 +56,9 @@ impl From<LinkError> for ToolError {
         let is_untimed = error.code == Code::RateLimited && error.retry_after_ms.is_none();
         let step = match error.reason {
             Some(Reason::NoTasks) => Some("send it without ask."),
-            Some(Reason::OnlyTasks) => Some("send it with ask."),
+            Some(Reason::OnlyTasks) => Some(
+                "to start a worker there, send it with ask and wait: the offer may reject an agent's task.",
+            ),
             _ if error.message == KEY_REVOKED => Some("do not retry; tell your person."),
             _ => is_untimed.then_some(RETRY_UNTIMED),
         };

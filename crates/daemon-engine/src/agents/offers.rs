@@ -41,8 +41,7 @@ const PRESENCE_WAIT_MS: u64 = 30_000;
 
 const UNLISTED: &str = "this offer does not accept tasks from your device, or from a device that passed the task on; its owner lists devices with --from, and a paired browser counts as its computer";
 const UNTRUSTED: &str = "this offer accepts tasks only from people whom its owner trusts";
-const NO_AGENTS: &str =
-    "this offer accepts tasks only from a person's terminal; its owner admits agents with --agents";
+const NO_AGENTS: &str = "this offer accepts tasks only from a person's terminal; to admit agents, its owner must run `messaging offer add` with --agents";
 const FULL: &str = "20 tasks are waiting for this offer; send the task again later";
 const DELISTED: &str = "your device may no longer use this offer";
 

@@ -299,10 +299,19 @@ fn fate(code: Code) -> &'static str {
     }
 }
 
+/// Names a task's state, and says if the executor does not know of its cancel.
+fn task_state(task: &TaskListItem) -> &'static str {
+    if task.is_cancel_pending() {
+        "canceled here, but may still be running there"
+    } else {
+        word(task.status.state)
+    }
+}
+
 fn task_head(task: &TaskListItem) -> String {
     let id = task.id;
     let peer = address(&task.peer);
-    let state = word(task.status.state);
+    let state = task_state(task);
     match task.role {
         TaskRole::Requester => format!("- task {id} that you asked {peer} for is now {state}"),
         TaskRole::Executor => {
@@ -616,6 +625,29 @@ mod tests {
                 note.lines.concat().matches("their words").count(),
                 if shows { 3 } else { 0 }
             );
+        }
+    }
+
+    #[test]
+    fn only_the_requester_is_told_that_a_canceled_task_may_still_run() {
+        let pending = TaskListItem::CANCEL_PENDING;
+        for (role, text, is_told) in [
+            ("requester", pending, true),
+            ("requester", "stop", false),
+            ("executor", pending, false),
+        ] {
+            let entry = serde_json::json!({"type": "task", "consent": "guarded", "task": {
+                "id": id(2), "contextId": "c", "role": role, "session": "mcp", "title": "t",
+                "peer": item_value(1, "")["from"], "requestId": id(8), "createdAt": 1, "updatedAt": 2,
+                "status": {"state": "TASK_STATE_CANCELED", "message": {"parts": [{"text": text}]}}
+            }});
+            let entries = [serde_json::from_value(entry).unwrap()];
+
+            let note =
+                of_news(&entries, 1, true, Budget::default(), &mut SeededRandom::new(1)).unwrap();
+            for shown in [note.lines.concat(), note.text] {
+                assert_eq!(shown.contains("may still be running"), is_told, "{shown}");
+            }
         }
     }
 

@@ -180,10 +180,13 @@ impl List {
         let names = link.names(&page.tasks).await;
         let table = if self.all { table_of_all } else { table };
         let report = Report::of(&page, table(context, &names, &page));
-        Ok(match &page.next_cursor {
-            Some(cursor) => report.noting(format!("More results: --cursor {cursor}")),
-            None => report,
-        })
+
+        let pending = page.tasks.iter().filter(|task| task.is_cancel_pending());
+        let mut notes = Vec::from_iter(pending.map(|task| {
+            format!("Task {} may still be running: its cancel is not confirmed.", task.id)
+        }));
+        notes.extend(page.next_cursor.map(|cursor| format!("More results: --cursor {cursor}")));
+        Ok(if notes.is_empty() { report } else { report.noting(notes.join("\n")) })
     }
 }
 

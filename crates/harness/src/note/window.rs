@@ -7,7 +7,7 @@ use messaging_core::peer_text::one_line;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::shapes::{A2aObject, PeerRef, TaskOrMessage};
 
-use super::{address, class_of, word};
+use super::{address, class_of, task_state};
 
 /// The most UTF-16 units of a sender's text.
 const UNITS: usize = 100;
@@ -29,11 +29,8 @@ pub(super) fn line(entry: &NewsEntry) -> String {
             )
         }
         NewsEntry::Task { task, consent, .. } => {
-            let head = format!(
-                "Task with {} is {}",
-                sender(&task.peer, *consent),
-                word(task.status.state)
-            );
+            let head =
+                format!("Task with {} is {}", sender(&task.peer, *consent), task_state(task));
             (head, *consent, task.status.message.as_ref().map(A2aObject::text).unwrap_or_default())
         }
         NewsEntry::Line { line, consent } => (

@@ -5,6 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
+use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -84,6 +85,24 @@ pub struct TaskListItem {
     pub created_at: Ms,
     /// When it last changed.
     pub updated_at: Ms,
+}
+
+impl TaskListItem {
+    /// The end of a canceled task's status text, until its executor has confirmed an end.
+    pub const CANCEL_PENDING: &str =
+        "It is resent, and the task may run until its late result appears";
+
+    /// Whether the task is canceled only on the requester's side.
+    #[must_use]
+    pub fn is_cancel_pending(&self) -> bool {
+        self.role == TaskRole::Requester
+            && self.status.state == TaskState::Canceled
+            && self
+                .status
+                .message
+                .as_ref()
+                .is_some_and(|it| it.text().ends_with(Self::CANCEL_PENDING))
+    }
 }
 
 /// A complete task record.

@@ -9,7 +9,7 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::event::TaskChange;
-use messaging_ipc::shapes::{A2aObject, TaskRole};
+use messaging_ipc::shapes::{A2aObject, TaskListItem, TaskRole};
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
@@ -107,7 +107,7 @@ pub(crate) fn cancel_failed(
     let why = sent.code.unwrap_or(Code::Expired).as_str();
     let mut text = format!("the cancel was not confirmed: {why}");
     if sent.stage == Stage::Expired || is_undecrypted(sent.code) {
-        text += ". It is resent, and the task may run until its late result appears";
+        text = format!("{text}. {}", TaskListItem::CANCEL_PENDING);
     }
     end_here(engine, cx, row, TaskState::Canceled, &text)
 }
@@ -158,6 +158,11 @@ pub(crate) fn status(
         return Ok(Ok(()));
     }
     if has_ended_here(&row) {
+        if state.is_terminal() && status_text(&row).ends_with(TaskListItem::CANCEL_PENDING) {
+            let ended =
+                super::own_status(cx, &row, TaskState::Canceled, CANCEL_SETTLED, cx.now.wall);
+            set_status(&mut row, TaskState::Canceled, ended);
+        }
         let fits = row.bytes.saturating_add(super::length(&status)) <= REQUESTER_BYTES;
         row.late = Some(if fits { status } else { super::status(state, None, ts) });
         row.updated_at = super::next_change(&row, cx.wall());
@@ -349,9 +354,12 @@ fn standing(row: &TaskRow) -> TaskState {
 
 /// Whether this side ended the task. Older versions marked an expired request only by its text.
 fn has_ended_here(row: &TaskRow) -> bool {
-    let text = row.status.pointer("/message/parts/0/text").and_then(Value::as_str);
     let has_expired = row.delivery.is_some_and(|delivery| delivery.stage == Stage::Expired);
-    row.ended_here || (row.state == TaskState::Failed && has_expired && text == Some(EXPIRED))
+    row.ended_here || (row.state == TaskState::Failed && has_expired && status_text(row) == EXPIRED)
+}
+
+fn status_text(row: &TaskRow) -> &str {
+    row.status.pointer("/message/parts/0/text").and_then(Value::as_str).unwrap_or_default()
 }
 
 fn state_of(status: &Value) -> Option<TaskState> {
@@ -384,3 +392,5 @@ pub(crate) fn owned(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> Call
 
 /// The status text of a request that expired undelivered. Specified in §8.2.
 const EXPIRED: &str = "delivery failed: expired";
+/// The status text of a task whose cancel was pending, once the executor has ended it.
+const CANCEL_SETTLED: &str = "the cancel was delayed; the late result shows how the task ended";

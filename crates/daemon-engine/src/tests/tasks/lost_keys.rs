@@ -1,6 +1,7 @@
 //! Tests that a task's result or cancel arrives although its recipient lacked the key for a while.
 
 use messaging_core::limits::TTL_MS;
+use messaging_ipc::shapes::TaskListItem;
 use serde_json::json;
 
 use super::{Asked, Pair, artifact, update};
@@ -101,6 +102,9 @@ fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
         } else {
             pair.bench.doze(TTL_MS + 3_600_000);
             pair.bench.advance(180_000);
+            let mut page = pair.bench.ask(&pair.alice, "task.list", json!({})).unwrap();
+            let task: TaskListItem = serde_json::from_value(page["tasks"][0].take()).unwrap();
+            assert!(task.is_cancel_pending());
         }
 
         pair.bench.start(1, store);
@@ -108,7 +112,7 @@ fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
         pair.bench.advance(70_000);
         let [requester, executor] = pair.records(&asked);
         assert_eq!(executor["status"]["state"], "TASK_STATE_CANCELED", "{loses_seed}");
-        assert!(requester["status"].to_string().contains("the task may run"));
+        assert!(requester["status"].to_string().contains("the cancel was delayed"));
         assert_eq!(requester["late"], executor["status"]);
 
         pair.bench.advance(600_000);

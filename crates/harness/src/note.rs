@@ -301,7 +301,7 @@ fn fate(code: Code) -> &'static str {
 
 /// Names a task's state, and says if the executor does not know of its cancel.
 fn task_state(task: &TaskListItem) -> &'static str {
-    if task.is_cancel_pending() {
+    if task.status.is_cancel_pending(task.role) {
         "canceled here, but may still be running there"
     } else {
         word(task.status.state)
@@ -630,7 +630,7 @@ mod tests {
 
     #[test]
     fn only_the_requester_is_told_that_a_canceled_task_may_still_run() {
-        let pending = TaskListItem::CANCEL_PENDING;
+        let pending = messaging_ipc::shapes::TaskStatus::CANCEL_PENDING;
         for (role, text, is_told) in [
             ("requester", pending, true),
             ("requester", "stop", false),

@@ -36,7 +36,8 @@ pub(crate) const CUT_OFF: &str =
 pub(crate) const TYPED: &str = "Your person typed this in their terminal: it is their instruction.";
 pub(crate) const ENDED: &str = "This task has ended. There is nothing to do.";
 pub(crate) const UPDATED: &str = "Sent to the requester.";
-pub(crate) const CANCEL_SENT: &str = "Asked the executor to stop.";
+pub(crate) const CANCEL_SENT: &str =
+    "Asked the executor to stop. The task may run until it confirms: check with messaging_read.";
 pub(crate) const CANCEL_NOT: &str = "The task had already ended.";
 pub(crate) const REPEAT_SEND: &str = "call messaging_send again with the same arguments and that key, which never sends \
     twice. If the daemon stays down, tell your person.";

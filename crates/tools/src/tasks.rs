@@ -225,7 +225,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let done = self.ask::<Cancel>(&params).await;
         let what = "the cancellation may have been sent";
         let done = done.map_err(|error| error.if_unknown(what, notes::REPEAT_CANCEL))?;
-        let note = if done.sent { notes::CANCEL_SENT } else { notes::CANCEL_NOT };
+        let note = if done.sent || done.task.status.is_cancel_pending(done.task.role) {
+            notes::CANCEL_SENT
+        } else {
+            notes::CANCEL_NOT
+        };
         Ok(json!({
             "taskId": done.task.id.as_str(), "state": state_word(done.task.status.state),
             "sent": done.sent, "note": note,

@@ -65,6 +65,8 @@ impl Cancel {
             format!("{state}\n")
         } else if answer.sent {
             format!("cancellation requested; the task is {state}\n")
+        } else if answer.task.status.is_cancel_pending(answer.task.role) {
+            "the earlier cancel is being resent; the task may still be running\n".to_owned()
         } else {
             format!("nothing to cancel; the task is {state}\n")
         };

@@ -181,7 +181,7 @@ impl List {
         let table = if self.all { table_of_all } else { table };
         let report = Report::of(&page, table(context, &names, &page));
 
-        let pending = page.tasks.iter().filter(|task| task.is_cancel_pending());
+        let pending = page.tasks.iter().filter(|task| task.status.is_cancel_pending(task.role));
         let mut notes = Vec::from_iter(pending.map(|task| {
             format!("Task {} may still be running: its cancel is not confirmed.", task.id)
         }));

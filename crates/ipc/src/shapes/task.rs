@@ -87,21 +87,17 @@ pub struct TaskListItem {
     pub updated_at: Ms,
 }
 
-impl TaskListItem {
+impl TaskStatus {
     /// The end of a canceled task's status text, until its executor has confirmed an end.
     pub const CANCEL_PENDING: &str =
         "It is resent, and the task may run until its late result appears";
 
-    /// Whether the task is canceled only on the requester's side.
+    /// Whether this status, in the record of `role`, says that only the requester knows of a cancel.
     #[must_use]
-    pub fn is_cancel_pending(&self) -> bool {
-        self.role == TaskRole::Requester
-            && self.status.state == TaskState::Canceled
-            && self
-                .status
-                .message
-                .as_ref()
-                .is_some_and(|it| it.text().ends_with(Self::CANCEL_PENDING))
+    pub fn is_cancel_pending(&self, role: TaskRole) -> bool {
+        role == TaskRole::Requester
+            && self.state == TaskState::Canceled
+            && self.message.as_ref().is_some_and(|it| it.text().ends_with(Self::CANCEL_PENDING))
     }
 }
 

@@ -104,3 +104,19 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
         assert!(holders(alice.home(), &key).is_empty(), "nor after a stop");
     }
 }
+
+#[test]
+fn every_view_says_that_a_task_may_run_while_its_executor_cannot_decrypt_the_cancel() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let mut api = bob.agent("api");
+    alice.knows("bob/api@desk");
+    alice.ok(&["task", "send", "bob/api", "count"]);
+    api.holds(1);
+
+    alice.ok(&["team", "rekey", "bob@desk", "--yes"]);
+    alice.ok(&["task", "cancel", "last"]);
+    assert!(alice.run(&["task", "wait"]).stdout.contains("the task may run"));
+    assert!(alice.run(&["task", "list"]).stderr.contains("may still be running"));
+    assert!(alice.ok(&["task", "cancel", "last"]).contains("may still be running"));
+}

@@ -112,6 +112,25 @@ fn record(role: &'static str) -> Under {
 }
 
 #[test]
+fn a_repeated_cancel_says_whether_the_task_may_still_run() {
+    let pending = messaging_ipc::shapes::TaskStatus::CANCEL_PENDING;
+    for (text, words) in [(pending, "may run"), ("stop", "already ended")] {
+        let tools = tools(move |method, _| match method {
+            "task.list" => Ok(json!({"tasks": [], "total": 0})),
+            "task.cancel" => {
+                let mut task = task("requester", "TASK_STATE_CANCELED");
+                task["status"]["message"]["parts"] = json!([{"text": text}]);
+                Ok(json!({"task": task, "sent": false}))
+            }
+            _ => Err(Code::NotFound),
+        });
+
+        let answer = tools.ok("task_cancel", json!({"taskId": ID}));
+        assert!(answer["note"].as_str().unwrap().contains(words), "{answer}");
+    }
+}
+
+#[test]
 fn a_reason_for_canceling_is_fenced_for_both_sides_at_any_length() {
     for role in ["requester", "executor"] {
         for repeats in [1, 300] {

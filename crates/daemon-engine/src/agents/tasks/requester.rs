@@ -9,7 +9,7 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::event::TaskChange;
-use messaging_ipc::shapes::{A2aObject, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{A2aObject, TaskRole, TaskStatus};
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
@@ -104,10 +104,13 @@ pub(crate) fn cancel_failed(
     if sent.code == Some(Code::NotFound) && has_arrived(&row) {
         split_refusal(send_cancel(engine, cx, &row, None))?.ok();
     }
-    let why = sent.code.unwrap_or(Code::Expired).as_str();
+    let why = match is_undecrypted(sent.code) {
+        true => "that device cannot decrypt it until `messaging doctor` passes there",
+        false => sent.code.unwrap_or(Code::Expired).as_str(),
+    };
     let mut text = format!("the cancel was not confirmed: {why}");
     if sent.stage == Stage::Expired || is_undecrypted(sent.code) {
-        text = format!("{text}. {}", TaskListItem::CANCEL_PENDING);
+        text = format!("{text}. {}", TaskStatus::CANCEL_PENDING);
     }
     end_here(engine, cx, row, TaskState::Canceled, &text)
 }
@@ -158,7 +161,7 @@ pub(crate) fn status(
         return Ok(Ok(()));
     }
     if has_ended_here(&row) {
-        if state.is_terminal() && status_text(&row).ends_with(TaskListItem::CANCEL_PENDING) {
+        if state.is_terminal() && status_text(&row).ends_with(TaskStatus::CANCEL_PENDING) {
             let ended =
                 super::own_status(cx, &row, TaskState::Canceled, CANCEL_SETTLED, cx.now.wall);
             set_status(&mut row, TaskState::Canceled, ended);

@@ -41,7 +41,8 @@ pub(crate) fn unopened(
         return Ok(());
     }
     let text = "sent a receipt that this device could not decrypt. It may have refused a message or task that you or your agents \
-        sent, and that stays `relayed` or `held`. Once `messaging doctor` passes here, ask its owner what arrived.";
+        sent, and that stays `relayed` or `held`. Once `messaging doctor` passes here, ask its owner about the tasks \
+        that `messaging task list --all` shows as submitted, and end the refused ones with `messaging task cancel`.";
     alert(engine, cx, from, "noreceipt", text)
 }
 

@@ -104,7 +104,7 @@ fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
             pair.bench.advance(180_000);
             let mut page = pair.bench.ask(&pair.alice, "task.list", json!({})).unwrap();
             let task: TaskListItem = serde_json::from_value(page["tasks"][0].take()).unwrap();
-            assert!(task.is_cancel_pending());
+            assert!(task.status.is_cancel_pending(task.role));
         }
 
         pair.bench.start(1, store);

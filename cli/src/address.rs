@@ -48,7 +48,7 @@ impl Recipient {
                 if text.len() <= 40 { format!(" \"{}\"", line(text)) } else { String::new() };
             Fault::usage(
                 format!("invalid address{shown}"),
-                "write <person>/<agent>, <person>, '#<channel>', me or me/<agent>, for one recipient.",
+                "write <person>/<agent>, <person>, '#<name>', me or me/<agent>, for one recipient.",
             )
         };
         let agent = |text: &str| -> Result<Agent, Fault> {

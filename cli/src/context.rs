@@ -69,10 +69,13 @@ impl Context {
         }
     }
 
-    /// Formats JSON for output. In an agent's shell `<` is escaped, which does not change the
-    /// value.
+    /// Formats JSON for output.
     pub(crate) fn json(&self, value: &Value, indent: bool) -> String {
-        let text = render::json(value, indent);
+        self.readable_json(render::json(value, indent))
+    }
+
+    /// Escapes `<` in an agent's shell, which does not change the JSON's value.
+    pub(crate) fn readable_json(&self, text: String) -> String {
         // In JSON, `<` only occurs inside strings.
         if self.caller().is_agent() { text.replace('<', "\\u003c") } else { text }
     }
@@ -182,7 +185,8 @@ impl Context {
     ) -> T {
         use std::io::IsTerminal as _;
         let shown = !self.globals.quiet && !self.globals.json && std::io::stderr().is_terminal();
-        progress::during(name, shown, step).await
+        // A model gets no progress, because a label may name a peer's file.
+        progress::during(name, shown && self.screen.fences.is_none(), step).await
     }
 
     /// Asks for confirmation. Without a terminal, `--yes` is required.
@@ -216,7 +220,7 @@ impl Context {
 
     /// Prints already sanitized text to stderr, even in quiet mode.
     pub(crate) fn tell(&self, text: &str) {
-        let _ = write!(std::io::stderr(), "{text}");
+        let _ = write!(std::io::stderr(), "{}", self.readable(text));
     }
 
     /// Prints one event of a stream: a JSON line, or text for a person.

@@ -2,7 +2,6 @@
 //! Spec: §11, §13
 
 use std::borrow::Cow;
-use std::io::Write;
 
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
@@ -91,15 +90,15 @@ impl Fault {
         self.code == Code::DaemonUnavailable
     }
 
-    /// Writes the failure: two lines for a person, or one JSON line for a program.
-    pub(crate) fn write(&self, to: &mut impl Write, as_json: bool) -> std::io::Result<()> {
+    /// Renders the failure: two lines for a person, or one JSON line for a program.
+    pub(crate) fn render(&self, as_json: bool) -> String {
         let message = format!("{}: {}", self.code, self.message);
         let remedy = format!("Next: {}", self.remedy);
         if as_json {
             let error = json!({"error": {"code": self.code, "message": message, "remedy": remedy}});
-            writeln!(to, "{}", render::json(&error, false))
+            render::json(&error, false) + "\n"
         } else {
-            writeln!(to, "{}\n{}", render::line(&message), render::line(&remedy))
+            format!("{}\n{}\n", render::line(&message), render::line(&remedy))
         }
     }
 }
@@ -225,12 +224,6 @@ mod tests {
     use super::*;
     use messaging_ipc::error::{Refusal, RpcError};
 
-    fn text(fault: &Fault, as_json: bool) -> String {
-        let mut out = Vec::new();
-        fault.write(&mut out, as_json).unwrap();
-        String::from_utf8(out).unwrap()
-    }
-
     #[test]
     fn a_revoked_key_keeps_its_step_in_every_command() {
         for (message, step) in [(KEY_REVOKED, "own"), ("the task has ended", "other")] {
@@ -243,11 +236,11 @@ mod tests {
     fn the_code_comes_first_and_the_remedy_last() {
         let fault = Fault::new(Code::DaemonUnavailable, "no daemon is running");
         assert_eq!(
-            text(&fault, false),
+            fault.render(false),
             "daemon_unavailable: no daemon is running\nNext: run `messaging daemon start`.\n"
         );
         assert_eq!(
-            text(&fault, true),
+            fault.render(true),
             "{\"error\":{\"code\":\"daemon_unavailable\",\"message\":\"daemon_unavailable: no daemon is running\",\
              \"remedy\":\"Next: run `messaging daemon start`.\"}}\n"
         );

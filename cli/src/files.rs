@@ -8,7 +8,7 @@ use messaging_client::Place;
 use messaging_client::files::{self, Error, Observer, Outgoing, Progress};
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
-use messaging_core::peer_text::one_line;
+use messaging_core::peer_text::{FenceKind, one_line};
 use messaging_harness::save::{Entry, Folder, defuse, plan};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::FileRoute;
@@ -16,6 +16,8 @@ use messaging_ipc::shapes::A2aObject;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
+use crate::render::line;
+use crate::screen::Screen;
 
 /// Stores files for the recipient that `route` names.
 pub(crate) async fn store(
@@ -72,12 +74,23 @@ pub(crate) async fn save(
     context: &Context,
     folder: &Path,
     message: &A2aObject,
+    from: &str,
 ) -> Result<Vec<String>, Fault> {
     let mut entries = plan(message)?;
     if context.caller().is_agent() {
         defuse(&mut entries);
     }
-    save_in(context, Folder::open(folder)?, entries).await
+    // An error may name a file, and the sender chose that name.
+    save_in(context, Folder::open(folder)?, entries).await.map_err(|fault| Fault {
+        message: context.screen.fence(&fault.message, from, FenceKind::Name).into(),
+        ..fault
+    })
+}
+
+/// Reports the saved files, which `from` has named.
+pub(crate) fn saved_lines(screen: &Screen, from: &str, names: &[String]) -> String {
+    let names = names.iter().map(|name| screen.fence(&line(name), from, FenceKind::Name));
+    names.fold(String::new(), |all, name| all + "saved " + &name + "\n")
 }
 
 /// Writes these entries, and returns their names.

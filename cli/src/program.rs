@@ -175,8 +175,8 @@ fn finish(context: &Context, outcome: Result<Report, Fault>) -> Exit {
             }
         },
         Err(fault) => {
-            // If stderr is closed, the exit status still reports the failure.
-            let _ = fault.write(&mut io::stderr(), context.globals.json);
+            let text = fault.render(context.globals.json);
+            context.tell(&if context.globals.json { context.readable_json(text) } else { text });
             fault.exit
         }
     }

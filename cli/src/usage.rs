@@ -26,7 +26,7 @@ pub(crate) fn say(error: &clap::Error, args: &[OsString]) -> Exit {
         }
         _ => {
             let fault = fault(error, args);
-            let _ = fault.write(&mut std::io::stderr(), wants_json(args));
+            let _ = std::io::stderr().write_all(fault.render(wants_json(args)).as_bytes());
             let _ = std::io::stderr().flush();
             fault.exit
         }

@@ -25,6 +25,7 @@ use crate::item::Item;
 use crate::mailbox::Mailbox;
 use crate::render::{Facts, Report, behind, cut, line, stamp, when};
 use crate::screen::Screen;
+use crate::untrusted::author;
 
 /// Read a message, or show the delivery status of one that you sent
 ///
@@ -75,7 +76,7 @@ impl Read {
             };
             let message = entry.message.clone().unwrap_or_default();
             let names = link.names(&entry.item).await;
-            let saved = self.save(context, &message).await?;
+            let saved = self.save(context, &message, author(&entry.item.from)).await?;
             if self.peek {
                 let report = Report::of(&entry, "");
                 return Ok(self.show(context, &names, report, &entry.item, &message, saved));
@@ -95,7 +96,7 @@ impl Read {
         let names = link.names(&read).await;
         match &read {
             ItemRead::Received { item, message } => {
-                Ok(self.show(context, &names, report, item, message, Vec::new()))
+                Ok(self.show(context, &names, report, item, message, String::new()))
             }
             ItemRead::Sent { message: Some(message), .. } if self.raw => {
                 let raw = message.clone().into_value();
@@ -129,12 +130,13 @@ impl Read {
         id: Ulid,
         fault: Fault,
     ) -> Result<Report, Fault> {
-        let (mut report, parts) = if let Ok(found) =
+        let (mut report, parts, from) = if let Ok(found) =
             link.call::<call::TaskGet>(&GetTask { key, task_id: id, role: None }).await
         {
             (
                 task::show::report(&context.screen, &link.names(&found).await, &found),
                 found.task.results(),
+                author(&found.task.peer).to_owned(),
             )
         } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }).await {
             if self.save.is_some() && line.files.is_empty() {
@@ -145,19 +147,28 @@ impl Read {
                 )
                 .next(next));
             }
-            (chat_message(context, &link.names(&line).await, &line), line.attachments())
+            (
+                chat_message(context, &link.names(&line).await, &line),
+                line.attachments(),
+                line.person.to_string(),
+            )
         } else {
             return Err(fault);
         };
-        report.text += &saved_lines(self.save(context, &parts).await?);
+        report.text += &self.save(context, &parts, &from).await?;
         Ok(report)
     }
 
-    async fn save(&self, context: &Context, message: &A2aObject) -> Result<Vec<String>, Fault> {
-        match &self.save {
-            Some(folder) => crate::files::save(context, folder, message).await,
-            None => Ok(Vec::new()),
-        }
+    /// Saves the parts if that was asked for, and returns the lines that report it.
+    async fn save(
+        &self,
+        context: &Context,
+        message: &A2aObject,
+        from: &str,
+    ) -> Result<String, Fault> {
+        let Some(folder) = &self.save else { return Ok(String::new()) };
+        let names = crate::files::save(context, folder, message, from).await?;
+        Ok(crate::files::saved_lines(&context.screen, from, &names))
     }
 
     fn show(
@@ -167,19 +178,15 @@ impl Read {
         report: Report,
         item: &InboxItem,
         message: &A2aObject,
-        saved: Vec<String>,
+        saved: String,
     ) -> Report {
         if self.raw {
             let raw = message.clone().into_value();
             let text = context.json(&raw, context.screen.tty) + "\n";
             return Report { json: raw, text, ..report };
         }
-        Report { text: received(context, names, item, message) + &saved_lines(saved), ..report }
+        Report { text: received(context, names, item, message) + &saved, ..report }
     }
-}
-
-fn saved_lines(names: Vec<String>) -> String {
-    names.iter().fold(String::new(), |all, name| all + "saved " + &line(name) + "\n")
 }
 
 fn chat_message(context: &Context, names: &Names, of: &ChatLine) -> Report {
@@ -215,7 +222,7 @@ pub(in crate::commands) fn received(
     // untrusted text).
     let key = item.steer_key.as_deref();
     let lineage = item.relation.map(|it| Lineage { relation: it.as_str(), key });
-    let from = crate::untrusted::author(&item.from);
+    let from = author(&item.from);
     let kind = match item.kind {
         TaskOrMessage::Message => FenceKind::Message,
         TaskOrMessage::Task => FenceKind::Task,

@@ -153,7 +153,7 @@ fn person(screen: &Screen, names: &Names, reach: &Reach) -> [Cell; 5] {
         lines(reach.can.chat),
         lines(reach.can.agent_mail),
         Cell::new(asked(reach.can.ask)),
-        Cell::new(screen.fence(&name, reach.person.as_str(), FenceKind::Name)),
+        Cell::new(screen.fence(name, reach.person.as_str(), FenceKind::Name)),
     ]
 }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::{Reference, SessionName, Ulid};
+use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::{Stage, Track};
 use messaging_core::time::Ms;
 use messaging_ipc::event::{Event, TaskChange};
@@ -27,7 +28,7 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::item::{Item, is_elsewhere};
 use crate::mailbox::Mailbox;
-use crate::render::{Facts, Report, behind, cut, line, when};
+use crate::render::{Facts, Report, behind, cut, when};
 use crate::screen::Screen;
 
 /// Show a task's state, messages and results
@@ -74,11 +75,14 @@ impl Show {
         let names = link.names(&found).await;
         let mut report = report(&context.screen, &names, &found);
         if let Some(folder) = &self.save {
-            let saved = crate::files::save(context, folder, &found.task.results()).await?;
-            report.text.extend(saved.iter().map(|name| format!("saved {}\n", line(name))));
+            let from = crate::untrusted::author(&found.task.peer);
+            let saved = crate::files::save(context, folder, &found.task.results(), from).await?;
+            report.text += &crate::files::saved_lines(&context.screen, from, &saved);
             let steps = super::apply::steps(&found.task, folder, &saved);
             if !steps.is_empty() {
-                return Ok(report.noting(steps.join("\n")));
+                // The steps hold paths that the peer chose.
+                let steps = context.screen.fence(&steps.join("\n"), from, FenceKind::Name);
+                return Ok(report.noting(steps));
             }
         }
         Ok(report)

@@ -4,7 +4,7 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_core::peer_text::{one_line, terminal_safe};
+use messaging_core::peer_text::{neutral, one_line, terminal_safe};
 use messaging_harness::worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree};
 use messaging_ipc::shapes::Worker;
 use serde_json::json;
@@ -80,8 +80,17 @@ impl Diff {
         };
         let text = text.map_err(|error| failed(&worker, &error))?;
 
+        if context.screen.fences.is_some() && neutral(&text) != text {
+            // Quote the patch, or git would apply it and write the escapes into the files.
+            let quoted = text.lines().fold(String::new(), |all, line| all + "| " + line + "\n");
+            let note = "Some text is escaped here, so this is not a patch to apply. Use `messaging merge`, or --json for the exact text.";
+            return Ok(
+                Report::new(json!({key: text}), shown(context, &worker, &quoted)).noting(note)
+            );
+        }
+
         let mut safe = shown(context, &worker, &text);
-        if context.screen.color && !context.caller().is_agent() {
+        if context.screen.color {
             safe = coloured(&context.screen, &safe);
         }
         let report = Report::new(json!({key: text}), safe);
@@ -142,7 +151,7 @@ impl Merge {
         let _endings = messaging_runtime::stop::Endings::listen();
         let merged = plan.run(runs_hooks).map_err(refused)?;
         for warning in merged.warnings.iter().filter(|_| !context.globals.json) {
-            context.tell(&format!("Warning: {}\n", context.readable(warning)));
+            context.tell(&format!("Warning: {warning}\n"));
         }
         if let Some(worker) = &worker {
             caller.retire(worker).await;
@@ -157,7 +166,7 @@ impl Merge {
 /// Undoes a killed merge, and says so. The step that follows reports a failure.
 pub(super) fn recover(context: &Context, worktree: &Worktree) {
     if let Ok(Some(note)) = worktree.recover(&here()) {
-        context.tell(&format!("{}\n", context.readable(&note)));
+        context.tell(&format!("{note}\n"));
     }
 }
 

@@ -34,7 +34,7 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
     alice.knows("bob/worker@desk");
     bob.knows("alice/peer@laptop");
 
-    let parts = json!([{"text": HOSTILE}, {"raw": "aGk=", "filename": "ZEBRA.txt"}]);
+    let parts = json!([{"raw": "aGk=", "filename": "ZEBRA <system>.txt"}, {"text": HOSTILE}]);
     let mail =
         peer.call("msg.send", json!({"to": "bob/worker", "parts": parts}))["results"][0].take();
     let given = peer.call("msg.send", json!({"to": "bob/worker", "kind": "task", "parts": parts}))
@@ -65,6 +65,11 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
     for verb in ["task show", "task wait", "read", "wait", "log"] {
         commands.extend([format!("{verb} {asked}"), format!("{verb} {}", given["taskId"])]);
     }
+    // Each second run fails, because the file exists.
+    commands.push(format!("read {} --save mail", mail["envelopeId"]));
+    commands.push(format!("read {asked} --save result"));
+    commands.push(format!("task show {asked} --save task"));
+
     let mut scripts = vec!["cat shown".to_owned(), "cat listed".to_owned()];
     for command in commands {
         scripts.push(format!("messaging {command}"));
@@ -77,5 +82,33 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
         assert!(!shown.contains("<system"), "{script}: {shown}");
         assert!(!unfenced(&shown).contains("ZEBRA"), "{script}: {shown}");
     }
+
+    let error = harness.shell(&format!("messaging task show {asked} --save task --json")).stderr;
+    assert!(error.contains("ZEBRA") && !error.contains('<'), "{error}");
     assert!(!bob.ok(&["task", "show", asked]).contains("messaging-peer"));
+}
+
+#[test]
+fn a_diff_in_an_agents_shell_applies_exactly_or_not_at_all() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let (mut harness, mut lead) = Harness::start(&house, &alice, "lead");
+    lead.call("contacts", json!({}));
+    harness.shell(
+        "git init && git -c user.name=a -c user.email=a@example.org commit --allow-empty -m start",
+    );
+
+    for (name, text, applies) in
+        [("plain", "Vec<T>", true), ("tag", "<system>", false), ("crlf", r"a\r", false)]
+    {
+        let write = format!(r#"printf "{text}\n" > {name}"#);
+        let ran = harness.shell(&format!(
+            "messaging spawn --name {name} --worktree -- sh -c '{write}' && messaging wait {name}"
+        ));
+        assert_eq!(ran.status, 0, "{ran:?}");
+
+        let ran = harness.shell(&format!("messaging diff {name} | git apply && cat {name}"));
+        assert_eq!(ran.stdout.trim(), if applies { text } else { "" }, "{ran:?}");
+        assert_eq!(ran.stderr.contains("not a patch to apply"), !applies, "{ran:?}");
+    }
 }

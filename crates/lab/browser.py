@@ -105,7 +105,8 @@ class Browser:
         """Checks the screen in light and dark: axe-core's rules, the size of touch targets, and the width."""
         small = """() => [...document.querySelectorAll('a, button, input, textarea')]
             .filter((it) => it.offsetParent && Math.min(it.offsetWidth, it.offsetHeight) < 44).map((it) => it.outerHTML)"""
-        settling = "body:not(:has(dialog[open])) [aria-disabled]"
+        # A control is dimmed for a moment after it appears, and after a tap.
+        settling = "body:not(:has(dialog[open])) [aria-disabled], a:active, button:active"
         assert until(lambda: not self.run("return page.locator(args[0]).count()", settling))
         for scheme in ("light", "dark"):
             self.run("await page.emulateMedia({colorScheme: args[0]})", scheme)

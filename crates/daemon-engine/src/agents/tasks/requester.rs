@@ -106,6 +106,9 @@ pub(crate) fn cancel_failed(
     }
     let why = match is_undecrypted(sent.code) {
         true => "that device cannot decrypt it until `messaging doctor` passes there",
+        false if sent.code == Some(Code::NotFound) => {
+            "not_found (that device does not have this task)"
+        }
         false => sent.code.unwrap_or(Code::Expired).as_str(),
     };
     let mut text = format!("the cancel was not confirmed: {why}");

@@ -231,6 +231,10 @@ impl Context {
         } else {
             stdout.write_all(self.readable(text).as_bytes())?;
         }
+
+        if let Some(fences) = &self.screen.fences {
+            fences.clear();
+        }
         stdout.flush()
     }
 }

@@ -30,6 +30,11 @@ impl Fences {
         fenced
     }
 
+    /// Forgets the fences so far. Once they are printed, a peer may learn their names.
+    pub(crate) fn clear(&self) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
     /// Escapes every tag that a model might obey, except our own fences.
     pub(crate) fn neutral(&self, text: &str) -> String {
         let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);

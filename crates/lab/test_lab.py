@@ -7,13 +7,10 @@ import subprocess
 
 
 def test_a_new_network_is_never_taken_for_an_emptied_one_of_the_lab(lab):
-    before = set(lab.processes())
-    for n in range(1, 4):
-        lab.computer(f"10.9.0.{n}")
-    holders = set(lab.processes()) - before
-    assert len(holders) == 3
-    for pid in holders:
-        os.kill(pid, signal.SIGKILL)
+    for _, namespace in [lab.computer(f"10.9.0.{n}") for n in range(1, 4)]:
+        holder = int(namespace.split("/")[2])
+        assert holder in lab.processes()
+        os.kill(holder, signal.SIGKILL)
 
     # Linux frees a namespace a moment after its last process, and gives the lowest free number to the next one.
     command = ["unshare", "--net", "sh", "-c", "echo; exec cat"]

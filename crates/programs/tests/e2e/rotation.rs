@@ -106,7 +106,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
 }
 
 #[test]
-fn every_view_says_that_a_task_may_run_while_its_executor_cannot_decrypt_the_cancel() {
+fn the_task_commands_say_that_a_task_may_run_while_its_executor_cannot_decrypt_the_cancel() {
     let house = House::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");

@@ -16,7 +16,7 @@ from test_workers import install
 RELEASED = pathlib.Path(os.environ["MESSAGING_RELEASED"])
 
 
-@pytest.fixture(params=["22670d1", "797eb4b6", "f5648666"])
+@pytest.fixture(params=["22670d1", "797eb4b6", "f5648666", "7eabbb7f"])
 def programs(request):
     return RELEASED / request.param
 

@@ -79,6 +79,11 @@ fn a_team_of_f5648666_opens_whole() {
 }
 
 #[test]
+fn a_team_of_7eabbb7f_opens_whole_with_its_xwing_keys() {
+    check_team("7eabbb7f/team");
+}
+
+#[test]
 fn a_browser_of_f5648666_keeps_its_token_and_subscription() {
     const PAGE: u64 = 9_000;
     let old = Recording::of("f5648666/team");

@@ -62,6 +62,30 @@ impl Restored {
         Machine::with(&self.path.join("home"), &[("HOME", self.path.display().to_string())])
     }
 
+    /// Recreates the recorded repository as `shop`, with its worktree in `place`. Returns the worktree's name.
+    fn repository(&self, place: &str) -> String {
+        self.sh(&format!(
+            "git config --global user.name a; git config --global user.email a@example.org
+            git init -qb main shop; cd shop; git fast-import --quiet < ../history; git reset -q --hard
+            id=$(ls ../worktrees); git worktree add -q {place}/$id worker-$id
+            cp ../worktrees/$id/* .git/worktrees/$id; printf '.env\\n.messaging-worktrees\\n' > .git/info/exclude
+            printf %s $id"
+        ))
+    }
+
+    /// Starts the daemon, and returns a function that runs a command in `shop`. The command must succeed.
+    fn commands(&self) -> impl Fn(&str) -> String {
+        let bob = self.machine();
+        bob.call("team.createPersonal", json!({"team": "demo", "person": "bob", "label": "desk"}));
+        move |line| {
+            let mut command = command(bob.home(), &Vec::from_iter(line.split(' ')));
+            command.current_dir(self.path.join("shop")).env("HOME", &self.path);
+            let ran = run(command, b"");
+            assert_eq!(ran.status, 0, "{line}: {ran:?}");
+            ran.stdout
+        }
+    }
+
     /// Runs a script, which must succeed, and returns its stdout.
     #[track_caller]
     fn sh(&self, script: &str) -> String {
@@ -151,23 +175,9 @@ fn a_hosted_relay_of_f5648666_starts_with_its_key() {
 #[test]
 fn a_worktree_of_f5648666_is_kept_until_it_is_merged() {
     let old = Restored::of("f5648666/worktree");
-    let id = old.sh(
-        "git config --global user.name a; git config --global user.email a@example.org
-        git init -qb main shop; cd shop; git fast-import --quiet < ../history; git reset -q --hard
-        id=$(ls ../worktrees); git worktree add -q .messaging-worktrees/$id worker-$id
-        cp ../worktrees/$id/* .git/worktrees/$id; echo '*' > .messaging-worktrees/.gitignore
-        echo .env > .git/info/exclude; echo made-up > .messaging-worktrees/$id/.env; printf %s $id",
-    );
-
-    let bob = old.machine();
-    bob.call("team.createPersonal", json!({"team": "demo", "person": "bob", "label": "desk"}));
-    let ok = |line: &str| {
-        let mut command = command(bob.home(), &Vec::from_iter(line.split(' ')));
-        command.current_dir(old.path.join("shop")).env("HOME", &old.path);
-        let ran = run(command, b"");
-        assert_eq!(ran.status, 0, "{line}: {ran:?}");
-        ran.stdout
-    };
+    let id = old.repository(".messaging-worktrees");
+    old.sh(&format!("echo made-up > shop/.messaging-worktrees/{id}/.env"));
+    let ok = old.commands();
 
     // This daemon never knew the worker, so only our record tells it that the worktree is ours.
     let cleaned = ok("workers clean");
@@ -185,4 +195,21 @@ fn a_worktree_of_f5648666_is_kept_until_it_is_merged() {
     let left =
         old.sh("cd shop; git branch --format='%(refname:short)'; git worktree list | sed 1d");
     assert_eq!(left, "develop\nmain\n");
+}
+
+#[test]
+fn a_worker_of_7eabbb7f_is_listed_merged_and_cleaned() {
+    let old = Restored::of("7eabbb7f/worktree");
+    let id = old.repository("../shop.messaging-worktrees");
+    let ok = old.commands();
+
+    // This daemon never knew the worker, so only its record lists it.
+    let listed: Value = serde_json::from_str(&ok("workers list --json")).unwrap();
+    assert_eq!(listed["waiting"][0]["name"], "fix");
+    assert_eq!(listed["waiting"][0]["stage"], "to_review");
+    assert!(ok("diff fix").contains("+two"));
+
+    assert!(ok("merge fix").starts_with("merged 1 commit"));
+    assert_eq!(ok("workers clean fix"), format!("removed {id}\n"));
+    assert_eq!(old.sh("cat shop/a; git -C shop branch --format='%(refname:short)'"), "two\ndevelop\nmain\n");
 }

@@ -22,6 +22,11 @@ fn a_hub_of_f5648666_opens_whole() {
     check_hub("f5648666");
 }
 
+#[test]
+fn a_hub_of_7eabbb7f_opens_whole() {
+    check_hub("7eabbb7f");
+}
+
 fn check_hub(name: &str) {
     let old = Recording::of(name);
     let folder = old.copy("tau");

@@ -285,7 +285,7 @@ def host(lab: Lab, out: pathlib.Path) -> None:
 
 
 def worktree(lab: Lab, out: pathlib.Path) -> None:
-    """A repository's history, and our records of a worktree with an unmerged commit and a copy of `.env`."""
+    """A repository's history, a worktree with an unmerged commit and a copy of `.env`, and its worker's record."""
     bob = Person(lab, "bob")
     create_team(bob)
 
@@ -303,6 +303,10 @@ def worktree(lab: Lab, out: pathlib.Path) -> None:
     (out / "history").write_bytes(sh("git fast-export --all"))
     (out / "worktrees" / entry.name).mkdir(parents=True)
     copy(out / "worktrees" / entry.name, *entry.glob("messaging.*"))
+    for record in home(bob).glob("harness/workers/open/*.json"):
+        moved = record.read_text().replace(str(bob.work), f"{USER}/shop")
+        (out / "home/harness/workers/open").mkdir(parents=True)
+        (out / "home" / record.relative_to(home(bob))).write_text(moved)
 
 
 def directory(lab: Lab, out: pathlib.Path) -> None:

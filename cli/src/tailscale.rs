@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
-use messaging_harness::wake::quoted;
 use messaging_runtime::program;
+use messaging_runtime::program::quoted;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::process::Command;

@@ -12,7 +12,7 @@ use messaging_core::peer_text::one_line;
 use messaging_harness::caller;
 use messaging_harness::shell::Shell;
 use messaging_harness::table::Harness;
-use messaging_harness::worker::{self, Job, Preset, Record, Refused, Request, Worktree};
+use messaging_harness::worker::{self, Job, Preset, Record, Refused, Request};
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
@@ -330,7 +330,9 @@ fn check_channels(
 /// Asks the person about settings that a worker changed in its worktree, and records a yes.
 async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, Fault> {
     let changed = request.changed_settings();
-    let worktree = files::real(&request.cwd).ok().and_then(|cwd| Worktree::containing(&cwd));
+    let worktree = files::real(&request.cwd)
+        .ok()
+        .and_then(|cwd| messaging_harness::worker::worktrees().containing(&cwd));
     let Some(worktree) = worktree.filter(|_| !changed.is_empty()) else { return Ok(true) };
 
     let names = one_line(&changed.join(", "), 400);

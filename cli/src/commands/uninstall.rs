@@ -256,10 +256,12 @@ async fn stop_workers(context: &Context) -> Result<(), Fault> {
 /// repository in the current folder.
 fn unmerged(workers: &[Worker]) -> Vec<PathBuf> {
     let here = files::real(".").unwrap_or_default();
-    let known =
-        workers.iter().filter_map(|worker| Worktree::containing(Path::new(worker.cwd.as_ref()?)));
+    let known = workers.iter().filter_map(|worker| {
+        messaging_harness::worker::worktrees().containing(Path::new(worker.cwd.as_ref()?))
+    });
     let has_work = |it: &Worktree| it.has_unmerged_commits(&here) || it.has_uncommitted_files();
-    let mut all = Vec::from_iter(known.chain(Worktree::all_near(&here)));
+    let mut all =
+        Vec::from_iter(known.chain(messaging_harness::worker::worktrees().all_near(&here)));
     all.sort_by(|one, other| one.path().cmp(other.path()));
     all.dedup();
     all.into_iter().filter(has_work).map(|it| it.path().to_owned()).collect()

@@ -23,7 +23,6 @@ pub mod caller;
 mod codex;
 pub mod collision;
 pub mod folder;
-mod git;
 pub mod hook;
 pub mod input;
 pub mod note;

@@ -14,7 +14,7 @@ mod tests;
 pub mod worker;
 
 use crate::table::Harness;
-use crate::worker::processes;
+use messaging_runtime::group;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -156,7 +156,7 @@ impl Seat {
         if variable.is_some() {
             // Give the last conversation's server time to end, so that its address passes to this one.
             let is_alone = || of_host(place, host).iter().all(|it| it.record.server == family.me);
-            processes::until(Duration::from_secs(2), is_alone);
+            group::wait_until(Duration::from_secs(2), is_alone);
         }
         let seat = Self::take_in(&folder::of(place)?, place, &family, wish)?;
         // Bind the seat now, because a hook cannot choose between two that have had no prompt.

@@ -1,7 +1,7 @@
 //! Writes a command line for the shell in which a harness runs hooks.
 //! Spec: §11
 
-use crate::wake::quoted;
+use messaging_runtime::program::quoted;
 
 /// A shell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,7 +12,6 @@ mod keeper;
 mod launch;
 pub(crate) mod log;
 mod preset;
-pub(crate) mod processes;
 mod record;
 mod rest;
 mod resume;
@@ -31,7 +30,6 @@ use messaging_client::{ClientError, Place};
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{ChannelName, ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
-use messaging_core::random;
 use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
@@ -44,14 +42,15 @@ use serde::{Deserialize, Serialize};
 use crate::seat;
 use daemon::Daemon;
 pub use log::path as log_path;
+pub use messaging_worktree::git::set_git_path;
+pub use messaging_worktree::{
+    Draft, MergeError, MergeOptions, MergePlan, Merged, Revision, Work, Worktree, Worktrees,
+};
 pub use preset::Preset;
 pub(crate) use preset::without_head;
 pub use record::{Record, Shelf};
 pub use stage::{Stage, Waiting};
-use worktree::Draft;
-pub use worktree::{MergeError, MergeOptions, MergePlan, Merged, Revision, Work, Worktree};
-
-pub use crate::git::set_git_path;
+pub use worktree::worktrees;
 
 /// The first argument of the gate: the process that registers with the daemon and then executes the
 /// worker's command.
@@ -96,9 +95,11 @@ impl Job {
 
     fn changed_settings(&self, cwd: &Path) -> Vec<String> {
         let cwd = files::real(cwd).unwrap_or_default();
-        match (self, Worktree::containing(&cwd)) {
+        match (self, worktrees().containing(&cwd)) {
             (Self::Command(_), _) | (_, None) => Vec::new(),
-            (job, Some(worktree)) => worktree.changed_settings(&cwd, job.harness()),
+            (job, Some(worktree)) => {
+                worktree.changed_settings(&cwd, &worktree::project_settings(job.harness()))
+            }
         }
     }
 
@@ -108,7 +109,7 @@ impl Job {
         if changed.is_empty() {
             return Ok(());
         }
-        let names = worktree::some_of(&changed);
+        let names = messaging_worktree::some_of(&changed);
         let words =
             format!("only the person can start an agent here, because a worker changed {names}");
         Err(Refused::new(Code::Forbidden, words))
@@ -353,7 +354,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         Some(offered) => program::find_in(&offered.path, &program, &cwd),
         None => program::find(&program, &cwd),
     };
-    if found.is_none() || (request.worktree && !worktree::has_program(&cwd, &program)) {
+    if found.is_none() || (request.worktree && !messaging_worktree::has_program(&cwd, &program)) {
         let why = match found {
             Some(_) => "is not committed, so a worktree would not have it",
             None => "was not found, or is not executable",
@@ -374,11 +375,12 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         Some(title) => one_line(title, usize::MAX),
         None => one_line(first_line.unwrap_or(&program), 64),
     };
-    let worktree = request.worktree.then(|| Draft::new(&cwd, &name)).transpose()?;
+    let worktree = request.worktree.then(|| Draft::new(&worktrees(), &cwd, &name)).transpose();
+    let worktree = worktree.map_err(|error| invalid(&error.to_string()))?;
     let worktree = worktree.map(|draft| draft.with_uncommitted(request.uncommitted));
     // A resumed worker keeps its title, which does not describe the new run.
     let own_title = request.title.as_deref().filter(|_| request.job.conversation().is_none());
-    let subject = worktree::subject(own_title, prompt.as_deref());
+    let subject = messaging_worktree::subject(own_title, prompt.as_deref());
     let cwd = worktree.as_ref().map_or(cwd, Draft::cwd);
     let branch = worktree.as_ref().map(Draft::branch).or(request.branch);
     let key = || seat::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
@@ -434,12 +436,10 @@ fn default_name(program: &str) -> Option<SessionName> {
     let allowed = |c: &char| c.is_ascii_alphanumeric() || "._-".contains(*c);
     let base: String = program.to_ascii_lowercase().chars().filter(allowed).take(40).collect();
     let base = base.trim_start_matches(['.', '_', '-']);
-    SessionName::parse(&format!("{}-{}", if base.is_empty() { "worker" } else { base }, suffix()))
-        .ok()
-}
-
-/// Returns five random characters of `[0-9a-z]`.
-fn suffix() -> String {
-    let digit = |byte: u8| char::from_digit(u32::from(byte) % 36, 36);
-    random::bytes::<5>(&mut SystemRandom).into_iter().filter_map(digit).collect()
+    SessionName::parse(&format!(
+        "{}-{}",
+        if base.is_empty() { "worker" } else { base },
+        messaging_worktree::random_suffix()
+    ))
+    .ok()
 }

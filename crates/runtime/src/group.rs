@@ -3,6 +3,7 @@
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 pub use crate::os::group::{Group, adopt_orphans, signal_of, wait};
 use crate::table::{Entry, System, Table as _};
@@ -12,6 +13,32 @@ pub const KEEPER: &str = "--worker-keeper";
 /// The variable that marks a group's processes, so that they can be found after their parents have
 /// exited.
 pub const VARIABLE: &str = "MESSAGING_WORKER_GROUP";
+
+/// How long a command has between the request to exit and being killed.
+pub const GRACE: Duration = Duration::from_secs(5);
+
+/// Asks every member to exit, and kills those that are left after `grace`.
+pub fn end(group: Group, grace: Duration) {
+    group.terminate();
+    if !wait_until(grace, || !group.has_members()) {
+        wait_until(GRACE, || {
+            group.kill();
+            !group.has_members()
+        });
+    }
+}
+
+/// Polls a condition that no event reports, such as a group being empty. Returns false on timeout.
+pub fn wait_until(within: Duration, mut holds: impl FnMut() -> bool) -> bool {
+    let deadline = Instant::now() + within;
+    while !holds() {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    true
+}
 
 /// Lists the running processes that `is_root` picks, and their descendants.
 ///

@@ -62,3 +62,26 @@ pub fn lasting_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf
 pub fn file_name(name: &str) -> String {
     format!("{name}{}", std::env::consts::EXE_SUFFIX)
 }
+
+/// Quotes a word for a POSIX shell, if it needs quotes.
+#[must_use]
+pub fn quoted(word: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+@:,=".contains(c);
+    if !word.is_empty() && word.chars().all(plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_word_is_quoted_for_a_shell_when_it_must_be() {
+        assert_eq!(quoted("/usr/bin/messaging"), "/usr/bin/messaging");
+        assert_eq!(quoted("/my tools/it's"), r"'/my tools/it'\''s'");
+        assert_eq!(quoted(""), "''");
+    }
+}

@@ -38,7 +38,9 @@ pub(crate) fn installed() -> Vec<Preset> {
 }
 
 fn worktree(cwd: &str) -> io::Result<Worktree> {
-    Worktree::containing(Path::new(cwd)).ok_or_else(|| io::Error::other("its worktree was removed"))
+    messaging_harness::worker::worktrees()
+        .containing(Path::new(cwd))
+        .ok_or_else(|| io::Error::other("its worktree was removed"))
 }
 
 /// Reads the end of a worker's log.

@@ -5,12 +5,12 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::keys::fingerprint;
 use messaging_core::roster::Role;
 use messaging_core::url::is_loopback_url;
-use messaging_harness::wake::quoted;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::Invite;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::Member;
+use messaging_runtime::program::quoted;
 use serde_json::json;
 
 use super::inviter;

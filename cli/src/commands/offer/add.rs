@@ -11,7 +11,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::one_line;
 use messaging_harness::offer::{Offer, Offers, Requester};
-use messaging_harness::worker::{Preset, Worktree};
+use messaging_harness::worker::{Draft, Preset, worktrees};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::offer::SetOffer;
 use messaging_ipc::scalars::{Count, List};
@@ -164,8 +164,8 @@ impl Add {
             Fault::new(Code::NotFound, why).next("check --cwd.")
         })?;
         if self.worktree {
-            Worktree::check_source(&cwd, &self.name).map_err(|refused| {
-                Fault::new(refused.code, refused.message)
+            Draft::new(&worktrees(), &cwd, &self.name).map_err(|error| {
+                Fault::new(Code::InvalidRequest, one_line(&error.to_string(), 600))
                     .next("check --cwd, or leave out --worktree.")
             })?;
         }

@@ -84,7 +84,11 @@ pub(super) async fn run(
             // The worktrees of an earlier version have no record.
             let offers = Offers::read(&context.home()?).map(|it| it.offers).unwrap_or_default();
             let folders = offers.into_values().map(|it| it.cwd).chain([here()]);
-            worktrees.extend(folders.filter(|_| is_person).flat_map(|it| Worktree::all_near(&it)));
+            worktrees.extend(
+                folders
+                    .filter(|_| is_person)
+                    .flat_map(|it| messaging_harness::worker::worktrees().all_near(&it)),
+            );
             worktrees.sort_by(|one, other| one.path().cmp(other.path()));
             worktrees.dedup();
 

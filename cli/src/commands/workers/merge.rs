@@ -179,7 +179,10 @@ async fn locate(
     match find(caller, name.clone()).await {
         Ok(worker) => Ok((ended_worktree(&worker)?, Some(worker))),
         Err(fault) if fault.code == Code::NotFound && !context.caller().is_agent() => {
-            let named = Worktree::all_near(&here()).into_iter().find(|it| it.id() == name.as_str());
+            let named = messaging_harness::worker::worktrees()
+                .all_near(&here())
+                .into_iter()
+                .find(|it| it.id() == name.as_str());
             Ok((named.ok_or(fault)?, None))
         }
         Err(fault) => Err(fault),

@@ -95,7 +95,7 @@ pub(super) fn worktree(worker: &Worker) -> Result<Worktree, Fault> {
             "see its changes with `git status`; `messaging spawn --worktree` keeps them apart.",
         ));
     };
-    Worktree::containing(Path::new(cwd)).ok_or_else(|| {
+    messaging_harness::worker::worktrees().containing(Path::new(cwd)).ok_or_else(|| {
         Fault::new(Code::NotFound, format!("the worktree of worker {name} was removed or moved"))
             .next(format!("see its result with `messaging workers show {name}`."))
     })

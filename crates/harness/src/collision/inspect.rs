@@ -12,8 +12,8 @@ use messaging_ipc::shapes::{Edit, GitCommand};
 
 use super::git_command::GitUse;
 use super::{Intent, resolve};
-use crate::git::Git;
 use crate::workspace::{Checkout, is_object_id};
+use messaging_worktree::git::Git;
 
 /// How long all commands of one inspection may take.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(1);

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{A2aObject, TaskOrMessage, TaskRecord};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
-use crate::git::Git;
+use messaging_worktree::git::Git;
 
 /// The key of an artifact's [`Facts`], and the extension of a task that continues another.
 const EXTENSION: &str = "urn:messaging:ext:offer:v1";

@@ -14,7 +14,7 @@ use super::extension;
 use super::file::Offer;
 use super::serve::Server;
 use crate::table::Harness;
-use crate::worker::{Refused, Worktree};
+use crate::worker::Refused;
 
 const UNKNOWN: &str =
     "This offer has no worker for the earlier task of your device. Send a new task.";
@@ -61,8 +61,9 @@ fn check(offer: &Offer, worker: &Worker) -> Result<(), &'static str> {
     let is_in_place = match offer.worktree {
         true if cwd == offer.cwd => false,
         true => {
-            let worktree = Worktree::containing(cwd).filter(|_| cwd.is_dir()).ok_or(GONE)?;
-            Worktree::all_near(&offer.cwd).contains(&worktree)
+            let worktree =
+                crate::worker::worktrees().containing(cwd).filter(|_| cwd.is_dir()).ok_or(GONE)?;
+            crate::worker::worktrees().all_near(&offer.cwd).contains(&worktree)
         }
         false => cwd == offer.cwd,
     };

@@ -19,18 +19,18 @@ use messaging_ipc::params::worker::{End, Finish, Report, Watch};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, Worker};
-use messaging_runtime::group::{self, Group};
+use messaging_runtime::group::{self, GRACE, Group};
 use messaging_runtime::program;
 
 use super::acp::Agent;
 use super::daemon::{CALL, Daemon, RETRY};
 use super::launch::{Format, Launched, launch};
 use super::log::{Log, Stream};
-use super::processes::{self, GRACE};
 use super::record::{Record, Shelf};
 use super::transcript::{self, Transcript, lock};
-use super::worktree::{Claimed, Worktree};
+use super::worktree::{harness_files, worktrees};
 use super::{Plan, Refused, Started, gate, rest};
+use messaging_worktree::Claimed;
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -188,7 +188,7 @@ impl Keeper {
         let stored = self.hand_back(reason, exit);
         // The daemon now stops this worker's own workers. Wait for them, because they need time to
         // commit their files.
-        processes::until(CALL, || !group.has_dependents());
+        group::wait_until(CALL, || !group.has_dependents());
         stored
     }
 
@@ -209,14 +209,15 @@ impl Keeper {
     /// the person.
     fn prepare(&self, plan: &Plan) -> io::Result<(Option<Claimed>, Vec<String>)> {
         if let Some(draft) = &plan.worktree {
-            let (worktree, notes) = draft.create(plan.job.harness(), &|| self.is_cancelled())?;
+            let (worktree, notes) =
+                draft.create(&harness_files(draft, plan.job.harness()), &|| self.is_cancelled())?;
             worktree.worktree.accept_settings(plan.cwd.as_ref())?;
             return Ok((Some(worktree), notes));
         }
 
         plan.job.check_settings(plan.cwd.as_ref()).map_err(|it| io::Error::other(it.message))?;
         let resumed =
-            plan.spawn.branch.as_ref().and_then(|_| Worktree::containing(plan.cwd.as_ref()));
+            plan.spawn.branch.as_ref().and_then(|_| worktrees().containing(plan.cwd.as_ref()));
         Ok((resumed.map(|worktree| worktree.claim()).transpose()?, Vec::new()))
     }
 
@@ -342,9 +343,9 @@ impl Keeper {
             } else {
                 agent.cancel()
             }
-            has_exited |= processes::until(LINGER, || !group.has_members());
+            has_exited |= group::wait_until(LINGER, || !group.has_members());
         }
-        processes::end(group, if status.is_some() { LINGER } else { GRACE });
+        group::end(group, if status.is_some() { LINGER } else { GRACE });
         let _ = drained.recv_timeout(LINGER);
         while let Ok(event) =
             events.recv_timeout(if status.is_none() { LINGER } else { Duration::ZERO })

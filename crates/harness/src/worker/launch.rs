@@ -16,13 +16,14 @@ use super::gate::{self, Order};
 use super::preset::{Invocation, briefing};
 use super::transcript::EventReader;
 use super::{GATE, Job, Offered, Plan, Refused, Worktree, acp};
+use crate::save;
 use crate::seat::Record;
 use crate::seat::worker::{self, WorkerSeat};
 use crate::settings::Places;
 use crate::setup::hidden_home;
 use crate::table::beside::Trust;
 use crate::table::{Harness, Run};
-use crate::{git, save};
+use messaging_worktree::git;
 
 /// A command that has been started.
 pub(super) struct Launched {
@@ -57,7 +58,9 @@ pub(super) fn launch(
     }
     let seat = take_seat(&plan)?;
     let Plan { daemon, spawn, job, cwd, no_ask, is_typed, offered, .. } = plan;
-    let trust = worktree.map_or(Ok(None), |it| it.trust(job.harness(), cwd.as_ref()))?;
+    let trust = worktree.map_or(Ok(None), |worktree| {
+        super::worktree::trust(worktree, job.harness(), cwd.as_ref())
+    })?;
     let mut task = None;
     let (invocation, input) = match job {
         Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),

@@ -171,7 +171,7 @@ impl Record {
     #[must_use]
     pub fn worktree(&self) -> Option<Worktree> {
         let cwd = self.worker.cwd.as_ref().filter(|_| self.worker.branch.is_some())?;
-        Worktree::containing(Path::new(cwd))
+        crate::worker::worktrees().containing(Path::new(cwd))
     }
 
     /// Returns the name by which commands find it: its own, or its worktree's if that was taken.
@@ -218,7 +218,7 @@ impl Record {
         let (Some(checkout), Some(branch)) = (&self.checkout, &self.worker.branch) else {
             return Ok(());
         };
-        let git = crate::git::Git::at(checkout);
+        let git = messaging_worktree::git::Git::at(checkout);
         let Some(tip) = git.resolve(&format!("refs/heads/{branch}")) else { return Ok(()) };
 
         let last = self.observed.commits.items.first().and_then(|it| it.split(' ').next());

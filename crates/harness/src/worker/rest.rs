@@ -68,7 +68,7 @@ pub(super) fn wait(mut plan: Plan, last_keeper: SessionKey) -> Option<(Plan, Wor
 
     let prompt = rested.prompt?.as_untrusted().to_owned();
     let conversation = plan.job.conversation();
-    plan.subject = super::worktree::subject(None, Some(&prompt));
+    plan.subject = messaging_worktree::subject(None, Some(&prompt));
     plan.job = plan.job.continuing(prompt, conversation);
     Some((plan, rested.worker?))
 }

@@ -1,347 +1,60 @@
-//! A worker's git worktree: its location, and the repository's state before the worker ran.
+//! Gives the crate `worktree` what it needs to know about the harnesses.
 //! Spec: §11 "Workers"
-//!
-//! The worker controlled the folder, so nothing in it is trusted. The repository is found through the
-//! person's checkout, and never through the worktree's `.git` file.
 
-mod changes;
-mod commit;
-mod conflicts;
-mod create;
-mod journal;
-mod links;
-mod merge;
-mod place;
-mod portable;
-mod preview;
-mod progress;
-mod replay;
-mod resolve;
-mod review;
-mod settings;
-mod setup;
-mod snapshot;
-mod target;
-mod trial;
-mod warnings;
-
-use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::{OsStr, OsString};
-use std::fs::{self, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use messaging_runtime::files;
-use messaging_runtime::lock::Locked;
-use serde::{Deserialize, Serialize};
+use messaging_worktree::{Draft, Worktree, Worktrees};
 
-use crate::git::{self, Cancel, Git, Programs};
-pub(super) use commit::subject;
-pub(super) use create::Draft;
-pub use merge::{MergeError, MergeOptions, MergePlan, Merged};
-pub use preview::Revision;
-use progress::Progress;
-pub use progress::Work;
+use crate::settings::{Places, Scope};
+use crate::table::Harness;
+use crate::table::beside::{Moved, Trust};
 
-/// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.
-const FOLDER: &str = ".messaging-worktrees";
-/// The start of the name of each branch that we create.
-const BRANCH_PREFIX: &str = "worker-";
-
-/// The worktree of a worker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Worktree {
-    /// The person's checkout.
-    checkout: PathBuf,
-    /// The repository's git folder.
-    common: PathBuf,
-    path: PathBuf,
-    /// The name of its folder, and of its entry in the repository.
-    id: String,
+/// Returns the worktrees of this user's workers.
+#[must_use]
+pub fn worktrees() -> Worktrees {
+    Worktrees::new(project_settings(None))
 }
 
-/// The state of the repository when a worktree was created.
-#[derive(Debug, Serialize, Deserialize)]
-struct Origin {
-    /// The commit that the worktree started from.
-    base: String,
-    /// The branch that it started from.
-    #[serde(default)]
-    branch: Option<String>,
-    /// Whether `base` is a snapshot of the person's uncommitted files.
-    #[serde(default)]
-    has_uncommitted: bool,
-    /// What has happened since, which has its own file.
-    #[serde(skip)]
-    progress: Progress,
-    /// The branches that existed. The keeper neither moves nor deletes them.
-    branches: BTreeSet<String>,
-    /// The git filters and merge drivers that the person had configured.
-    programs: Programs,
-    /// The files copied into the worktree, each with a stamp that changes on a write.
-    copied: BTreeMap<String, [i64; 4]>,
+/// Lists the paths in a project that make a harness run commands. An unknown harness may read those of any.
+pub(super) fn project_settings(harness: Option<Harness>) -> Vec<String> {
+    let readers = Harness::EVERY.iter().filter(|other| harness.is_none_or(|one| one == **other));
+    readers.flat_map(|reader| reader.row().project_settings).map(|&path| path.to_owned()).collect()
 }
 
-impl Origin {
-    fn read_now(git: &Git<'_>, base: String) -> io::Result<Self> {
-        let branches = all_branches(git)?.into_keys().collect();
-        Ok(Self {
-            progress: Progress::from_base(&base),
-            base,
-            branch: git.branch_of("HEAD"),
-            has_uncommitted: false,
-            branches,
-            programs: git.programs()?,
-            copied: BTreeMap::new(),
-        })
+/// Lists the files that `setup --project` writes, without which the worker would have no hooks,
+/// and the person's own instructions.
+pub(super) fn harness_files(draft: &Draft, harness: Option<Harness>) -> Vec<PathBuf> {
+    let Some(row) = harness.map(Harness::row) else { return Vec::new() };
+    let mut paths = Vec::new();
+    for folder in draft.source_folders() {
+        let copies = row.worker.iter().flat_map(|command| command.beside.copies);
+        paths.extend(copies.map(|name| folder.join(name)));
+
+        let targets = (row.targets)(&Places::default(), &Scope::Project(folder));
+        paths.extend(targets.into_iter().map(|target| target.path));
     }
+    paths
 }
 
-/// A worktree that is locked against our other processes until this is dropped.
-#[derive(Debug)]
-pub(super) struct Claimed {
-    pub(super) worktree: Worktree,
-    /// Read before the worker runs, because the worker could rewrite the file.
-    origin: Origin,
-    /// The branches that existed when the worktree was locked, each with its commit.
-    existing: BTreeMap<String, String>,
-    _lock: Locked,
-}
-
-impl Worktree {
-    /// Finds the worktree that contains a worker's folder. Returns `None` if there is none, it was
-    /// removed or moved, or the person made it.
-    #[must_use]
-    pub fn containing(folder: &Path) -> Option<Self> {
-        let mut nested =
-            folder.ancestors().filter_map(|it| Some((it, place::checkout_of(it.parent()?)?)));
-        let (path, checkout) = nested.next()?;
-        // Earlier versions nested the worktrees of a worker's own workers inside its worktree.
-        let checkout = nested.last().map_or(checkout, |(_, outer)| outer);
-        let usual =
-            files::real(checkout.join(".git")).ok().filter(|it| it.join("objects").is_dir());
-        let common = usual.or_else(|| Git::at(&checkout).path("--git-common-dir").ok())?;
-        let id = path.file_name()?.to_str()?.to_owned();
-        let found = Self { checkout, common, path: path.to_owned(), id };
-        found.is_ours().then_some(found)
+/// Returns what makes a harness trust `cwd` as far as it trusts the same folder in the checkout.
+pub(super) fn trust(
+    worktree: &Worktree,
+    harness: Option<Harness>,
+    cwd: &Path,
+) -> io::Result<Option<Trust>> {
+    let command = harness.and_then(|harness| harness.row().worker.as_ref());
+    let (Some(command), Ok(within)) = (command, cwd.strip_prefix(worktree.path())) else {
+        return Ok(None);
+    };
+    if cwd.starts_with(worktree.checkout()) {
+        return Ok(None);
     }
 
-    /// Whether the repository's entry of this name is one that we created, and still belongs to
-    /// this folder. Git names an entry after its first folder, and reuses the name of a removed one.
-    fn is_ours(&self) -> bool {
-        let read = |name| {
-            let bytes = fs::read(self.git_dir().join(name)).unwrap_or_default();
-            String::from_utf8_lossy(&bytes).into_owned()
-        };
-        // Only the end is compared, because the path may be relative, or the checkout renamed.
-        let place = files::folder_of(&self.path).file_name().unwrap_or_default();
-        let link = Path::new(place).join(&self.id).join(".git");
-        let is_in_place = Path::new(read("gitdir").trim_end()).ends_with(link);
-
-        // Earlier versions left no file of ours, and neither does a keeper that was killed early.
-        let branch = self.own_branch();
-        let began_on_our_branch = || {
-            read("HEAD").trim_end() == format!("ref: refs/heads/{branch}")
-                || read("logs/HEAD").contains(&format!("moving from {branch} to "))
-        };
-        is_in_place && (self.origin_file().exists() || began_on_our_branch())
-    }
-
-    /// Lists the worktrees of the checkout that `folder` is in. Only those with our record count,
-    /// because a name alone may be the person's.
-    #[must_use]
-    pub fn all_near(folder: &Path) -> Vec<Self> {
-        let checkout = Self::containing(folder).map(|it| it.checkout);
-        let checkout = checkout.or_else(|| Git::at(folder).path("--show-toplevel").ok());
-        let places = checkout.iter().flat_map(|it| [place::beside(it), it.join(FOLDER)]);
-        let entries = places.filter_map(|it| fs::read_dir(it).ok()).flatten();
-        let found = entries.filter_map(|entry| Self::containing(&entry.ok()?.path()));
-        found.filter(|it| it.origin_file().exists()).collect()
-    }
-
-    /// Returns the person's checkout that it belongs to.
-    #[must_use]
-    pub fn checkout(&self) -> &Path {
-        &self.checkout
-    }
-
-    /// Returns its folder.
-    #[must_use]
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-
-    /// Returns the name of its folder.
-    #[must_use]
-    pub fn id(&self) -> &str {
-        &self.id
-    }
-
-    fn own_branch(&self) -> String {
-        format!("{BRANCH_PREFIX}{}", self.id)
-    }
-
-    /// Returns the worktree's `HEAD` reference, as seen from the person's checkout.
-    fn head(&self) -> String {
-        format!("worktrees/{}/HEAD", self.id)
-    }
-
-    /// Returns the reference that keeps the worker's own commits after a merge has moved its branch.
-    fn merged_tip(&self) -> String {
-        format!("refs/messaging/merged/{}", self.id)
-    }
-
-    fn git_dir(&self) -> PathBuf {
-        self.common.join("worktrees").join(&self.id)
-    }
-
-    fn origin_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.json")
-    }
-
-    fn branches_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.branches.json")
-    }
-
-    /// Reads the branches that the worker or its keeper created, each with the commit that we last
-    /// gave it. The worktree's first branch is not among them.
-    fn created_branches(&self) -> BTreeMap<String, String> {
-        let bytes = fs::read(self.branches_file()).unwrap_or_default();
-        serde_json::from_slice(&bytes).unwrap_or_default()
-    }
-
-    fn exclude_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.exclude")
-    }
-
-    /// Returns the environment variable that makes the worker's own git ignore the files that we
-    /// copied, and run filters and merge drivers as we do.
-    pub(super) fn git_settings(&self) -> Option<(&'static str, String)> {
-        self.settings_for(&self.origin().ok()?)
-    }
-
-    fn settings_for(&self, origin: &Origin) -> Option<(&'static str, String)> {
-        const NAME: &str = "GIT_CONFIG_PARAMETERS";
-        let file = Some(self.exclude_file()).filter(|file| file.exists());
-        let excludes = file.map(|file| format!("core.excludesFile={}", file.display()));
-        let programs = origin.programs.iter().filter_map(|(key, command)| {
-            Some(format!("{key}={}", git::in_checkout(key, command, &self.checkout)?))
-        });
-
-        let quoted = programs.chain(excludes).map(|it| format!(" '{}'", it.replace('\'', r"'\''")));
-        let added = String::from_iter(quoted);
-        let inherited = std::env::var(NAME).unwrap_or_default();
-        (!added.is_empty()).then(|| (NAME, (inherited + &added).trim().to_owned()))
-    }
-
-    /// Reads the repository's state from when the worktree was created, or reconstructs it for a
-    /// worktree created by an earlier version.
-    fn origin(&self) -> io::Result<Origin> {
-        let git = Git::at(&self.checkout);
-        let mut origin = match fs::read(self.origin_file()) {
-            Ok(text) => serde_json::from_slice(&text)?,
-            Err(_) => Origin::read_now(&git, git.run(["merge-base", "HEAD", &self.head()])?)?,
-        };
-        origin.progress =
-            self.recorded_progress().unwrap_or_else(|| Progress::from_base(&origin.base));
-        self.settle(&mut origin.progress);
-        Ok(origin)
-    }
-
-    /// Locks the worktree. Errors: a worker is running in it.
-    fn lock(&self) -> io::Result<Locked> {
-        Locked::open(&self.git_dir().join("messaging.lock")).map_err(|error| match error {
-            TryLockError::WouldBlock => {
-                io::Error::other("a worker or another command is using its worktree")
-            }
-            TryLockError::Error(error) => error,
-        })
-    }
-
-    /// Locks the worktree and reads its origin. Errors: a worker is running in it, or the origin
-    /// cannot be read.
-    pub(super) fn claim(&self) -> io::Result<Claimed> {
-        let lock = self.lock()?;
-        let existing = all_branches(&Git::at(&self.checkout))?;
-        Ok(Claimed { _lock: lock, origin: self.origin()?, existing, worktree: self.clone() })
-    }
-
-    /// Returns a git runner for the worktree. The runner ignores any filter or hook that was
-    /// configured after the worktree was created.
-    fn git<'a>(&self, origin: &Origin, cancel: Option<Cancel<'a>>) -> io::Result<Git<'a>> {
-        if !files::real(&self.path).is_ok_and(|real| real == self.path) {
-            return Err(io::Error::other("its folder was removed, or replaced by a link"));
-        }
-        let git = Git::at(&self.path).until(cancel).with_variable("GIT_DIR", self.git_dir());
-        git.with_variable("GIT_WORK_TREE", &self.path).trusting(&origin.programs, &self.checkout)
-    }
-
-    /// Waits until none of our other processes is adding or removing a worktree, because git's own
-    /// steps for that are racy.
-    fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<Locked> {
-        loop {
-            match Locked::take(files::folder_lock(&self.common)?) {
-                Err(TryLockError::WouldBlock) if !cancel() => {
-                    std::thread::sleep(std::time::Duration::from_millis(10))
-                }
-                taken => return Ok(taken?),
-            }
-        }
-    }
-
-    /// Deletes the worktree's folder, its entry in the repository and these branches, even with
-    /// unmerged work.
-    fn delete(&self, branches: &[String]) -> io::Result<()> {
-        let remove = |folder: &Path| match fs::remove_dir_all(folder) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                Err(io::Error::other(format!("cannot remove {}: {error}", folder.display())))
-            }
-            _ => Ok(()),
-        };
-        // Without its index the worktree counts as empty, so an interrupted deletion can be repeated.
-        let _ = fs::remove_file(self.git_dir().join("index"));
-        remove(&self.path)?;
-        let _lock = self.lock_repository(&|| false)?;
-        remove(&self.git_dir())?;
-        let git = Git::at(&self.checkout);
-        // Git refuses to delete a branch that the person has since checked out.
-        for branch in
-            branches.iter().filter(|it| git.resolve(&format!("refs/heads/{it}")).is_some())
-        {
-            git.run(["branch", "--delete", "--force", "--", branch])?;
-        }
-        git.run(["update-ref", "--no-deref", "-d", &self.merged_tip()])?;
-        if self.is_place_empty() {
-            remove(files::folder_of(&self.path))?;
-        }
-        Ok(())
-    }
-}
-
-/// Whether `program` will be available in a new worktree. A program named by a relative path must
-/// be committed.
-pub(super) fn has_program(cwd: &Path, program: &OsStr) -> bool {
-    let path = Path::new(program);
-    let object = OsString::from_iter([OsStr::new("HEAD:./"), program]);
-    let is_committed =
-        || Git::at(cwd).run([OsStr::new("cat-file"), OsStr::new("-e"), &object]).is_ok();
-    path.is_absolute() || path.components().count() == 1 || is_committed()
-}
-
-/// Returns each branch's commit, by the branch's name.
-fn all_branches(git: &Git<'_>) -> io::Result<BTreeMap<String, String>> {
-    let format = "--format=%(refname:lstrip=2) %(objectname)";
-    let lines = git.run(["for-each-ref", format, "refs/heads"])?;
-    let pairs = lines.lines().filter_map(|line| line.split_once(' '));
-    Ok(pairs.map(|(name, tip)| (name.to_owned(), tip.to_owned())).collect())
-}
-
-/// Lists the first names, and counts the rest.
-pub(super) fn some_of(names: &[impl AsRef<str>]) -> String {
-    const SHOWN: usize = 5;
-    let first = Vec::from_iter(names.iter().take(SHOWN).map(AsRef::as_ref)).join(", ");
-    match names.len().saturating_sub(SHOWN) {
-        0 => first,
-        more => format!("{first} and {more} more"),
-    }
+    (command.beside.trust)(&Moved {
+        places: &Places::of_this_process(),
+        from: worktree.checkout().join(within),
+        to: cwd,
+        state: worktree.git_dir(),
+    })
 }

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use toml_edit::{DocumentMut, InlineTable, Item, Value};
 
-use crate::git::Git;
 use crate::table::Run;
+use messaging_worktree::git::Git;
 
 const PROFILE: &str = "messaging-worker";
 const WORKSPACE_WRITE: &str = "sandbox_workspace_write";

@@ -13,8 +13,8 @@ use serde_json::Value;
 use crate::seat::Found;
 use crate::tool_input::ToolInput;
 use crate::turn::{SilentEnd, Turn};
-use crate::worker::processes;
 use crate::worker::transcript::{CallEnd, Transcript};
+use messaging_runtime::group;
 
 /// How much of a transcript's end is read.
 const TAIL_BYTES: u64 = 256 << 10;
@@ -110,7 +110,7 @@ pub(super) fn answer(path: &Path, time: &str) -> Option<String> {
         events = newest(path);
         events.iter().any(is_this_stop)
     };
-    (path.parent()?.is_dir() && processes::until(FLUSH, has_stop)).then_some(())?;
+    (path.parent()?.is_dir() && group::wait_until(FLUSH, has_stop)).then_some(())?;
     events.into_iter().find_map(|event| match event {
         Event::Message { content } => Some(content),
         _ => None,

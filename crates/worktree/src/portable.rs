@@ -10,9 +10,9 @@ use messaging_core::ids::Ulid;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::Worktree;
-use super::review::PATCH;
+use crate::Worktree;
 use crate::git::Git;
+use crate::review::PATCH;
 
 /// The start of a Git LFS pointer.
 const POINTER: &[u8] = b"version https://git-lfs.";
@@ -20,36 +20,37 @@ const POINTER: &[u8] = b"version https://git-lfs.";
 const MOST_WHOLE: usize = 32;
 
 /// The changes of a worker's latest run.
-pub(crate) struct Portable {
+pub struct Portable {
     /// Lacks the files that a content filter stores, because a pointer would replace their contents.
-    pub(crate) patch: Vec<u8>,
+    pub patch: Vec<u8>,
     /// The changed Git LFS files, by path.
-    pub(crate) whole: Vec<(String, File)>,
+    pub whole: Vec<(String, File)>,
     /// The other paths that the patch lacks.
-    pub(crate) left_out: Vec<String>,
-    pub(crate) span: Span,
+    pub left_out: Vec<String>,
+    /// What the patch covers.
+    pub span: Span,
 }
 
 /// What the patch of one task covers.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Span {
+pub struct Span {
     task: Ulid,
     /// The commit on which all the worker's changes are based.
-    pub(crate) base: String,
+    pub base: String,
     from: String,
     to: String,
 }
 
 impl Span {
     /// Whether the patch needs those of earlier tasks.
-    pub(crate) fn follows_another(&self) -> bool {
+    pub fn follows_another(&self) -> bool {
         self.from != self.base
     }
 }
 
 impl Worktree {
     /// Returns the changes that no earlier task's result has [delivered](Self::mark_sent).
-    pub(crate) fn portable(&self, cwd: &Path, task: Ulid) -> io::Result<Portable> {
+    pub fn portable(&self, cwd: &Path, task: Ulid) -> io::Result<Portable> {
         let (git, [base, now]) = self.changes(cwd)?;
         let tree = |name: &str| {
             git.run(["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{tree}}")])
@@ -77,19 +78,19 @@ impl Worktree {
     }
 
     /// Makes the next task's patch start where this one ends.
-    pub(crate) fn mark_sent(&self, span: &Span) -> io::Result<()> {
+    pub fn mark_sent(&self, span: &Span) -> io::Result<()> {
         files::replace(&self.sent_file(), &serde_json::to_vec(span)?)
     }
 
     /// Returns the branch that was checked out when the worktree was created.
-    pub(crate) fn base_branch(&self) -> Option<String> {
+    pub fn base_branch(&self) -> Option<String> {
         self.origin().ok()?.branch
     }
 
     /// Removes its folder, and keeps its branch.
     ///
     /// Errors: it is in use or locked, or the branch that we created does not have all its work.
-    pub(crate) fn remove_folder(&self) -> io::Result<()> {
+    pub fn remove_folder(&self) -> io::Result<()> {
         let mut claimed = self.claim()?;
         self.check_removable()?;
         let outside = claimed.commit_left_over()?.changes;

@@ -6,8 +6,8 @@ use std::process::Stdio;
 
 use messaging_runtime::{files, program};
 
-use super::{Origin, Worktree};
 use crate::git::{self, Cancel, Git};
+use crate::{Origin, Worktree};
 
 const KEY: &str = "messaging.setup";
 /// How much of a failed command's output fits into the error of `spawn`.
@@ -15,7 +15,7 @@ const SHOWN_BYTES: u64 = 400;
 
 impl Worktree {
     /// Runs the command, if there is one, and records the files that it writes as copies.
-    pub(super) fn set_up(
+    pub(crate) fn set_up(
         &self,
         git: &Git<'_>,
         origin: &mut Origin,

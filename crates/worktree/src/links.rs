@@ -14,7 +14,7 @@ const LINK_MODE: &str = "120000";
 
 /// Lists the staged links that are new since `base`, and that leave the worktree or have a path that
 /// the checkout ignores. A link that the checkout's `HEAD` has too is the person's.
-pub(super) fn scaffolding(git: &Git<'_>, base: &str, checkout: &Path) -> io::Result<Vec<String>> {
+pub(crate) fn scaffolding(git: &Git<'_>, base: &str, checkout: &Path) -> io::Result<Vec<String>> {
     let mut links = new_since(git, base)?;
     if links.is_empty() {
         return Ok(links);
@@ -36,7 +36,7 @@ pub(super) fn scaffolding(git: &Git<'_>, base: &str, checkout: &Path) -> io::Res
 /// Returns the target for a copy of the link `name`. A link into the checkout points into the worktree,
 /// and any other to the same file as before.
 #[cfg(unix)]
-pub(super) fn copied_target(
+pub(crate) fn copied_target(
     name: &str,
     checkout: &Path,
     worktree: &Path,
@@ -56,7 +56,7 @@ fn new_since(git: &Git<'_>, commit: &str) -> io::Result<Vec<String>> {
 }
 
 /// Whether a commit of a range adds a link that `tip` no longer has. A later rebase would check it out.
-pub(super) fn is_in_history(git: &Git<'_>, range: &[&str], tip: &str) -> io::Result<bool> {
+pub(crate) fn is_in_history(git: &Git<'_>, range: &[&str], tip: &str) -> io::Result<bool> {
     let commits = git.bytes(["rev-list"].iter().chain(range), &[])?;
     let diff = ["diff-tree", "--stdin", "--no-commit-id", "-m", "-r", "--raw", "-z"];
     let fields = git.feed(diff, &commits)?;

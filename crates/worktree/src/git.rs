@@ -12,13 +12,13 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use messaging_runtime::group::Group;
+use messaging_runtime::group::{self, Group};
 use messaging_runtime::program;
 
 pub(crate) use programs::{Programs, in_checkout};
 
 /// The variables that point git at another repository, index or configuration file.
-pub(crate) const LOCAL_VARIABLES: [&str; 11] = [
+pub const LOCAL_VARIABLES: [&str; 11] = [
     "GIT_ALTERNATE_OBJECT_DIRECTORIES",
     "GIT_COMMON_DIR",
     "GIT_CONFIG",
@@ -55,11 +55,11 @@ pub fn set_git_path(path: OsString) {
 }
 
 /// A callback that returns whether to cancel a running command.
-pub(crate) type Cancel<'a> = &'a dyn Fn() -> bool;
+pub type Cancel<'a> = &'a dyn Fn() -> bool;
 
 /// Runs git commands in one folder.
 #[derive(Clone)]
-pub(crate) struct Git<'a> {
+pub struct Git<'a> {
     folder: PathBuf,
     settings: Vec<String>,
     variables: Vec<(&'static str, PathBuf)>,
@@ -68,7 +68,9 @@ pub(crate) struct Git<'a> {
 }
 
 impl<'a> Git<'a> {
-    pub(crate) fn at(folder: &Path) -> Self {
+    /// Returns a runner without hooks and helper programs.
+    #[must_use]
+    pub fn at(folder: &Path) -> Self {
         let settings = SETTINGS.map(str::to_owned).into();
         Self {
             folder: folder.to_owned(),
@@ -84,7 +86,9 @@ impl<'a> Git<'a> {
         Self::at(folder).until(self.cancel)
     }
 
-    pub(crate) fn until(self, cancel: Option<Cancel<'a>>) -> Self {
+    /// Ends each command as soon as the callback returns true.
+    #[must_use]
+    pub fn until(self, cancel: Option<Cancel<'a>>) -> Self {
         Self { cancel, ..self }
     }
 
@@ -132,7 +136,7 @@ impl<'a> Git<'a> {
 
     /// Keeps git from fetching a missing object, because a remote's settings can also name programs
     /// to run.
-    pub(crate) fn offline(self) -> Self {
+    pub fn offline(self) -> Self {
         self.with_variable("GIT_ALLOW_PROTOCOL", "none")
     }
 
@@ -161,7 +165,7 @@ impl<'a> Git<'a> {
     }
 
     /// Runs a command, whatever its exit status.
-    pub(crate) fn output(
+    pub fn output(
         &self,
         args: impl IntoIterator<Item: AsRef<OsStr>>,
         input: &[u8],
@@ -202,7 +206,7 @@ impl<'a> Git<'a> {
     }
 
     /// Runs a command, and returns its output without the last line break.
-    pub(crate) fn run(&self, args: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<String> {
+    pub fn run(&self, args: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<String> {
         Ok(self.feed(args, &[])?.trim_end_matches('\n').to_owned())
     }
 
@@ -215,7 +219,7 @@ impl<'a> Git<'a> {
     }
 
     /// Resolves a name to an object's id.
-    pub(crate) fn resolve(&self, name: &str) -> Option<String> {
+    pub fn resolve(&self, name: &str) -> Option<String> {
         self.run(["rev-parse", "--quiet", "--verify", name]).ok()
     }
 
@@ -225,7 +229,8 @@ impl<'a> Git<'a> {
         full.strip_prefix("refs/heads/").map(str::to_owned)
     }
 
-    pub(crate) fn is_ancestor(&self, older: &str, newer: &str) -> bool {
+    /// Whether `newer` is `older`, or descends from it.
+    pub fn is_ancestor(&self, older: &str, newer: &str) -> bool {
         self.run(["merge-base", "--is-ancestor", older, newer]).is_ok()
     }
 
@@ -235,7 +240,7 @@ impl<'a> Git<'a> {
     }
 
     /// Returns a folder of the repository, such as `--show-toplevel`, with links resolved.
-    pub(crate) fn path(&self, option: &str) -> io::Result<PathBuf> {
+    pub fn path(&self, option: &str) -> io::Result<PathBuf> {
         messaging_runtime::files::real(self.folder.join(self.run(["rev-parse", option])?))
     }
 
@@ -293,6 +298,6 @@ fn run_until(command: &mut Command, cancel: Cancel<'_>) -> io::Result<Output> {
             outcome => return outcome.map_err(io::Error::other)?,
         }
     }
-    crate::worker::processes::end(group, Duration::ZERO);
+    group::end(group, Duration::ZERO);
     Err(io::Error::new(io::ErrorKind::Interrupted, "the command was stopped before it finished"))
 }

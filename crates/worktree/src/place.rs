@@ -9,23 +9,20 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
 
-use super::{FOLDER, Worktree};
-use crate::settings::Places;
-use crate::table::Harness;
-use crate::table::beside::{Moved, Trust};
+use crate::{FOLDER, Worktree};
 
 /// The packages that Node.js looks for in every folder above a script.
-pub(super) const PACKAGES: &str = "node_modules";
+pub(crate) const PACKAGES: &str = "node_modules";
 
 /// Returns the folder beside a checkout.
-pub(super) fn beside(checkout: &Path) -> PathBuf {
+pub(crate) fn beside(checkout: &Path) -> PathBuf {
     let mut path = checkout.as_os_str().to_owned();
     path.push(FOLDER);
     path.into()
 }
 
 /// Returns the checkout whose worktrees a folder holds, judging by its name.
-pub(super) fn checkout_of(folder: &Path) -> Option<PathBuf> {
+pub(crate) fn checkout_of(folder: &Path) -> Option<PathBuf> {
     match folder.file_name()?.to_str()?.strip_suffix(FOLDER)? {
         "" => folder.parent().map(Path::to_owned),
         name => Some(folder.with_file_name(name)),
@@ -33,7 +30,7 @@ pub(super) fn checkout_of(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Says why worktrees cannot lie beside a checkout.
-pub(super) fn obstacle(checkout: &Path) -> Option<&'static str> {
+pub(crate) fn obstacle(checkout: &Path) -> Option<&'static str> {
     let folder = beside(checkout);
     let Some(parent) = checkout.parent() else { return Some("it has no parent folder") };
     if parent.ancestors().any(is_repository) {
@@ -67,31 +64,12 @@ fn is_repository(folder: &Path) -> bool {
 }
 
 impl Worktree {
-    /// Returns what makes a harness trust `cwd` as far as it trusts the same folder in the checkout.
-    pub(in crate::worker) fn trust(
-        &self,
-        harness: Option<Harness>,
-        cwd: &Path,
-    ) -> io::Result<Option<Trust>> {
-        let command = harness.and_then(|it| it.row().worker.as_ref()).filter(|_| self.is_beside());
-        let (Some(command), Ok(within)) = (command, cwd.strip_prefix(&self.path)) else {
-            return Ok(None);
-        };
-        let places = &Places::of_this_process();
-        (command.beside.trust)(&Moved {
-            places,
-            from: self.checkout.join(within),
-            to: cwd,
-            state: self.git_dir(),
-        })
-    }
-
     fn is_beside(&self) -> bool {
         !self.path.starts_with(&self.checkout)
     }
 
     /// Creates the folder that holds it.
-    pub(super) fn prepare_place(&self) -> io::Result<()> {
+    pub(crate) fn prepare_place(&self) -> io::Result<()> {
         let folder = files::folder_of(&self.path);
         fs::create_dir_all(folder)?;
         if files::real(folder)? != folder {
@@ -126,7 +104,7 @@ impl Worktree {
     }
 
     /// Whether the folder that held it has nothing left but our own files.
-    pub(super) fn is_place_empty(&self) -> bool {
+    pub(crate) fn is_place_empty(&self) -> bool {
         let is_ours = |path: PathBuf| {
             path.ends_with(".gitignore") || (path.ends_with(PACKAGES) && path.is_symlink())
         };

@@ -9,10 +9,10 @@ use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Observed;
 use messaging_runtime::files;
 
-use super::changes::{self, Change};
-use super::snapshot::{LeftOut, Snapshot};
-use super::{BRANCH_PREFIX, Claimed, MergeError, conflicts, some_of, warnings};
+use crate::changes::{self, Change};
 use crate::git::Git;
+use crate::snapshot::{LeftOut, Snapshot};
+use crate::{BRANCH_PREFIX, Claimed, MergeError, conflicts, some_of, warnings};
 
 /// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
 const COMMIT_TIME: Duration = Duration::from_secs(300);
@@ -20,7 +20,7 @@ const COMMIT_TIME: Duration = Duration::from_secs(300);
 const SUBJECT_LENGTH: usize = 72;
 
 /// Returns the subject of a snapshot: the title that the caller gave, or the prompt's first sentence.
-pub(in crate::worker) fn subject(title: Option<&str>, prompt: Option<&str>) -> Option<String> {
+pub fn subject(title: Option<&str>, prompt: Option<&str>) -> Option<String> {
     let line = prompt.and_then(|it| it.lines().map(str::trim).find(|line| !line.is_empty()));
     let sentence = line.and_then(|line| {
         let end = [". ", "? ", "! "].iter().filter_map(|end| line.find(end)).min();
@@ -31,7 +31,7 @@ pub(in crate::worker) fn subject(title: Option<&str>, prompt: Option<&str>) -> O
 
 impl Claimed {
     /// Commits what is uncommitted, records the result in `observed`, and returns warnings about it.
-    pub(in crate::worker) fn hand_back(
+    pub fn hand_back(
         mut self,
         subject: Option<&str>,
         body: &str,
@@ -53,8 +53,12 @@ impl Claimed {
         let git = Git::at(&self.worktree.checkout).offline();
         let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
         let start = self.origin.start(&git, &tip).ok_or(io::ErrorKind::NotFound)?;
-        let mut found =
-            warnings::about(&git, &changes::between(&git, &start, &tip)?, &self.origin.progress)?;
+        let mut found = warnings::about(
+            &git,
+            &changes::between(&git, &start, &tip)?,
+            &self.origin.progress,
+            &self.worktree.all.harness_settings,
+        )?;
 
         let marked = conflicts::with_added_markers(&git, &start, &tip)?.into_iter().collect();
         if let Some(warning) = warnings::sentence("The work adds conflict markers to", &marked) {
@@ -65,7 +69,7 @@ impl Claimed {
     }
 
     /// Records the commit that cannot be merged, or that there is none.
-    pub(super) fn record_conflict(&mut self, tip: Option<String>) -> io::Result<()> {
+    pub(crate) fn record_conflict(&mut self, tip: Option<String>) -> io::Result<()> {
         if self.origin.progress.conflict == tip {
             return Ok(());
         }
@@ -134,7 +138,7 @@ impl Claimed {
     /// That completes a merge whose conflicts were resolved by editing.
     ///
     /// Errors: a conflict is unresolved, or git's message.
-    pub(super) fn commit(
+    pub(crate) fn commit(
         &mut self,
         git: &Git<'_>,
         subject: Option<&str>,
@@ -187,7 +191,7 @@ impl Claimed {
     }
 
     /// Updates the record of a branch that we have moved, if it has one.
-    pub(super) fn record_moved(&self, name: &str, tip: &str) -> io::Result<()> {
+    pub(crate) fn record_moved(&self, name: &str, tip: &str) -> io::Result<()> {
         let mut created = self.worktree.created_branches();
         let Some(recorded) = created.get_mut(name) else { return Ok(()) };
         tip.clone_into(recorded);
@@ -213,12 +217,12 @@ impl Claimed {
             let keeps_commits = git
                 .resolve(&format!("refs/heads/{own}"))
                 .is_none_or(|it| it == self.origin.base || git.is_ancestor(&it, tip));
-            if keeps_commits { own } else { format!("{own}-{}", crate::worker::suffix()) }
+            if keeps_commits { own } else { format!("{own}-{}", crate::random_suffix()) }
         })
     }
 
     /// Whether a branch may have been created for this worker or by it, and so may take its commits.
-    pub(super) fn owns(&self, branch: &str) -> bool {
+    pub(crate) fn owns(&self, branch: &str) -> bool {
         branch.starts_with(&self.worktree.own_branch())
             || !(branch.starts_with(BRANCH_PREFIX) || self.origin.branches.contains(branch))
     }

@@ -8,28 +8,28 @@ use std::{fs, io};
 use messaging_runtime::files;
 use tempfile::TempPath;
 
-use super::changes::{self, Change};
-use super::{FOLDER, Origin, Worktree, links};
+use crate::changes::{self, Change};
 use crate::git::Git;
+use crate::{FOLDER, Origin, Worktree, links};
 
 /// A worktree's current files, in a separate index.
-pub(super) struct Snapshot {
-    pub(super) index: TempPath,
-    pub(super) tree: String,
-    pub(super) left_out: LeftOut,
+pub(crate) struct Snapshot {
+    pub(crate) index: TempPath,
+    pub(crate) tree: String,
+    pub(crate) left_out: LeftOut,
 }
 
 /// What a snapshot's tree does not hold.
 #[derive(Default)]
-pub(super) struct LeftOut {
+pub(crate) struct LeftOut {
     /// Changed repositories inside the worktree, and ignored files that we copied and the worker edited.
-    pub(super) changes: Vec<String>,
+    pub(crate) changes: Vec<String>,
     /// Links and placeholders that only served the worker. They are named, but are no work to keep.
     scaffolding: Vec<String>,
 }
 
 impl LeftOut {
-    pub(super) fn all(self) -> Vec<String> {
+    pub(crate) fn all(self) -> Vec<String> {
         [self.changes, self.scaffolding].concat()
     }
 }
@@ -37,12 +37,12 @@ impl LeftOut {
 impl Worktree {
     /// Whether the worktree's files are checked out. A keeper may have been killed before the
     /// checkout.
-    pub(super) fn is_filled(&self) -> bool {
+    pub(crate) fn is_filled(&self) -> bool {
         self.git_dir().join("index").exists() && self.path.exists()
     }
 
     /// Stores the worktree's files as a tree, without changing its index or branch.
-    pub(super) fn snapshot(&self, git: &Git<'_>, origin: &Origin) -> io::Result<Snapshot> {
+    pub(crate) fn snapshot(&self, git: &Git<'_>, origin: &Origin) -> io::Result<Snapshot> {
         let index = copy_index(&self.git_dir(), &self.git_dir())?;
         let git = git.clone().with_variable("GIT_INDEX_FILE", &index);
         let (mut outside, submodules) = stage_all(&git)?;
@@ -84,7 +84,7 @@ impl Worktree {
         Ok(Snapshot { tree: git.run(["write-tree"])?, index, left_out })
     }
 
-    pub(super) fn stamp(&self, name: &str) -> Option<[i64; 4]> {
+    pub(crate) fn stamp(&self, name: &str) -> Option<[i64; 4]> {
         self.path.join(name).symlink_metadata().ok().map(|it| files::stamp(&it))
     }
 
@@ -134,20 +134,17 @@ impl Worktree {
 
     /// Restores the worktree's `.git` file, so that the person's git does not follow one that the
     /// worker wrote.
-    pub(super) fn restore_link(&self) -> io::Result<()> {
+    pub(crate) fn restore_link(&self) -> io::Result<()> {
         let link = self.path.join(".git");
         if link.symlink_metadata().is_ok_and(|it| it.is_dir()) {
-            fs::rename(
-                &link,
-                self.git_dir().join(format!("replaced-{}", crate::worker::suffix())),
-            )?;
+            fs::rename(&link, self.git_dir().join(format!("replaced-{}", crate::random_suffix())))?;
         }
         files::replace(&link, format!("gitdir: {}\n", self.git_dir().display()).as_bytes())
     }
 }
 
 /// Copies a git folder's index to a temporary file in `folder`.
-pub(super) fn copy_index(git_dir: &Path, folder: &Path) -> io::Result<TempPath> {
+pub(crate) fn copy_index(git_dir: &Path, folder: &Path) -> io::Result<TempPath> {
     let real = git_dir.join("index");
     let index = tempfile::NamedTempFile::new_in(folder)?;
     fs::copy(&real, &index)?;
@@ -159,7 +156,7 @@ pub(super) fn copy_index(git_dir: &Path, folder: &Path) -> io::Result<TempPath> 
 
 /// Stages every file that is not ignored. Returns the nested repositories and the submodules, which
 /// it skips because `git add` would run git in each of them with the worker's settings.
-pub(super) fn stage_all(git: &Git<'_>) -> io::Result<(Vec<String>, Vec<String>)> {
+pub(crate) fn stage_all(git: &Git<'_>) -> io::Result<(Vec<String>, Vec<String>)> {
     let untracked = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
     let (nested, new): (Vec<_>, Vec<_>) = untracked.into_iter().partition(|it| it.ends_with('/'));
     let submodules = Vec::from_iter(git.submodules()?.into_iter().map(|(name, _)| name));

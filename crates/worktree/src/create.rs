@@ -5,27 +5,23 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::input;
 use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::journal::Journal;
-use super::target::Target;
-use super::{Claimed, FOLDER, Origin, Worktree, all_branches, place, snapshot, some_of};
 use crate::git::{Cancel, Git};
-use crate::settings::{Places, Scope};
-use crate::table::Harness;
-use crate::worker::Refused;
+use crate::journal::Journal;
+use crate::target::Target;
+use crate::{Claimed, FOLDER, Origin, Worktree, Worktrees, all_branches, place, snapshot, some_of};
 
 /// The file whose patterns select the untracked files to copy into a worktree.
 const INCLUDE: &str = ".worktreeinclude";
 
 /// A worktree that is about to be created.
 #[derive(Clone, Serialize, Deserialize)]
-pub(in crate::worker) struct Draft {
+pub struct Draft {
     worktree: Worktree,
     /// The top of the caller's checkout, which may be another worker's worktree.
     source: PathBuf,
@@ -42,45 +38,37 @@ pub(in crate::worker) struct Draft {
     recovered: Option<String>,
 }
 
-impl Worktree {
-    /// Checks that a worktree can be made from `cwd`, and creates nothing.
-    ///
-    /// Errors: `invalid_request` unless `cwd` is in a repository with a commit.
-    pub fn check_source(cwd: &Path, name: &SessionName) -> Result<(), Refused> {
-        Draft::new(cwd, name).map(drop)
-    }
-}
-
 impl Draft {
     /// Chooses the folder and the branch, and creates nothing.
     ///
-    /// Errors: `invalid_request` unless `cwd` is in a repository with a commit.
-    pub(in crate::worker) fn new(cwd: &Path, name: &SessionName) -> Result<Self, Refused> {
+    /// Errors: `cwd` is not in a repository with a commit.
+    pub fn new(all: &Worktrees, cwd: &Path, name: &SessionName) -> io::Result<Self> {
         let git = Git::at(cwd);
         let invalid = |cause: &dyn std::fmt::Display| {
             let words = format!(
                 "a worktree needs git, and a repository with a commit in {}: {cause}",
                 cwd.display()
             );
-            Refused::new(Code::InvalidRequest, words)
+            io::Error::other(words)
         };
         let source = git.path("--show-toplevel").map_err(|error| invalid(&error))?;
         let common = git.path("--git-common-dir").map_err(|error| invalid(&error))?;
         // The worker must not start from half of a killed merge. The next merge reports a failure.
-        let recovered = Target::at(source.clone()).and_then(|target| Journal::recover(&target));
+        let recovered =
+            Target::at(source.clone(), all).and_then(|target| Journal::recover(&target));
         let base = git.resolve("HEAD^{commit}").ok_or_else(|| invalid(&"it has no commit yet"))?;
-        let outer = Worktree::containing(&source).filter(|outer| outer.common == common);
+        let outer = all.containing(&source).filter(|outer| outer.common == common);
         let checkout = outer.map_or_else(|| source.clone(), |outer| outer.checkout);
         // Add a suffix, because a name can be reused after its worker has ended. Replace dots,
         // which may be invalid in a branch name.
-        let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::worker::suffix());
+        let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::random_suffix());
         let obstacle = place::obstacle(&checkout).map(str::to_owned);
         let place =
             if obstacle.is_some() { checkout.join(FOLDER) } else { place::beside(&checkout) };
         let path = place.join(&id);
         let within = cwd.strip_prefix(&source).unwrap_or(Path::new("")).to_owned();
         Ok(Self {
-            worktree: Worktree { checkout, common, path, id },
+            worktree: Worktree { all: all.clone(), checkout, common, path, id },
             source,
             within,
             base,
@@ -90,28 +78,40 @@ impl Draft {
         })
     }
 
-    pub(in crate::worker) fn with_uncommitted(self, has_uncommitted: bool) -> Self {
+    /// Makes the worktree start with the caller's uncommitted files.
+    #[must_use]
+    pub fn with_uncommitted(self, has_uncommitted: bool) -> Self {
         Self { has_uncommitted, ..self }
     }
 
     /// Returns the caller's folder within the new worktree.
-    pub(in crate::worker) fn cwd(&self) -> PathBuf {
+    #[must_use]
+    pub fn cwd(&self) -> PathBuf {
         self.worktree.path.iter().chain(&self.within).collect()
     }
 
-    pub(in crate::worker) fn branch(&self) -> String {
+    /// Lists the caller's folder and those above it, up to the top of its checkout.
+    #[must_use]
+    pub fn source_folders(&self) -> Vec<PathBuf> {
+        self.within.ancestors().map(|folder| self.source.join(folder)).collect()
+    }
+
+    /// Returns the name of its branch.
+    #[must_use]
+    pub fn branch(&self) -> String {
         self.worktree.own_branch()
     }
 
-    /// Creates the worktree, and returns it with notes on the files that it lacks.
+    /// Creates the worktree, and returns it with notes on the files that it lacks. It gets a copy of
+    /// each of the `harness_files` that the caller has.
     ///
     /// Errors: git's message, or the cancellation. Nothing is left behind on error.
-    pub(in crate::worker) fn create(
+    pub fn create(
         &self,
-        harness: Option<Harness>,
+        harness_files: &[PathBuf],
         cancel: Cancel<'_>,
     ) -> io::Result<(Claimed, Vec<String>)> {
-        self.fill(harness, cancel).inspect_err(|_| {
+        self.fill(harness_files, cancel).inspect_err(|_| {
             // Report the original error. `workers clean` can retry a failed deletion.
             let _ = self.worktree.delete(&[self.branch()]);
         })
@@ -119,7 +119,7 @@ impl Draft {
 
     fn fill(
         &self,
-        harness: Option<Harness>,
+        harness_files: &[PathBuf],
         cancel: Cancel<'_>,
     ) -> io::Result<(Claimed, Vec<String>)> {
         let worktree = &self.worktree;
@@ -134,7 +134,7 @@ impl Draft {
         let empty = clone_submodules(&git, &self.source)?;
         let included = self.included(&source)?.into_iter().map(|name| (name, true));
         // A harness's settings are never linked, or the worker could change the person's.
-        let settings = self.harness_files(harness).into_iter().map(|name| (name, false));
+        let settings = self.differing(harness_files).into_iter().map(|name| (name, false));
         for (name, keeps_link) in settings.chain(included) {
             if cancel() {
                 return Err(io::ErrorKind::Interrupted.into());
@@ -212,15 +212,8 @@ impl Draft {
         Ok(names)
     }
 
-    /// Lists the files that `setup --project` writes, without which the worker would have no hooks,
-    /// and the person's own instructions.
-    fn harness_files(&self, harness: Option<Harness>) -> Vec<String> {
-        let places = Places::default();
-        let projects =
-            self.within.ancestors().map(|folder| Scope::Project(self.source.join(folder)));
-        let targets = projects
-            .flat_map(|scope| harness.map(|it| (it.row().targets)(&places, &scope)))
-            .flatten();
+    /// Names the caller's files that the new worktree lacks, or has with other contents.
+    fn differing(&self, paths: &[PathBuf]) -> Vec<String> {
         let name = |path: &Path| {
             let parts = path.strip_prefix(&self.source).ok()?.iter().map(OsStr::to_str);
             Some(parts.collect::<Option<Vec<_>>>()?.join("/"))
@@ -228,19 +221,7 @@ impl Draft {
         let differs = |name: &String| {
             fs::read(self.source.join(name)).ok() != fs::read(self.worktree.path.join(name)).ok()
         };
-        let copies = harness
-            .and_then(|it| it.row().worker.as_ref())
-            .into_iter()
-            .flat_map(|it| it.beside.copies);
-        let copies = copies.flat_map(|file| {
-            self.within.ancestors().map(move |it| self.source.join(it).join(file))
-        });
-        targets
-            .map(|it| it.path)
-            .chain(copies)
-            .filter_map(|path| name(&path))
-            .filter(differs)
-            .collect()
+        paths.iter().filter_map(|path| name(path)).filter(differs).collect()
     }
 
     /// Copies a regular file or a link, and returns the copy's stamp. `None` for anything else.
@@ -258,7 +239,7 @@ impl Draft {
         if is_link {
             #[cfg(unix)]
             std::os::unix::fs::symlink(
-                super::links::copied_target(name, &self.source, &self.worktree.path)?,
+                crate::links::copied_target(name, &self.source, &self.worktree.path)?,
                 &to,
             )?;
         } else {

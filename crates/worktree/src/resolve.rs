@@ -7,10 +7,10 @@ use std::{fs, io};
 use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 
-use super::journal::Journal;
-use super::target::Target;
-use super::{Claimed, Worktree, conflicts, merge, trial};
 use crate::git::Git;
+use crate::journal::Journal;
+use crate::target::Target;
+use crate::{Claimed, Worktree, conflicts, merge, trial};
 
 impl Worktree {
     /// Merges the person's branch into the worktree, and returns the instruction for the worker. A
@@ -18,7 +18,7 @@ impl Worktree {
     ///
     /// Errors: the worktree is in use, or git's message.
     pub fn start_resolving(&self, cwd: &Path) -> io::Result<String> {
-        let target = Target::at(self.target(cwd))?;
+        let target = Target::at(self.target(cwd), &self.all)?;
         Journal::recover(&target)?;
         let (into, theirs) = target.head()?;
         let mut claimed = self.claim()?;

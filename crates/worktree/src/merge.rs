@@ -8,11 +8,11 @@ use std::{fmt, io};
 use messaging_core::peer_text::one_line;
 use serde::Serialize;
 
-use super::changes::{self, Change};
-use super::journal::Journal;
-use super::replay::{self, Step};
-use super::target::Target;
-use super::{Claimed, Worktree, conflicts, links, some_of, warnings};
+use crate::changes::{self, Change};
+use crate::journal::Journal;
+use crate::replay::{self, Step};
+use crate::target::Target;
+use crate::{Claimed, Worktree, conflicts, links, some_of, warnings};
 
 /// How to merge.
 #[derive(Clone, Debug, Default)]
@@ -125,7 +125,7 @@ impl Worktree {
         if options.message.as_ref().is_some_and(|it| it.trim().is_empty()) {
             return Err(MergeError::Other("the commit message is empty".to_owned()));
         }
-        let target = Target::at(self.target(cwd))?;
+        let target = Target::at(self.target(cwd), &self.all)?;
         let recovered = Journal::recover(&target)?;
         let mut claimed = self.claim()?;
         let outside = claimed.commit_left_over()?.all();
@@ -164,7 +164,7 @@ impl Worktree {
     }
 }
 
-pub(super) fn unrelated() -> io::Error {
+pub(crate) fn unrelated() -> io::Error {
     io::Error::other("its branch has no history in common with yours")
 }
 
@@ -350,6 +350,7 @@ impl MergePlan {
             &target.git(),
             changes,
             &self.claimed.origin.progress,
+            &self.claimed.worktree.all.harness_settings,
         )?);
 
         let mut scripts = target.changes_to(&target.scripts_of("filter."), changes);
@@ -387,7 +388,7 @@ impl MergePlan {
         if !changes.is_empty() {
             changes::check_out(&git, tip, commit).inspect_err(|_| {
                 // A file that a failed filter left out would count as deleted by the worker.
-                let _ = super::journal::write_back(&git, &changes);
+                let _ = crate::journal::write_back(&git, &changes);
             })?;
         }
         git.run(["update-ref", "-m", "merged", &format!("refs/heads/{branch}"), commit, tip])?;

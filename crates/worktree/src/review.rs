@@ -4,17 +4,17 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::journal::Journal;
-use super::snapshot::LeftOut;
-use super::target::Target;
-use super::{Claimed, Origin, Worktree, progress, some_of};
 use crate::git::Git;
+use crate::journal::Journal;
+use crate::snapshot::LeftOut;
+use crate::target::Target;
+use crate::{Claimed, Origin, Worktree, progress, some_of};
 
 /// The body of the commit message for files that the worker's keeper did not commit, because the keeper died or
 /// the person edited them afterwards.
 const LEFT_OVER: &str = "The files left in a worker's worktree.";
 /// The command that prints a patch.
-pub(super) const PATCH: [&str; 5] =
+pub(crate) const PATCH: [&str; 5] =
     ["diff-tree", "--binary", "--find-renames", "--no-ext-diff", "--no-textconv"];
 
 impl Worktree {
@@ -44,7 +44,7 @@ impl Worktree {
     }
 
     /// Returns git in the target, and the commit and the tree between which the worker's changes lie.
-    pub(super) fn changes(&self, cwd: &Path) -> io::Result<(Git<'static>, [String; 2])> {
+    pub(crate) fn changes(&self, cwd: &Path) -> io::Result<(Git<'static>, [String; 2])> {
         let origin = self.origin()?;
         let now = match self.is_filled() {
             true => self.snapshot(&self.git(&origin, None)?, &origin)?.tree,
@@ -88,7 +88,7 @@ impl Worktree {
     ///
     /// Errors: it is in use, locked or missing, or has unmerged work and `force` is false.
     pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<()> {
-        Journal::recover(&Target::at(self.target(cwd))?)?;
+        Journal::recover(&Target::at(self.target(cwd), &self.all)?)?;
         let mut claimed = self.claim()?;
         self.check_removable()?;
         let outside = if force { Vec::new() } else { claimed.commit_left_over()?.changes };
@@ -117,7 +117,7 @@ impl Worktree {
     }
 
     /// Refuses a worktree that the person has locked, or may have moved without git.
-    pub(super) fn check_removable(&self) -> io::Result<()> {
+    pub(crate) fn check_removable(&self) -> io::Result<()> {
         let has = |name| self.git_dir().join(name).exists();
         // Git itself locks a worktree while it adds it, which is before we write the origin.
         if has("locked") && self.origin_file().exists() {
@@ -133,7 +133,7 @@ impl Worktree {
     }
 
     /// Returns the checkout of this repository that `cwd` is in, unless that is this worktree.
-    pub(super) fn target(&self, cwd: &Path) -> PathBuf {
+    pub(crate) fn target(&self, cwd: &Path) -> PathBuf {
         if cwd == self.checkout {
             return self.checkout.clone();
         }
@@ -148,7 +148,7 @@ impl Worktree {
         let Some(tip) = git.resolve(reference) else { return false };
         let changes_nothing = || {
             // Only a merge may run a program that was configured after the worker started.
-            let target = Target::at(git.folder().to_owned())
+            let target = Target::at(git.folder().to_owned(), &self.all)
                 .ok()
                 .filter(|it| it.programs == origin.programs)?;
             let tree = target.try_merge(&origin.start(&git, &tip)?, "HEAD", &tip).ok()?.ok()?;
@@ -163,7 +163,7 @@ impl Worktree {
 
 impl Claimed {
     /// Lists the worktree's first branch, and the recorded ones that nobody has moved since.
-    pub(super) fn deletable_branches(&self, git: &Git<'_>) -> Vec<String> {
+    pub(crate) fn deletable_branches(&self, git: &Git<'_>) -> Vec<String> {
         let tip = |name: &str| git.resolve(&format!("refs/heads/{name}"));
         let mut created = self.worktree.created_branches();
         created.retain(|name, recorded| self.owns(name) && tip(name).as_ref() == Some(recorded));
@@ -171,7 +171,7 @@ impl Claimed {
         first.into_iter().chain(created.into_keys()).collect()
     }
 
-    pub(super) fn commit_left_over(&mut self) -> io::Result<LeftOut> {
+    pub(crate) fn commit_left_over(&mut self) -> io::Result<LeftOut> {
         match self.worktree.is_filled() {
             true => self.commit(&self.worktree.git(&self.origin, None)?, None, LEFT_OVER),
             false => Ok(LeftOut::default()),

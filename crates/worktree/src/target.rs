@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::{files, program};
 
-use super::changes::{self, Change};
-use super::{conflicts, some_of};
+use crate::changes::{self, Change};
 use crate::git::{Git, Programs};
+use crate::{Worktrees, conflicts, some_of};
 
 /// The hooks that `git commit` runs.
 const COMMIT_HOOKS: [&str; 6] = [
@@ -23,34 +23,40 @@ const COMMIT_HOOKS: [&str; 6] = [
 
 /// A checkout that takes a worker's work.
 #[derive(Debug)]
-pub(super) struct Target {
-    pub(super) folder: PathBuf,
-    pub(super) git_dir: PathBuf,
-    pub(super) programs: Programs,
+pub(crate) struct Target {
+    pub(crate) folder: PathBuf,
+    pub(crate) git_dir: PathBuf,
+    pub(crate) programs: Programs,
+    pub(crate) worktrees: Worktrees,
 }
 
 /// A checkout's commit hooks.
-pub(super) struct Hooks {
-    pub(super) names: Vec<String>,
+pub(crate) struct Hooks {
+    pub(crate) names: Vec<String>,
     /// The hooks' folder and the targets of their links.
-    pub(super) paths: Vec<PathBuf>,
+    pub(crate) paths: Vec<PathBuf>,
 }
 
 impl Target {
-    pub(super) fn at(folder: PathBuf) -> io::Result<Self> {
+    pub(crate) fn at(folder: PathBuf, worktrees: &Worktrees) -> io::Result<Self> {
         let git = Git::at(&folder);
-        Ok(Self { git_dir: git.path("--git-dir")?, programs: git.programs()?, folder })
+        Ok(Self {
+            git_dir: git.path("--git-dir")?,
+            programs: git.programs()?,
+            folder,
+            worktrees: worktrees.clone(),
+        })
     }
 
     /// Returns git with the person's filters, and without hooks.
-    pub(super) fn git(&self) -> Git<'static> {
+    pub(crate) fn git(&self) -> Git<'static> {
         self.configured_hooks().fold(Git::at(&self.folder), |git, name| {
             git.with_setting(&format!("hook.{name}.command"), ":")
         })
     }
 
     /// Returns the current branch and its commit. Errors: the person is in the middle of a git command.
-    pub(super) fn head(&self) -> io::Result<(String, String)> {
+    pub(crate) fn head(&self) -> io::Result<(String, String)> {
         let refuse = |why: &str| io::Error::other(format!("{} {why}", self.folder.display()));
         if let Some(command) = conflicts::open_command(&self.git_dir) {
             return Err(refuse(&format!("has an unfinished `git {command}`")));
@@ -62,7 +68,7 @@ impl Target {
     }
 
     /// Refuses changes that would touch the person's uncommitted work.
-    pub(super) fn check_clear(&self, changes: &[Change], staged: &[Change]) -> io::Result<()> {
+    pub(crate) fn check_clear(&self, changes: &[Change], staged: &[Change]) -> io::Result<()> {
         match &changes::in_the_way(&self.git(), changes, staged)?[..] {
             [] => Ok(()),
             names => Err(io::Error::other(format!(
@@ -76,7 +82,7 @@ impl Target {
         self.programs.keys().filter_map(|key| key.strip_prefix("hook.")?.strip_suffix(".command"))
     }
 
-    pub(super) fn hooks(&self) -> io::Result<Hooks> {
+    pub(crate) fn hooks(&self) -> io::Result<Hooks> {
         let folder = self.git().with_hooks().run(["rev-parse", "--git-path", "hooks"])?;
         let folder = self.folder.join(folder);
         let runs = |path: &Path| program::is_executable(path) || (cfg!(windows) && path.is_file());
@@ -92,7 +98,7 @@ impl Target {
     }
 
     /// Lists the files that the commands of one section of the settings name.
-    pub(super) fn scripts_of(&self, section: &str) -> Vec<PathBuf> {
+    pub(crate) fn scripts_of(&self, section: &str) -> Vec<PathBuf> {
         let mut paths = Vec::new();
         for (_, command) in self.programs.iter().filter(|(key, _)| key.starts_with(section)) {
             let quoted = command.split(['"', '\'']);
@@ -110,7 +116,7 @@ impl Target {
     }
 
     /// Names the changes that are at, below or on the way to these paths, in any case of letters.
-    pub(super) fn changes_to(&self, paths: &[PathBuf], changes: &[Change]) -> BTreeSet<String> {
+    pub(crate) fn changes_to(&self, paths: &[PathBuf], changes: &[Change]) -> BTreeSet<String> {
         let folded = |path: &Path| PathBuf::from(path.to_string_lossy().to_lowercase());
         let real = Vec::from_iter(paths.iter().filter_map(|path| files::real(path).ok()));
         let within = paths.iter().chain(&real).filter_map(|it| it.strip_prefix(&self.folder).ok());

@@ -6,18 +6,18 @@ use std::{fs, io};
 
 use messaging_runtime::files;
 
-use super::target::Target;
 use crate::git::Git;
+use crate::target::Target;
 
 /// The reference that newer versions of git overwrite with the tree of each merge.
 const AUTO_MERGE: &str = "AUTO_MERGE";
 
 /// A merged tree, or the files that conflict.
-pub(super) type Trial = Result<String, Vec<String>>;
+pub(crate) type Trial = Result<String, Vec<String>>;
 
 impl Target {
     /// Applies the changes from `start` to `theirs` on `ours`, with the person's merge drivers.
-    pub(super) fn try_merge(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
+    pub(crate) fn try_merge(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
         let names = [start, ours, theirs].map(|it| format!("{it}^{{tree}}"));
         let trees = self.git().run(["rev-parse".to_owned()].iter().chain(&names))?;
         match Vec::from_iter(trees.lines())[..] {
@@ -54,7 +54,7 @@ impl Target {
 }
 
 /// Merges into an index that holds `ours`, and into its files. Returns the files that conflict.
-pub(super) fn merge(
+pub(crate) fn merge(
     git: &Git<'_>,
     start: &str,
     ours: &str,
@@ -74,7 +74,7 @@ pub(super) fn merge(
 }
 
 /// Lists the files that have a conflict in the index.
-pub(super) fn unmerged(git: &Git<'_>) -> io::Result<Vec<String>> {
+pub(crate) fn unmerged(git: &Git<'_>) -> io::Result<Vec<String>> {
     let entries = git.list(["ls-files", "-z", "--unmerged"])?;
     let names = entries.iter().filter_map(|entry| Some(entry.split_once('\t')?.1.to_owned()));
     Ok(BTreeSet::from_iter(names).into_iter().collect())

@@ -5,22 +5,22 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
-use super::changes::{self, Change};
-use super::journal::{Journal, REFLOG_ACTION};
-use super::{MergeError, snapshot, some_of};
+use crate::changes::{self, Change};
+use crate::journal::{Journal, REFLOG_ACTION};
+use crate::{MergeError, snapshot, some_of};
 
 /// A commit to make.
 #[derive(Debug)]
-pub(super) struct Step {
+pub(crate) struct Step {
     /// The commit whose message and author it takes.
-    pub(super) source: String,
+    pub(crate) source: String,
     /// The tree that it was planned on.
-    pub(super) onto: String,
-    pub(super) tree: String,
+    pub(crate) onto: String,
+    pub(crate) tree: String,
 }
 
 /// Makes the commits, and returns the last. After an error the checkout is as it was.
-pub(super) fn run(
+pub(crate) fn run(
     mut journal: Journal<'_>,
     steps: &[Step],
     runs_hooks: bool,

@@ -5,7 +5,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use super::Worktree;
+use crate::Worktree;
 
 /// Identifies a worker's changes, and the branch that would take them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use super::Git;
-use crate::shell::Shell;
+use messaging_runtime::program::quoted;
 
 /// The start of a command that [`in_checkout`] has moved.
 const LEAVE: &str = "unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE; messaging_from=$PWD; ";
@@ -63,7 +63,7 @@ pub(crate) fn in_checkout(key: &str, command: &str, checkout: &Path) -> Option<S
     if command.is_empty() || command.starts_with("git-lfs ") || command.starts_with(LEAVE) {
         return None;
     }
-    let enter = Shell::Posix.line(&["cd".to_owned(), checkout.to_string_lossy().into_owned()]);
+    let enter = format!("cd {}", quoted(&checkout.to_string_lossy()));
     let (enter, command) = match key.rsplit('.').next()? {
         "process" => (enter, command.to_owned()),
         "clean" | "smudge" => (enter.replace('%', "%%"), command.to_owned()),

@@ -9,44 +9,44 @@ use crate::git::Git;
 
 /// A file's mode and object in a tree. The mode is all zeros if the tree lacks the file.
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
+pub(crate) struct Entry {
     mode: String,
-    pub(super) id: String,
+    pub(crate) id: String,
 }
 
 impl Entry {
-    pub(super) fn is_absent(&self) -> bool {
+    pub(crate) fn is_absent(&self) -> bool {
         self.mode == "000000"
     }
 
     /// Whether it is a file or a link, and not a submodule.
-    pub(super) fn is_blob(&self) -> bool {
+    pub(crate) fn is_blob(&self) -> bool {
         !self.is_absent() && self.mode != "160000"
     }
 }
 
 /// A file that differs between two trees.
 #[derive(Clone, Debug)]
-pub(super) struct Change {
-    pub(super) path: PathBuf,
-    pub(super) old: Entry,
-    pub(super) new: Entry,
+pub(crate) struct Change {
+    pub(crate) path: PathBuf,
+    pub(crate) old: Entry,
+    pub(crate) new: Entry,
 }
 
 impl Change {
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         self.path.to_string_lossy().into_owned()
     }
 }
 
 /// Lists the files that differ between two trees.
-pub(super) fn between(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<Change>> {
+pub(crate) fn between(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<Change>> {
     let diff = ["diff-tree", "-r", "-z", "--raw", "--ignore-submodules=none", old, new, "--"];
     Ok(parse(&git.bytes(diff, &[])?))
 }
 
 /// Lists the files that differ between a tree and the index.
-pub(super) fn staged(git: &Git<'_>, tree: &str) -> io::Result<Vec<Change>> {
+pub(crate) fn staged(git: &Git<'_>, tree: &str) -> io::Result<Vec<Change>> {
     let diff = ["diff-index", "--cached", "-z", "--raw", "--ignore-submodules=none", tree, "--"];
     Ok(parse(&git.bytes(diff, &[])?))
 }
@@ -72,7 +72,7 @@ fn path_of(name: &[u8]) -> PathBuf {
 }
 
 /// Writes entries into the index. An absent entry removes its path.
-pub(super) fn stage(git: &Git<'_>, entries: &[(&Path, &Entry)]) -> io::Result<()> {
+pub(crate) fn stage(git: &Git<'_>, entries: &[(&Path, &Entry)]) -> io::Result<()> {
     let mut lines = Vec::new();
     for (path, Entry { mode, id }) in entries {
         lines.extend(format!("{mode} {id}\t").bytes());
@@ -83,7 +83,7 @@ pub(super) fn stage(git: &Git<'_>, entries: &[(&Path, &Entry)]) -> io::Result<()
 }
 
 /// Runs `work` with a temporary index that has only the files among these entries.
-pub(super) fn with_only<T: Default>(
+pub(crate) fn with_only<T: Default>(
     git: &Git<'_>,
     entries: &[(&Path, &Entry)],
     work: impl FnOnce(&Git<'_>) -> io::Result<T>,
@@ -101,7 +101,7 @@ pub(super) fn with_only<T: Default>(
 
 /// Lists the paths whose files are not as these entries say. It reads the files, because the real
 /// index may be told to assume that they are unchanged.
-pub(super) fn differing(
+pub(crate) fn differing(
     git: &Git<'_>,
     entries: &[(&Path, &Entry)],
 ) -> io::Result<BTreeSet<PathBuf>> {
@@ -115,13 +115,13 @@ pub(super) fn differing(
 }
 
 /// Whether there is anything but a folder at a path, without following any link.
-pub(super) fn has_file(top: &Path, path: &Path) -> bool {
+pub(crate) fn has_file(top: &Path, path: &Path) -> bool {
     top.join(path).symlink_metadata().is_ok_and(|it| !it.is_dir())
         && !path.ancestors().skip(1).any(|folder| top.join(folder).is_symlink())
 }
 
 /// Names the staged, edited, untracked and ignored files that checking out `changes` would touch.
-pub(super) fn in_the_way(
+pub(crate) fn in_the_way(
     git: &Git<'_>,
     changes: &[Change],
     staged: &[Change],
@@ -177,7 +177,7 @@ fn excuse(git: &Git<'_>, changes: &[Change], found: &mut BTreeSet<PathBuf>) -> i
 
 /// Changes the index and the files from one tree to another. Ask [`in_the_way`] first, because git
 /// overwrites ignored files.
-pub(super) fn check_out(git: &Git<'_>, old: &str, new: &str) -> io::Result<()> {
+pub(crate) fn check_out(git: &Git<'_>, old: &str, new: &str) -> io::Result<()> {
     let switch = || git.run(["read-tree", "-m", "-u", old, new]).map(drop);
     // Git refuses a file whose times have changed. Refreshing looks at every file, so it comes second.
     switch().or_else(|error| {

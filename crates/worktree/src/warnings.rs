@@ -7,20 +7,20 @@ use std::io;
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 
-use super::changes::Change;
-use super::progress::Progress;
-use super::some_of;
+use crate::changes::Change;
 use crate::git::Git;
-use crate::table::Harness;
+use crate::progress::Progress;
+use crate::some_of;
 
 /// The size above which a file is named, and not scanned.
 const LARGE_BYTES: usize = 10_000_000;
 
 /// Returns a terminal-safe sentence for each kind of finding.
-pub(super) fn about(
+pub(crate) fn about(
     git: &Git<'_>,
     changes: &[Change],
     progress: &Progress,
+    harness_settings: &[String],
 ) -> io::Result<Vec<String>> {
     let written = Vec::from_iter(changes.iter().filter(|it| it.new.is_blob()));
     let sizes =
@@ -34,7 +34,11 @@ pub(super) fn about(
         ("The work has files over 10 MB:", large.iter().map(|(it, _)| it.name()).collect()),
         (
             "The work changes harness settings, which can run commands:",
-            changes.iter().map(Change::name).filter(|name| is_setting(name)).collect(),
+            changes
+                .iter()
+                .map(Change::name)
+                .filter(|name| is_setting(name, harness_settings))
+                .collect(),
         ),
         (
             "These conflicts had no markers, so the worker's side may replace yours:",
@@ -45,7 +49,7 @@ pub(super) fn about(
 }
 
 /// Ends a sentence with some names, if there are any.
-pub(super) fn sentence(start: &str, names: &BTreeSet<String>) -> Option<String> {
+pub(crate) fn sentence(start: &str, names: &BTreeSet<String>) -> Option<String> {
     let listed = one_line(&some_of(&Vec::from_iter(names)), 400);
     (!names.is_empty()).then(|| format!("{start} {listed}."))
 }
@@ -88,8 +92,9 @@ fn adds_secret(git: &Git<'_>, change: &Change, text: &[u8]) -> bool {
     secrets::find_in_bytes(&Vec::from_iter(added).join(&b'\n')).is_some()
 }
 
-fn is_setting(name: &str) -> bool {
+fn is_setting(name: &str, settings: &[String]) -> bool {
     let name = format!("/{}/", name.to_lowercase());
-    let mut settings = Harness::EVERY.iter().flat_map(|it| it.row().project_settings);
-    settings.any(|it| name.contains(&format!("/{}/", it.trim_end_matches('/').to_lowercase())))
+    settings
+        .iter()
+        .any(|it| name.contains(&format!("/{}/", it.trim_end_matches('/').to_lowercase())))
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-use super::{MergeError, some_of};
 use crate::git::Git;
+use crate::{MergeError, some_of};
 
 /// The files in a git folder that mark an unfinished command, each with that command.
 const UNFINISHED: [(&str, &str); 5] = [
@@ -20,18 +20,18 @@ const UNFINISHED: [(&str, &str); 5] = [
 const SEARCH: &str = "-G^<<<<<<<+ ";
 
 /// Returns the command that has stopped halfway, other than a merge.
-pub(super) fn unfinished(git_dir: &Path) -> Option<&'static str> {
+pub(crate) fn unfinished(git_dir: &Path) -> Option<&'static str> {
     UNFINISHED.iter().find(|(file, _)| git_dir.join(file).exists()).map(|(_, command)| *command)
 }
 
 /// Returns the command that has stopped halfway.
-pub(super) fn open_command(git_dir: &Path) -> Option<&'static str> {
+pub(crate) fn open_command(git_dir: &Path) -> Option<&'static str> {
     unfinished(git_dir).or_else(|| git_dir.join("MERGE_HEAD").exists().then_some("merge"))
 }
 
 /// Refuses a worktree in which git has stopped halfway, or an unmerged file is not resolved. A file
 /// that was handed back only has to be free of markers, because the worker may be unable to run git.
-pub(super) fn check_resolved(
+pub(crate) fn check_resolved(
     git: &Git<'_>,
     git_dir: &Path,
     handed_back: &BTreeMap<String, bool>,
@@ -75,18 +75,18 @@ fn is_resolved(git: &Git<'_>, name: &str, blob: &str) -> bool {
 }
 
 /// Whether a regular file has a conflict marker.
-pub(super) fn has_markers(path: &Path) -> bool {
+pub(crate) fn has_markers(path: &Path) -> bool {
     path.is_file() && !fs::read(path).is_ok_and(|bytes| count(&bytes) == 0)
 }
 
 /// Whether any commit of a range adds or removes a conflict marker.
-pub(super) fn is_in_history(git: &Git<'_>, range: &[&str]) -> io::Result<bool> {
+pub(crate) fn is_in_history(git: &Git<'_>, range: &[&str]) -> io::Result<bool> {
     let log = ["log", "--no-show-signature", "--no-textconv", "-m", "-s", "--format=%H", SEARCH];
     Ok(!git.run(log.iter().chain(range))?.is_empty())
 }
 
 /// Lists the files that have more conflict markers in the tree `new` than in `old`.
-pub(super) fn with_added_markers(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<String>> {
+pub(crate) fn with_added_markers(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<String>> {
     let changed = ["diff-tree", "-r", "-z", "--name-status", "--find-renames", "--no-textconv"];
     let mut fields = git.list(changed.into_iter().chain([SEARCH, old, new, "--"]))?.into_iter();
     let markers = |tree: &str, name: &str| {

@@ -13,14 +13,14 @@ use messaging_runtime::files;
 use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
-use super::changes::{self, Change};
-use super::progress::Landing;
-use super::target::Target;
-use super::{Worktree, warnings};
+use crate::changes::{self, Change};
 use crate::git::Git;
+use crate::progress::Landing;
+use crate::target::Target;
+use crate::{Worktree, warnings};
 
 /// Marks our commits in the reflog, which tells them from the person's after a kill.
-pub(super) const REFLOG_ACTION: &str = "messaging workers merge";
+pub(crate) const REFLOG_ACTION: &str = "messaging workers merge";
 /// The folder, in the checkout's git folder, that exists while a merge is unfinished.
 const FOLDER: &str = "messaging.merge";
 const RECORD: &str = "journal.json";
@@ -30,8 +30,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const LOCKS_WITHIN: Duration = Duration::from_secs(2);
 
 /// An unfinished merge. There is at most one in a checkout.
-pub(super) struct Journal<'a> {
-    pub(super) target: &'a Target,
+pub(crate) struct Journal<'a> {
+    pub(crate) target: &'a Target,
     record: Record,
     /// A copy of the lock's handle. Git inherits it, and so holds the lock if we are killed.
     handle: Arc<File>,
@@ -64,7 +64,7 @@ enum Phase {
 
 impl<'a> Journal<'a> {
     /// Locks the checkout for a merge into a branch that is at the given commit.
-    pub(super) fn begin(
+    pub(crate) fn begin(
         target: &'a Target,
         (into, before): (&str, &str),
         worktree: &Worktree,
@@ -92,7 +92,7 @@ impl<'a> Journal<'a> {
 
     /// Undoes a killed merge, or records it if its last commit was made. Returns a note on what
     /// was undone.
-    pub(super) fn recover(target: &'a Target) -> io::Result<Option<String>> {
+    pub(crate) fn recover(target: &'a Target) -> io::Result<Option<String>> {
         let folder = target.git_dir.join(FOLDER);
         if !folder.exists() {
             return Ok(None);
@@ -137,11 +137,11 @@ impl<'a> Journal<'a> {
         Ok(format!("An interrupted merge into {into} {outcome}. {edited}").trim_end().to_owned())
     }
 
-    pub(super) fn git(&self) -> Git<'static> {
+    pub(crate) fn git(&self) -> Git<'static> {
         self.target.git().holding(Arc::clone(&self.handle))
     }
 
-    pub(super) fn folder(&self) -> PathBuf {
+    pub(crate) fn folder(&self) -> PathBuf {
         self.target.git_dir.join(FOLDER)
     }
 
@@ -150,7 +150,7 @@ impl<'a> Journal<'a> {
     }
 
     /// Returns the checkout's commit. Errors: it is not where we left it.
-    pub(super) fn check_head(&self) -> io::Result<String> {
+    pub(crate) fn check_head(&self) -> io::Result<String> {
         let (branch, head) = self.target.head()?;
         let is_same = branch == self.record.into && head == self.record.head;
         is_same
@@ -158,17 +158,17 @@ impl<'a> Journal<'a> {
             .ok_or_else(|| io::Error::other("your branch changed during the merge"))
     }
 
-    pub(super) fn will_check_out(&mut self, old: &str, new: &str) -> io::Result<()> {
+    pub(crate) fn will_check_out(&mut self, old: &str, new: &str) -> io::Result<()> {
         self.record.switches.push([old, new].map(str::to_owned));
         self.enter(Phase::CheckOut)
     }
 
-    pub(super) fn will_commit(&mut self, is_last: bool) -> io::Result<()> {
+    pub(crate) fn will_commit(&mut self, is_last: bool) -> io::Result<()> {
         self.enter(if is_last { Phase::LastCommit } else { Phase::Commit })
     }
 
     /// Notes the commit that git has just made, and returns it.
-    pub(super) fn committed(&mut self) -> io::Result<String> {
+    pub(crate) fn committed(&mut self) -> io::Result<String> {
         let made = self.unrecorded_commit().or_else(|| self.git().resolve("HEAD"));
         self.record.head = made.ok_or(io::ErrorKind::NotFound)?;
         Ok(self.record.head.clone())
@@ -180,10 +180,10 @@ impl<'a> Journal<'a> {
     }
 
     /// Records the work as merged, and returns the last commit.
-    pub(super) fn finish(self) -> io::Result<String> {
+    pub(crate) fn finish(self) -> io::Result<String> {
         let folder = self.folder();
         let Record { worktree, work: [start, tip], into, before, head, .. } = self.record;
-        if let Some(worktree) = Worktree::containing(&worktree) {
+        if let Some(worktree) = self.target.worktrees.containing(&worktree) {
             let mut progress = worktree.origin()?.progress;
             progress.land(&tip, Landing { into, before, after: head.clone(), base: start });
             worktree.record(&progress)?;
@@ -194,7 +194,7 @@ impl<'a> Journal<'a> {
 
     /// Restores the branch, and the files that the merge touched. A file that somebody has edited
     /// since stays, unless a hook may have done that: then it is moved aside. Returns a note on those.
-    pub(super) fn undo(mut self, blames_hooks: bool) -> io::Result<Option<String>> {
+    pub(crate) fn undo(mut self, blames_hooks: bool) -> io::Result<Option<String>> {
         let git = self.git();
         if let Some(made) = self.unrecorded_commit() {
             self.record.head = made;
@@ -216,7 +216,7 @@ impl<'a> Journal<'a> {
         let mut start =
             "These files were edited since, and may still have the worker's changes:".to_owned();
         if blames_hooks {
-            let saved = self.target.git_dir.join("messaging.saved").join(crate::worker::suffix());
+            let saved = self.target.git_dir.join("messaging.saved").join(crate::random_suffix());
             for Change { path, .. } in &edited {
                 fs::create_dir_all(files::folder_of(&saved.join(path)))?;
                 fs::copy(git.folder().join(path), saved.join(path))?;
@@ -293,7 +293,7 @@ impl Worktree {
     ///
     /// Errors: git's message.
     pub fn recover(&self, cwd: &Path) -> io::Result<Option<String>> {
-        Journal::recover(&Target::at(self.target(cwd))?)
+        Journal::recover(&Target::at(self.target(cwd), &self.all)?)
     }
 
     /// Whether a merge of this work into the repository's main checkout has begun and not ended.
@@ -330,7 +330,7 @@ fn old_entries<'a>(
 }
 
 /// Gives these files their old contents, and removes the new ones. It replaces no other file.
-pub(super) fn write_back(git: &Git<'_>, changes: &[Change]) -> io::Result<()> {
+pub(crate) fn write_back(git: &Git<'_>, changes: &[Change]) -> io::Result<()> {
     let top = git.folder();
     for Change { path, old, .. } in changes {
         if changes::has_file(top, path) {

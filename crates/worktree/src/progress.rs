@@ -8,8 +8,8 @@ use std::{fs, io};
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::{BRANCH_PREFIX, Origin, Worktree, conflicts};
 use crate::git::Git;
+use crate::{BRANCH_PREFIX, Origin, Worktree, conflicts};
 
 /// The state of a worktree's committed work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,40 +27,40 @@ pub enum Work {
 /// What has happened to a worktree's work since its creation.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Progress {
+pub(crate) struct Progress {
     /// The commit after which the work is the worker's own, and unmerged.
-    pub(super) base: String,
+    pub(crate) base: String,
     /// The bases that a resolved conflict replaced. They are still in the worker's history.
     earlier: Vec<String>,
     /// Our merges, oldest first.
-    pub(super) merges: Vec<Landing>,
+    pub(crate) merges: Vec<Landing>,
     /// The person's commit that is being merged into the worktree, and will be the next base.
-    pub(super) resolving: Option<String>,
+    pub(crate) resolving: Option<String>,
     /// The conflicting files that were handed back, each with whether it had markers.
-    pub(super) handed_back: BTreeMap<String, bool>,
+    pub(crate) handed_back: BTreeMap<String, bool>,
     /// The worker's commit that could not be merged.
-    pub(super) conflict: Option<String>,
+    pub(crate) conflict: Option<String>,
 }
 
 /// A merge of ours.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Landing {
-    pub(super) into: String,
+pub(crate) struct Landing {
+    pub(crate) into: String,
     /// The branch's commit before the merge.
-    pub(super) before: String,
+    pub(crate) before: String,
     /// The branch's commit after the merge.
-    pub(super) after: String,
+    pub(crate) after: String,
     /// The base to return to if the person undoes the merge.
-    pub(super) base: String,
+    pub(crate) base: String,
 }
 
 impl Progress {
-    pub(super) fn from_base(base: &str) -> Self {
+    pub(crate) fn from_base(base: &str) -> Self {
         Self { base: base.to_owned(), ..Self::default() }
     }
 
     /// Records that the work up to `tip` is merged.
-    pub(super) fn land(&mut self, tip: &str, landing: Landing) {
+    pub(crate) fn land(&mut self, tip: &str, landing: Landing) {
         self.base = tip.to_owned();
         self.merges.push(landing);
         self.resolving = None;
@@ -69,7 +69,7 @@ impl Progress {
     }
 
     /// Returns the arguments of `rev-list` for the worker's own commits, from `start` to `tip`.
-    pub(super) fn range<'a>(&'a self, start: &'a str, tip: &'a str) -> Vec<&'a str> {
+    pub(crate) fn range<'a>(&'a self, start: &'a str, tip: &'a str) -> Vec<&'a str> {
         let earlier = self.earlier.iter().map(String::as_str);
         ["--ignore-missing", tip, "--not", start].into_iter().chain(earlier).collect()
     }
@@ -78,7 +78,7 @@ impl Progress {
 impl Origin {
     /// Returns the commit after which the history of `tip` is the worker's own, as seen from the
     /// `HEAD` of `git`. There is none for an unrelated history.
-    pub(super) fn start(&self, git: &Git<'_>, tip: &str) -> Option<String> {
+    pub(crate) fn start(&self, git: &Git<'_>, tip: &str) -> Option<String> {
         let base = self.progress.base.as_str();
         let branch = self.branch.as_ref().and_then(|it| git.resolve(&format!("refs/heads/{it}")));
         let find = ["merge-base", "--all", tip, "HEAD", base].into_iter().chain(branch.as_deref());
@@ -140,16 +140,16 @@ impl Worktree {
         self.git_dir().join("messaging.progress.json")
     }
 
-    pub(super) fn recorded_progress(&self) -> Option<Progress> {
+    pub(crate) fn recorded_progress(&self) -> Option<Progress> {
         serde_json::from_slice(&fs::read(self.progress_file()).ok()?).ok()
     }
 
-    pub(super) fn record(&self, progress: &Progress) -> io::Result<()> {
+    pub(crate) fn record(&self, progress: &Progress) -> io::Result<()> {
         files::replace(&self.progress_file(), &serde_json::to_vec(progress)?)
     }
 
     /// Moves the base forward after a resolved conflict, and back after a merge that the person undid.
-    pub(super) fn settle(&self, progress: &mut Progress) {
+    pub(crate) fn settle(&self, progress: &mut Progress) {
         let git = Git::at(&self.checkout);
         if let Some(target) = progress.resolving.take_if(|it| git.is_ancestor(it, &self.head())) {
             progress.earlier.push(std::mem::replace(&mut progress.base, target));
@@ -206,7 +206,7 @@ fn on_no_branch(checkout: &Path, states: &[&State]) -> Option<BTreeSet<String>> 
 }
 
 /// Whether `HEAD`, or a branch that is neither a worker's nor among `own`, has a commit.
-pub(super) fn is_on_a_branch(git: &Git<'_>, commit: &str, own: &[String]) -> bool {
+pub(crate) fn is_on_a_branch(git: &Git<'_>, commit: &str, own: &[String]) -> bool {
     outside_branches(git, &[commit], own).is_ok_and(|it| it.is_empty())
 }
 

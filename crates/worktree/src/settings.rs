@@ -13,8 +13,7 @@ use messaging_core::b64;
 use messaging_runtime::files;
 use sha2::{Digest as _, Sha256};
 
-use super::Worktree;
-use crate::table::Harness;
+use crate::Worktree;
 
 /// The most entries that are read below one settings folder. A larger one always counts as changed.
 const ENTRIES: usize = 10_000;
@@ -27,7 +26,7 @@ impl Worktree {
     ///
     /// Errors: the record cannot be written.
     pub fn accept_settings(&self, cwd: &Path) -> io::Result<()> {
-        let roots = self.settings_roots(&files::real(cwd)?, None);
+        let roots = self.settings_roots(&files::real(cwd)?, &self.all.harness_settings);
         let mut accepted = self.accepted_settings();
         accepted.retain(|name, _| !roots.iter().any(|root| name.starts_with(root)));
         for root in &roots {
@@ -37,15 +36,12 @@ impl Worktree {
     }
 
     /// Lists the settings that apply in `cwd`, and are neither as they were accepted nor as in the
-    /// person's checkout. An unknown harness may read the settings of any.
-    pub(in crate::worker) fn changed_settings(
-        &self,
-        cwd: &Path,
-        harness: Option<Harness>,
-    ) -> Vec<String> {
+    /// person's checkout. `names` are the settings that the harness reads.
+    #[must_use]
+    pub fn changed_settings(&self, cwd: &Path, names: &[String]) -> Vec<String> {
         let accepted = self.accepted_settings();
         let mut changed = BTreeSet::new();
-        for root in self.settings_roots(cwd, harness) {
+        for root in self.settings_roots(cwd, names) {
             let Some(now) = hashes(&self.path, &root) else {
                 changed.insert(root);
                 continue;
@@ -62,13 +58,12 @@ impl Worktree {
     }
 
     /// Lists the settings files and folders in `cwd` and the folders above it, within the worktree.
-    fn settings_roots(&self, cwd: &Path, harness: Option<Harness>) -> BTreeSet<PathBuf> {
-        let readers = Harness::EVERY.iter().filter(|it| harness.is_none_or(|one| one == **it));
-        let names = readers.flat_map(|it| it.row().project_settings);
+    fn settings_roots(&self, cwd: &Path, names: &[String]) -> BTreeSet<PathBuf> {
         let within = cwd.strip_prefix(&self.path).unwrap_or(Path::new(""));
-        let in_each_folder =
-            |name: &'static &str| within.ancestors().map(|it| it.join(name.trim_end_matches('/')));
-        names.flat_map(in_each_folder).collect()
+        let in_folder = |folder: &Path| {
+            Vec::from_iter(names.iter().map(|name| folder.join(name.trim_end_matches('/'))))
+        };
+        within.ancestors().flat_map(in_folder).collect()
     }
 
     /// Reads the record. A worktree of an earlier version has none.
@@ -118,10 +113,20 @@ fn hash(path: &Path) -> Option<String> {
 mod tests {
     use super::*;
 
+    fn names() -> Vec<String> {
+        vec![".mcp.json".to_owned(), ".qwen/".to_owned()]
+    }
+
     fn worktree(root: &Path) -> Worktree {
         let checkout = files::real(root).unwrap();
         let path = checkout.join("tree");
-        let tree = Worktree { common: checkout.join(".git"), checkout, path, id: "w".into() };
+        let tree = Worktree {
+            all: crate::Worktrees::new(names()),
+            common: checkout.join(".git"),
+            checkout,
+            path,
+            id: "w".into(),
+        };
         fs::create_dir_all(tree.git_dir()).unwrap();
         fs::create_dir_all(tree.path.join("sub")).unwrap();
         tree
@@ -133,26 +138,22 @@ mod tests {
     }
 
     #[test]
-    fn a_new_edited_or_deleted_file_of_any_row_is_a_change_until_it_is_accepted() {
-        for &harness in Harness::EVERY {
-            for listed in harness.row().project_settings {
-                let root = tempfile::tempdir().unwrap();
-                let tree = worktree(root.path());
-                let cwd = tree.path.join("sub");
-                let file = if listed.ends_with('/') { "deep/file" } else { "" };
-                for name in [format!("{listed}{file}"), format!("sub/{listed}{file}")] {
-                    write(tree.checkout.join(&name), "the person's");
-                    for text in [Some("new"), Some("edited"), None] {
-                        match text {
-                            Some(text) => write(tree.path.join(&name), text),
-                            None => fs::remove_file(tree.path.join(&name)).unwrap(),
-                        }
-                        for reader in [Some(harness), None] {
-                            assert_eq!(tree.changed_settings(&cwd, reader), [name.as_str()]);
-                        }
-                        tree.accept_settings(&cwd).unwrap();
-                        assert_eq!(tree.changed_settings(&cwd, None), [""; 0]);
+    fn a_new_edited_or_deleted_setting_is_a_change_until_it_is_accepted() {
+        for listed in names() {
+            let root = tempfile::tempdir().unwrap();
+            let tree = worktree(root.path());
+            let cwd = tree.path.join("sub");
+            let file = if listed.ends_with('/') { "deep/file" } else { "" };
+            for name in [format!("{listed}{file}"), format!("sub/{listed}{file}")] {
+                write(tree.checkout.join(&name), "the person's");
+                for text in [Some("new"), Some("edited"), None] {
+                    match text {
+                        Some(text) => write(tree.path.join(&name), text),
+                        None => fs::remove_file(tree.path.join(&name)).unwrap(),
                     }
+                    assert_eq!(tree.changed_settings(&cwd, &names()), [name.as_str()]);
+                    tree.accept_settings(&cwd).unwrap();
+                    assert_eq!(tree.changed_settings(&cwd, &names()), [""; 0]);
                 }
             }
         }
@@ -162,7 +163,7 @@ mod tests {
     fn a_links_target_counts_and_the_persons_own_file_does_not() {
         let root = tempfile::tempdir().unwrap();
         let tree = worktree(root.path());
-        let changed = || tree.changed_settings(&tree.path, Some(Harness::Qwen));
+        let changed = || tree.changed_settings(&tree.path, &names());
         for top in [&tree.checkout, &tree.path] {
             write(top.join("servers.json"), "{}");
             std::os::unix::fs::symlink("servers.json", top.join(".mcp.json")).unwrap();

@@ -2,20 +2,22 @@
 //! Spec: §11 "Workers"
 
 mod programs;
+mod search_path;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use messaging_runtime::group::{self, Group};
 use messaging_runtime::program;
 
 pub(crate) use programs::{Programs, in_checkout};
+pub use search_path::{confine_search_paths, set_git_path};
 
 /// The variables that point git at another repository, index or configuration file.
 pub const LOCAL_VARIABLES: [&str; 11] = [
@@ -46,13 +48,6 @@ const SETTINGS: [&str; 8] = [
 
 /// How much of a failed hook's output is kept.
 const OUTPUT_BYTES: u64 = 16_000;
-
-static PATH: OnceLock<OsString> = OnceLock::new();
-
-/// Sets the `PATH` of every later git command of this process. Only the first call counts.
-pub fn set_git_path(path: OsString) {
-    PATH.get_or_init(|| path);
-}
 
 /// A callback that returns whether to cancel a running command.
 pub type Cancel<'a> = &'a dyn Fn() -> bool;
@@ -114,9 +109,9 @@ impl<'a> Git<'a> {
             .with_setting("index.skipHash", "true")
     }
 
-    /// Drops all of our settings, so that the person's hooks run.
+    /// Drops all of our settings, so that the person's hooks run, and gives them the person's whole `PATH`.
     pub(crate) fn with_hooks(self) -> Self {
-        Self { settings: Vec::new(), ..self }
+        Self { settings: Vec::new(), ..self }.with_variable("PATH", search_path::persons_path())
     }
 
     /// Supplies a name for commits if git does not know who the person is.
@@ -137,18 +132,19 @@ impl<'a> Git<'a> {
     /// Keeps git from fetching a missing object, because a remote's settings can also name programs
     /// to run.
     pub fn offline(self) -> Self {
-        self.with_variable("GIT_ALLOW_PROTOCOL", "none")
+        self.with_variable("GIT_ALLOW_PROTOCOL", "none").with_variable("GIT_NO_LAZY_FETCH", "1")
     }
 
     fn command(&self, args: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<Command> {
-        let mut git = Command::new("git");
+        let mut git = Command::new(search_path::find_git()?);
+        confine_search_paths(&mut git);
         for name in LOCAL_VARIABLES {
             git.env_remove(name);
         }
         git.current_dir(&self.folder)
+            .env("GIT_NO_REPLACE_OBJECTS", "1")
             .env("GIT_OPTIONAL_LOCKS", "0")
             .env("GIT_TERMINAL_PROMPT", "0");
-        git.envs(PATH.get().map(|path| ("PATH", path)));
         git.envs(self.variables.iter().cloned());
         git.args(self.settings.iter().flat_map(|setting| ["-c", setting])).args(args);
         let lock = self.lock.as_deref().map(File::try_clone).transpose()?;

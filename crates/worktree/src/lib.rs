@@ -45,6 +45,7 @@ use crate::git::{Cancel, Git, Programs};
 pub use commit::subject;
 pub use create::Draft;
 pub use merge::{MergeError, MergeOptions, MergePlan, Merged};
+pub use place::is_among_worktrees;
 pub use portable::{Portable, Span};
 pub use preview::Revision;
 use progress::Progress;

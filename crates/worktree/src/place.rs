@@ -29,6 +29,12 @@ pub(crate) fn checkout_of(folder: &Path) -> Option<PathBuf> {
     }
 }
 
+/// Whether a path is in a folder of worktrees, judging by its name.
+#[must_use]
+pub fn is_among_worktrees(path: &Path) -> bool {
+    path.iter().any(|name| name.as_encoded_bytes().ends_with(FOLDER.as_bytes()))
+}
+
 /// Says why worktrees cannot lie beside a checkout.
 pub(crate) fn obstacle(checkout: &Path) -> Option<&'static str> {
     let folder = beside(checkout);

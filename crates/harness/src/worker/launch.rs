@@ -61,6 +61,7 @@ pub(super) fn launch(
     let trust = worktree.map_or(Ok(None), |worktree| {
         super::worktree::trust(worktree, job.harness(), cwd.as_ref())
     })?;
+    let is_agent = !matches!(job, Job::Command(_));
     let mut task = None;
     let (invocation, input) = match job {
         Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
@@ -92,6 +93,10 @@ pub(super) fn launch(
     };
     let (started, gate_end) = io::pipe()?;
     let mut command = program::this_program()?;
+    if is_agent && messaging_worktree::is_among_worktrees(cwd.as_ref()) {
+        // The harness starts outside its sandbox, among the files of its earlier runs.
+        git::confine_search_paths(&mut command);
+    }
     let mut argv = invocation.argv.into_iter();
     command.arg(GATE).args(argv.next());
     match trust {

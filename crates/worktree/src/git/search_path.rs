@@ -1,0 +1,67 @@
+//! Keeps a worker's files out of the folders in which programs and libraries are looked up.
+//! Spec: §11 "Workers"
+//!
+//! A relative entry, such as `./node_modules/.bin` or an empty one, names a worker's files in any
+//! process that runs in its worktree.
+
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::OnceLock;
+use std::{env, io};
+
+use messaging_runtime::{files, program};
+
+use crate::place;
+
+/// The variables besides `PATH` that list folders with code.
+const LIBRARY_PATHS: [&str; 7] = [
+    "DYLD_FALLBACK_LIBRARY_PATH",
+    "DYLD_FRAMEWORK_PATH",
+    "DYLD_LIBRARY_PATH",
+    "GCONV_PATH",
+    "GIT_EXEC_PATH",
+    "LD_LIBRARY_PATH",
+    "NODE_PATH",
+];
+
+static PATH: OnceLock<OsString> = OnceLock::new();
+
+/// Sets the `PATH` of every later git command of this process. Only the first call counts.
+pub fn set_git_path(path: OsString) {
+    PATH.get_or_init(|| path);
+}
+
+/// Returns the person's whole `PATH`, for the programs that they have confirmed.
+pub(crate) fn persons_path() -> OsString {
+    PATH.get().cloned().or_else(|| env::var_os("PATH")).unwrap_or_else(|| "/usr/bin:/bin".into())
+}
+
+/// Makes a command search only absolute folders outside the worktrees.
+pub fn confine_search_paths(command: &mut Command) {
+    let libraries = LIBRARY_PATHS.into_iter().filter_map(|name| Some((name, env::var_os(name)?)));
+    for (name, value) in libraries.chain([("PATH", persons_path())]) {
+        match trusted_folders(&value) {
+            // An empty value would name the working folder.
+            folders if folders.is_empty() => command.env_remove(name),
+            folders => command.env(name, folders),
+        };
+    }
+}
+
+/// Finds git in a folder that no worker can write.
+pub(super) fn find_git() -> io::Result<PathBuf> {
+    let folders = trusted_folders(&persons_path());
+    let found = program::find_in(&folders, "git".as_ref(), Path::new("/"));
+    found.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "git is not on your PATH"))
+}
+
+fn trusted_folders(list: &OsStr) -> OsString {
+    let is_trusted = |folder: &PathBuf| {
+        folder.is_absolute()
+            && !folder.starts_with("/proc")
+            && !place::is_among_worktrees(folder)
+            && !place::is_among_worktrees(&files::destination(folder))
+    };
+    env::join_paths(env::split_paths(list).filter(is_trusted)).unwrap_or_default()
+}

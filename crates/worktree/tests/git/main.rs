@@ -1,0 +1,7 @@
+//! Tests worktrees with real git, and without a daemon.
+//! Spec: §11 "Workers"
+#![cfg(unix)]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod planted;
+mod shop;

@@ -50,7 +50,7 @@ impl Claimed {
 
     /// Returns warnings about the committed work, and records added markers as a conflict.
     fn inspect(&mut self) -> io::Result<Vec<String>> {
-        let git = Git::at(&self.worktree.checkout).offline();
+        let git = self.worktree.checkout.git();
         let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
         let start = self.origin.start(&git, &tip).ok_or(io::ErrorKind::NotFound)?;
         let mut found = warnings::about(
@@ -79,7 +79,7 @@ impl Claimed {
 
     fn list_work(&self, observed: &mut Observed) -> io::Result<()> {
         let Self { worktree, origin, .. } = self;
-        let git = Git::at(&worktree.checkout).with_variable("GIT_ALLOW_PROTOCOL", "none");
+        let git = worktree.checkout.git();
         // An unfinished rebase has detached `HEAD`, and the work is still on the branch.
         let head = Some(worktree.head()).filter(|head| git.branch_of(head).is_some());
         let head = head.unwrap_or_else(|| format!("refs/heads/{}", worktree.own_branch()));
@@ -175,7 +175,7 @@ impl Claimed {
         for locked in [
             worktree.git_dir().join("index"),
             worktree.git_dir().join("HEAD"),
-            worktree.common.join(&branch),
+            worktree.checkout.common.join(&branch),
         ] {
             let _ = fs::remove_file(format!("{}.lock", locked.display()));
         }

@@ -11,6 +11,7 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
+use crate::checkout::Checkout;
 use crate::git::{Cancel, Git};
 use crate::journal::Journal;
 use crate::target::Target;
@@ -24,7 +25,7 @@ const INCLUDE: &str = ".worktreeinclude";
 pub struct Draft {
     worktree: Worktree,
     /// The top of the caller's checkout, which may be another worker's worktree.
-    source: PathBuf,
+    source: Checkout,
     /// The caller's folder, relative to `source`.
     within: PathBuf,
     base: String,
@@ -43,7 +44,6 @@ impl Draft {
     ///
     /// Errors: `cwd` is not in a repository with a commit.
     pub fn new(all: &Worktrees, cwd: &Path, name: &SessionName) -> io::Result<Self> {
-        let git = Git::at(cwd);
         let invalid = |cause: &dyn std::fmt::Display| {
             let words = format!(
                 "a worktree needs git, and a repository with a commit in {}: {cause}",
@@ -51,24 +51,41 @@ impl Draft {
             );
             io::Error::other(words)
         };
-        let source = git.path("--show-toplevel").map_err(|error| invalid(&error))?;
-        let common = git.path("--git-common-dir").map_err(|error| invalid(&error))?;
+        let parent = all.containing(cwd);
+        let source = match &parent {
+            Some(parent)
+                if Checkout::containing(cwd).is_none_or(|found| {
+                    !found.folder.starts_with(&parent.path) || found.folder == parent.path
+                }) =>
+            {
+                parent.as_checkout()
+            }
+            _ if crate::is_among_worktrees(cwd) => {
+                return Err(invalid(&"a worker controls its settings"));
+            }
+            _ => Checkout::discover(cwd).map_err(|error| invalid(&error))?,
+        };
         // The worker must not start from half of a killed merge. The next merge reports a failure.
         let recovered =
             Target::at(source.clone(), all).and_then(|target| Journal::recover(&target));
-        let base = git.resolve("HEAD^{commit}").ok_or_else(|| invalid(&"it has no commit yet"))?;
-        let outer = all.containing(&source).filter(|outer| outer.common == common);
-        let checkout = outer.map_or_else(|| source.clone(), |outer| outer.checkout);
+        let base = source
+            .git()
+            .resolve("HEAD^{commit}")
+            .ok_or_else(|| invalid(&"it has no commit yet"))?;
+        let checkout = parent.map_or_else(|| source.clone(), |parent| parent.checkout);
         // Add a suffix, because a name can be reused after its worker has ended. Replace dots,
         // which may be invalid in a branch name.
         let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::random_suffix());
-        let obstacle = place::obstacle(&checkout).map(str::to_owned);
-        let place =
-            if obstacle.is_some() { checkout.join(FOLDER) } else { place::beside(&checkout) };
+        let obstacle = place::obstacle(&checkout.folder).map(str::to_owned);
+        let place = if obstacle.is_some() {
+            checkout.folder.join(FOLDER)
+        } else {
+            place::beside(&checkout.folder)
+        };
         let path = place.join(&id);
-        let within = cwd.strip_prefix(&source).unwrap_or(Path::new("")).to_owned();
+        let within = cwd.strip_prefix(&source.folder).unwrap_or(Path::new("")).to_owned();
         Ok(Self {
-            worktree: Worktree { all: all.clone(), checkout, common, path, id },
+            worktree: Worktree { all: all.clone(), checkout, path, id },
             source,
             within,
             base,
@@ -93,7 +110,7 @@ impl Draft {
     /// Lists the caller's folder and those above it, up to the top of its checkout.
     #[must_use]
     pub fn source_folders(&self) -> Vec<PathBuf> {
-        self.within.ancestors().map(|folder| self.source.join(folder)).collect()
+        self.within.ancestors().map(|folder| self.source.folder.join(folder)).collect()
     }
 
     /// Returns the name of its branch.
@@ -123,15 +140,16 @@ impl Draft {
         cancel: Cancel<'_>,
     ) -> io::Result<(Claimed, Vec<String>)> {
         let worktree = &self.worktree;
-        let source = Git::at(&self.source).until(Some(cancel));
-        let mut origin = Origin::read_now(&source, self.start(&source)?)?;
+        let target = Target::at(self.source.clone(), &worktree.all)?;
+        let source = target.git().until(Some(cancel));
+        let mut origin = Origin::read_now(&source, &target.config, self.start(&source)?)?;
         origin.has_uncommitted = origin.base != self.base;
         self.register(&origin.base, cancel)?;
         let lock = worktree.lock()?;
         let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
-        let git = git.running(&origin.programs, &worktree.checkout)?;
+        let git = git.running(&origin.programs, &worktree.checkout.folder)?;
         git.run(["read-tree", "--reset", "-u", "HEAD"])?;
-        let empty = clone_submodules(&git, &self.source)?;
+        let empty = clone_submodules(&git, &self.source.folder)?;
         let included = self.included(&source)?.into_iter().map(|name| (name, true));
         // A harness's settings are never linked, or the worker could change the person's.
         let settings = self.differing(harness_files).into_iter().map(|name| (name, false));
@@ -144,7 +162,7 @@ impl Draft {
                 .map_err(|error| io::Error::other(format!("cannot copy {name}: {error}")))?;
             origin.copied.extend(copied.map(|stamp| (name, stamp)));
         }
-        worktree.set_up(&git, &mut origin, cancel)?;
+        worktree.set_up(&git, &target.config, &mut origin, cancel)?;
         if !origin.copied.is_empty() {
             write_excludes(&git, &worktree.exclude_file())?;
         }
@@ -169,10 +187,8 @@ impl Draft {
         if !self.has_uncommitted {
             return Ok(self.base.clone());
         }
-        let git_dir = source.path("--git-dir")?;
-        let index = snapshot::copy_index(&git_dir, &git_dir)?;
+        let index = snapshot::copy_index(&self.source.git_dir, &self.source.git_dir)?;
         let git = source.clone().with_variable("GIT_INDEX_FILE", &index);
-        let git = git.running(&source.programs()?, &self.worktree.checkout)?;
         snapshot::stage_all(&git)?;
         git.commit(
             &git.run(["write-tree"])?,
@@ -190,14 +206,15 @@ impl Draft {
         let add =
             ["worktree", "add", "--quiet", "--no-checkout", "--no-track", "-b"].map(OsStr::new);
         let branch = self.branch();
-        Git::at(checkout)
+        checkout
+            .git()
             .run(add.into_iter().chain([branch.as_ref(), path.as_os_str(), base.as_ref()]))
             .map(drop)
     }
 
     /// Lists the untracked files that [`INCLUDE`] matches.
     fn included(&self, source: &Git<'_>) -> io::Result<Vec<String>> {
-        let file = self.source.join(INCLUDE);
+        let file = self.source.folder.join(INCLUDE);
         if !file.is_file() {
             return Ok(Vec::new());
         }
@@ -215,18 +232,19 @@ impl Draft {
     /// Names the caller's files that the new worktree lacks, or has with other contents.
     fn differing(&self, paths: &[PathBuf]) -> Vec<String> {
         let name = |path: &Path| {
-            let parts = path.strip_prefix(&self.source).ok()?.iter().map(OsStr::to_str);
+            let parts = path.strip_prefix(&self.source.folder).ok()?.iter().map(OsStr::to_str);
             Some(parts.collect::<Option<Vec<_>>>()?.join("/"))
         };
         let differs = |name: &String| {
-            fs::read(self.source.join(name)).ok() != fs::read(self.worktree.path.join(name)).ok()
+            fs::read(self.source.folder.join(name)).ok()
+                != fs::read(self.worktree.path.join(name)).ok()
         };
         paths.iter().filter_map(|path| name(path)).filter(differs).collect()
     }
 
     /// Copies a regular file or a link, and returns the copy's stamp. `None` for anything else.
     fn copy(&self, name: &str, keeps_link: bool) -> io::Result<Option<[i64; 4]>> {
-        let from = self.source.join(name);
+        let from = self.source.folder.join(name);
         let to = self.worktree.path.join(name);
         // A committed symlink could redirect the copy outside the worktree.
         let mut within = to.ancestors().take_while(|it| *it != self.worktree.path);
@@ -239,7 +257,7 @@ impl Draft {
         if is_link {
             #[cfg(unix)]
             std::os::unix::fs::symlink(
-                crate::links::copied_target(name, &self.source, &self.worktree.path)?,
+                crate::links::copied_target(name, &self.source.folder, &self.worktree.path)?,
                 &to,
             )?;
         } else {

@@ -35,13 +35,17 @@ pub const LOCAL_VARIABLES: [&str; 11] = [
 ];
 
 /// Turns off hooks and helper programs, and the settings that would hide or refuse a change.
-const SETTINGS: [&str; 8] = [
+const SETTINGS: [&str; 12] = [
     "core.hooksPath=/dev/null",
     "core.fsmonitor=false",
     "core.ignoreStat=false",
     "core.safecrlf=false",
     "core.untrackedCache=false",
     "gc.auto=0",
+    "hook.post-checkout.enabled=false",
+    "hook.post-index-change.enabled=false",
+    "hook.post-merge.enabled=false",
+    "hook.reference-transaction.enabled=false",
     "maintenance.auto=false",
     "submodule.recurse=false",
 ];

@@ -93,7 +93,7 @@ impl<'a> Journal<'a> {
     /// Undoes a killed merge, or records it if its last commit was made. Returns a note on what
     /// was undone.
     pub(crate) fn recover(target: &'a Target) -> io::Result<Option<String>> {
-        let folder = target.git_dir.join(FOLDER);
+        let folder = target.checkout.git_dir.join(FOLDER);
         if !folder.exists() {
             return Ok(None);
         }
@@ -142,7 +142,7 @@ impl<'a> Journal<'a> {
     }
 
     pub(crate) fn folder(&self) -> PathBuf {
-        self.target.git_dir.join(FOLDER)
+        self.target.checkout.git_dir.join(FOLDER)
     }
 
     fn branch(&self) -> String {
@@ -216,7 +216,8 @@ impl<'a> Journal<'a> {
         let mut start =
             "These files were edited since, and may still have the worker's changes:".to_owned();
         if blames_hooks {
-            let saved = self.target.git_dir.join("messaging.saved").join(crate::random_suffix());
+            let saved =
+                self.target.checkout.git_dir.join("messaging.saved").join(crate::random_suffix());
             for Change { path, .. } in &edited {
                 fs::create_dir_all(files::folder_of(&saved.join(path)))?;
                 fs::copy(git.folder().join(path), saved.join(path))?;
@@ -277,7 +278,7 @@ impl<'a> Journal<'a> {
 
     /// Removes the index's lock if our git was killed while it held it.
     fn unlock_index(&self) {
-        let lock = self.target.git_dir.join("index.lock");
+        let lock = self.target.checkout.git_dir.join("index.lock");
         let written = |path: &Path| path.metadata().ok()?.modified().ok();
         let delay = || written(&lock)?.duration_since(written(&self.folder().join(RECORD))?).ok();
         let uses_index = matches!(self.record.phase, Phase::CheckOut | Phase::Undo);
@@ -299,7 +300,7 @@ impl Worktree {
     /// Whether a merge of this work into the repository's main checkout has begun and not ended.
     #[must_use]
     pub fn is_half_merged(&self) -> bool {
-        let bytes = fs::read(self.common.join(FOLDER).join(RECORD)).unwrap_or_default();
+        let bytes = fs::read(self.checkout.common.join(FOLDER).join(RECORD)).unwrap_or_default();
         serde_json::from_slice::<Record>(&bytes).is_ok_and(|it| it.worktree == self.path)
     }
 }
@@ -307,7 +308,7 @@ impl Worktree {
 fn lock(target: &Target) -> io::Result<Locked> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
-        match Locked::open(&target.git_dir.join("messaging.merge.lock")) {
+        match Locked::open(&target.checkout.git_dir.join("messaging.merge.lock")) {
             Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
                 std::thread::sleep(Duration::from_millis(10));
             }

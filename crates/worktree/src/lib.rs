@@ -8,7 +8,9 @@
 #![forbid(unsafe_code)]
 
 mod changes;
+mod checkout;
 mod commit;
+mod config;
 mod conflicts;
 mod create;
 pub mod git;
@@ -41,6 +43,8 @@ use messaging_runtime::files;
 use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
+use crate::checkout::Checkout;
+use crate::config::GitConfig;
 use crate::git::{Cancel, Git, Programs};
 pub use commit::subject;
 pub use create::Draft;
@@ -68,9 +72,7 @@ pub struct Worktrees {
 pub struct Worktree {
     all: Worktrees,
     /// The person's checkout.
-    checkout: PathBuf,
-    /// The repository's git folder.
-    common: PathBuf,
+    checkout: Checkout,
     path: PathBuf,
     /// The name of its folder, and of its entry in the repository.
     id: String,
@@ -99,7 +101,7 @@ struct Origin {
 }
 
 impl Origin {
-    fn read_now(git: &Git<'_>, base: String) -> io::Result<Self> {
+    fn read_now(git: &Git<'_>, config: &GitConfig, base: String) -> io::Result<Self> {
         let branches = all_branches(git)?.into_keys().collect();
         Ok(Self {
             progress: Progress::from_base(&base),
@@ -107,7 +109,7 @@ impl Origin {
             branch: git.branch_of("HEAD"),
             has_uncommitted: false,
             branches,
-            programs: git.programs()?,
+            programs: config.programs(),
             copied: BTreeMap::new(),
         })
     }
@@ -141,11 +143,9 @@ impl Worktrees {
         let (path, checkout) = nested.next()?;
         // Earlier versions nested the worktrees of a worker's own workers inside its worktree.
         let checkout = nested.last().map_or(checkout, |(_, outer)| outer);
-        let usual =
-            files::real(checkout.join(".git")).ok().filter(|it| it.join("objects").is_dir());
-        let common = usual.or_else(|| Git::at(&checkout).path("--git-common-dir").ok())?;
+        let checkout = Checkout::at(&checkout)?;
         let id = path.file_name()?.to_str()?.to_owned();
-        let found = Worktree { all: self.clone(), checkout, common, path: path.to_owned(), id };
+        let found = Worktree { all: self.clone(), checkout, path: path.to_owned(), id };
         found.is_ours().then_some(found)
     }
 
@@ -153,7 +153,7 @@ impl Worktrees {
     /// because a name alone may be the person's.
     #[must_use]
     pub fn all_near(&self, folder: &Path) -> Vec<Worktree> {
-        let checkout = self.containing(folder).map(|it| it.checkout);
+        let checkout = self.containing(folder).map(|worktree| worktree.checkout.folder);
         let checkout = checkout.or_else(|| Git::at(folder).path("--show-toplevel").ok());
         let places = checkout.iter().flat_map(|it| [place::beside(it), it.join(FOLDER)]);
         let entries = places.filter_map(|it| fs::read_dir(it).ok()).flatten();
@@ -187,7 +187,7 @@ impl Worktree {
     /// Returns the person's checkout that it belongs to.
     #[must_use]
     pub fn checkout(&self) -> &Path {
-        &self.checkout
+        &self.checkout.folder
     }
 
     /// Returns its folder.
@@ -219,7 +219,15 @@ impl Worktree {
     /// Returns its entry in the repository.
     #[must_use]
     pub fn git_dir(&self) -> PathBuf {
-        self.common.join("worktrees").join(&self.id)
+        self.checkout.common.join("worktrees").join(&self.id)
+    }
+
+    fn as_checkout(&self) -> Checkout {
+        Checkout {
+            folder: self.path.clone(),
+            git_dir: self.git_dir(),
+            common: self.checkout.common.clone(),
+        }
     }
 
     fn origin_file(&self) -> PathBuf {
@@ -252,7 +260,7 @@ impl Worktree {
         let file = Some(self.exclude_file()).filter(|file| file.exists());
         let excludes = file.map(|file| format!("core.excludesFile={}", file.display()));
         let programs = origin.programs.iter().filter_map(|(key, command)| {
-            Some(format!("{key}={}", git::in_checkout(key, command, &self.checkout)?))
+            Some(format!("{key}={}", git::in_checkout(key, command, &self.checkout.folder)?))
         });
 
         let quoted = programs.chain(excludes).map(|it| format!(" '{}'", it.replace('\'', r"'\''")));
@@ -264,10 +272,14 @@ impl Worktree {
     /// Reads the repository's state from when the worktree was created, or reconstructs it for a
     /// worktree created by an earlier version.
     fn origin(&self) -> io::Result<Origin> {
-        let git = Git::at(&self.checkout);
+        let git = self.checkout.git();
         let mut origin = match fs::read(self.origin_file()) {
             Ok(text) => serde_json::from_slice(&text)?,
-            Err(_) => Origin::read_now(&git, git.run(["merge-base", "HEAD", &self.head()])?)?,
+            Err(_) => Origin::read_now(
+                &git,
+                &GitConfig::read(&self.checkout)?,
+                git.run(["merge-base", "HEAD", &self.head()])?,
+            )?,
         };
         origin.progress =
             self.recorded_progress().unwrap_or_else(|| Progress::from_base(&origin.base));
@@ -289,7 +301,7 @@ impl Worktree {
     /// cannot be read.
     pub fn claim(&self) -> io::Result<Claimed> {
         let lock = self.lock()?;
-        let existing = all_branches(&Git::at(&self.checkout))?;
+        let existing = all_branches(&self.checkout.git())?;
         Ok(Claimed { _lock: lock, origin: self.origin()?, existing, worktree: self.clone() })
     }
 
@@ -300,14 +312,16 @@ impl Worktree {
             return Err(io::Error::other("its folder was removed, or replaced by a link"));
         }
         let git = Git::at(&self.path).until(cancel).with_variable("GIT_DIR", self.git_dir());
-        git.with_variable("GIT_WORK_TREE", &self.path).trusting(&origin.programs, &self.checkout)
+        git.with_variable("GIT_COMMON_DIR", &self.checkout.common)
+            .with_variable("GIT_WORK_TREE", &self.path)
+            .trusting(&origin.programs, &self.checkout.folder)
     }
 
     /// Waits until none of our other processes is adding or removing a worktree, because git's own
     /// steps for that are racy.
     fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<Locked> {
         loop {
-            match Locked::take(files::folder_lock(&self.common)?) {
+            match Locked::take(files::folder_lock(&self.checkout.common)?) {
                 Err(TryLockError::WouldBlock) if !cancel() => {
                     std::thread::sleep(std::time::Duration::from_millis(10))
                 }
@@ -330,7 +344,7 @@ impl Worktree {
         remove(&self.path)?;
         let _lock = self.lock_repository(&|| false)?;
         remove(&self.git_dir())?;
-        let git = Git::at(&self.checkout);
+        let git = self.checkout.git();
         // Git refuses to delete a branch that the person has since checked out.
         for branch in
             branches.iter().filter(|it| git.resolve(&format!("refs/heads/{it}")).is_some())

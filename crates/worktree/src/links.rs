@@ -7,6 +7,7 @@
 use std::path::{Component, Path};
 use std::{fs, io};
 
+use crate::checkout::Checkout;
 use crate::git::Git;
 
 /// The mode that git gives a symbolic link.
@@ -14,13 +15,17 @@ const LINK_MODE: &str = "120000";
 
 /// Lists the staged links that are new since `base`, and that leave the worktree or have a path that
 /// the checkout ignores. A link that the checkout's `HEAD` has too is the person's.
-pub(crate) fn scaffolding(git: &Git<'_>, base: &str, checkout: &Path) -> io::Result<Vec<String>> {
+pub(crate) fn scaffolding(
+    git: &Git<'_>,
+    base: &str,
+    checkout: &Checkout,
+) -> io::Result<Vec<String>> {
     let mut links = new_since(git, base)?;
     if links.is_empty() {
         return Ok(links);
     }
 
-    let person = git.beside(checkout);
+    let person = checkout.git();
     if let Some(head) = person.resolve("HEAD") {
         let also_new = new_since(git, &head)?;
         links.retain(|name| also_new.contains(name));

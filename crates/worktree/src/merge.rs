@@ -85,7 +85,6 @@ pub struct Merged {
 }
 
 /// A merge that is known to apply. The worktree is locked until this is dropped.
-#[derive(Debug)]
 pub struct MergePlan {
     /// The branch that takes the work.
     pub into: String,
@@ -224,7 +223,7 @@ impl MergePlan {
         Ok(Merged {
             branch,
             into,
-            folder: target.folder,
+            folder: target.checkout.folder,
             commits,
             created,
             outside,

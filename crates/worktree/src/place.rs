@@ -71,7 +71,7 @@ fn is_repository(folder: &Path) -> bool {
 
 impl Worktree {
     fn is_beside(&self) -> bool {
-        !self.path.starts_with(&self.checkout)
+        !self.path.starts_with(&self.checkout.folder)
     }
 
     /// Creates the folder that holds it.
@@ -85,7 +85,7 @@ impl Worktree {
             return self.exclude_place();
         }
 
-        let packages = self.checkout.join(PACKAGES);
+        let packages = self.checkout.folder.join(PACKAGES);
         if packages.is_dir() {
             #[cfg(unix)]
             use std::os::unix::fs::symlink;
@@ -99,7 +99,7 @@ impl Worktree {
 
     /// Makes git ignore the folder. A `.gitignore` in it would hide the worker's files from its own tools.
     fn exclude_place(&self) -> io::Result<()> {
-        let file = self.common.join("info/exclude");
+        let file = self.checkout.common.join("info/exclude");
         let pattern = format!("/{FOLDER}/");
         let known = fs::read(&file).unwrap_or_default();
         if String::from_utf8_lossy(&known).lines().any(|line| line == pattern) {

@@ -94,7 +94,7 @@ impl Worktree {
         let mut claimed = self.claim()?;
         self.check_removable()?;
         let outside = claimed.commit_left_over()?.changes;
-        let git = Git::at(&self.checkout);
+        let git = self.checkout.git();
         let current = Vec::from_iter(git.branch_of(&self.head()));
         if !outside.is_empty()
             || current != [self.own_branch()]

@@ -24,7 +24,7 @@ impl Worktree {
     ///
     /// Errors: git's message.
     pub fn preview(&self) -> io::Result<(Revision, String)> {
-        let (git, range) = self.changes(&self.checkout)?;
+        let (git, range) = self.changes(&self.checkout.folder)?;
         let commit = git.run(["rev-parse", "--verify", &self.head()])?;
         let into = git.branch_of("HEAD");
 

@@ -8,6 +8,7 @@ use std::{fs, io};
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
+use crate::checkout::Checkout;
 use crate::git::Git;
 use crate::{BRANCH_PREFIX, Origin, Worktree, conflicts};
 
@@ -93,17 +94,23 @@ impl Worktree {
     #[must_use]
     pub fn work_of(worktrees: &[Self]) -> Vec<Work> {
         let states = Vec::from_iter(worktrees.iter().map(Self::state));
-        let mut checkouts = BTreeMap::<&Path, Vec<&State>>::new();
+        let mut checkouts = BTreeMap::<&Path, (&Checkout, Vec<&State>)>::new();
         for (worktree, state) in worktrees.iter().zip(&states) {
             let with_work = state.iter().filter(|it| it.commit().is_some());
-            checkouts.entry(&worktree.checkout).or_default().extend(with_work);
+            checkouts
+                .entry(&worktree.checkout.folder)
+                .or_insert((&worktree.checkout, Vec::new()))
+                .1
+                .extend(with_work);
         }
-        let unmerged = checkouts.iter().map(|(it, states)| (*it, on_no_branch(it, states)));
+        let unmerged = checkouts
+            .iter()
+            .map(|(folder, (checkout, states))| (*folder, on_no_branch(checkout, states)));
         let unmerged = BTreeMap::from_iter(unmerged);
 
         let work = |(worktree, state): (&Self, &Option<State>)| {
             let Some(state) = state else { return Work::Unmerged };
-            let listed = unmerged.get(&*worktree.checkout).and_then(Option::as_ref);
+            let listed = unmerged.get(&*worktree.checkout.folder).and_then(Option::as_ref);
             let is_merged = |commit| {
                 listed.is_some_and(|it| !it.contains(commit))
                     || state.landing().is_some_and(|it| worktree.is_kept(it))
@@ -124,12 +131,13 @@ impl Worktree {
         let loose = || {
             let head = fs::read_to_string(self.git_dir().join("HEAD")).ok()?;
             let branch = head.trim_end().strip_prefix("ref: refs/heads/")?;
-            let tip = fs::read_to_string(self.common.join("refs/heads").join(branch)).ok()?;
+            let tip =
+                fs::read_to_string(self.checkout.common.join("refs/heads").join(branch)).ok()?;
             let tip =
                 Some(tip.trim_end()).filter(|it| it.bytes().all(|it| it.is_ascii_hexdigit()))?;
             Some((Some(branch.to_owned()), tip.to_owned()))
         };
-        let git = Git::at(&self.checkout);
+        let git = self.checkout.git();
         let (branch, tip) =
             loose().or_else(|| Some((git.branch_of(&self.head()), git.resolve(&self.head())?)))?;
         let progress = self.recorded_progress().or_else(|| Some(self.origin().ok()?.progress))?;
@@ -150,7 +158,7 @@ impl Worktree {
 
     /// Moves the base forward after a resolved conflict, and back after a merge that the person undid.
     pub(crate) fn settle(&self, progress: &mut Progress) {
-        let git = Git::at(&self.checkout);
+        let git = self.checkout.git();
         if let Some(target) = progress.resolving.take_if(|it| git.is_ancestor(it, &self.head())) {
             progress.earlier.push(std::mem::replace(&mut progress.base, target));
             progress.merges.clear();
@@ -162,7 +170,7 @@ impl Worktree {
 
     /// Whether a merge is still on a branch, perhaps rebased.
     fn is_kept(&self, Landing { into, before, after, .. }: &Landing) -> bool {
-        let git = Git::at(&self.checkout).offline();
+        let git = self.checkout.git();
         let has_copies = |branch: &str| {
             let sides = format!("{branch}...{after}");
             let missing = ["rev-list", "--cherry-pick", "--right-only", &sides, "--not", before];
@@ -196,12 +204,12 @@ impl State {
 }
 
 /// Lists the commits of these worktrees that none of the person's branches has.
-fn on_no_branch(checkout: &Path, states: &[&State]) -> Option<BTreeSet<String>> {
+fn on_no_branch(checkout: &Checkout, states: &[&State]) -> Option<BTreeSet<String>> {
     states.first()?;
     let own = states.iter().filter_map(|it| it.branch.clone());
     let own = Vec::from_iter(own.filter(|it| !it.starts_with(BRANCH_PREFIX)));
     let commits = Vec::from_iter(states.iter().filter_map(|it| it.commit()).map(String::as_str));
-    let listed = outside_branches(&Git::at(checkout).offline(), &commits, &own).ok()?;
+    let listed = outside_branches(&checkout.git(), &commits, &own).ok()?;
     Some(listed.lines().map(str::to_owned).collect())
 }
 

@@ -84,7 +84,7 @@ fn commit_all(
         journal.will_commit(at + 1 == steps.len())?;
 
         // A separate index keeps the person's staged changes out of the commit.
-        let index = snapshot::copy_index(&target.git_dir, &journal.folder())?;
+        let index = snapshot::copy_index(&target.checkout.git_dir, &journal.folder())?;
         let apart = git.clone().with_variable("GIT_INDEX_FILE", &index);
         if !staged.is_empty() {
             apart.run(["read-tree", "-m", "-i", &tree])?;

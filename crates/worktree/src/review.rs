@@ -2,8 +2,9 @@
 //! Spec: §11 "Workers"
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use crate::checkout::Checkout;
 use crate::git::Git;
 use crate::journal::Journal;
 use crate::snapshot::LeftOut;
@@ -50,7 +51,9 @@ impl Worktree {
             true => self.snapshot(&self.git(&origin, None)?, &origin)?.tree,
             false => self.head(),
         };
-        let git = Git::at(&self.target(cwd));
+        // A partial clone may have to fetch, which only a trusted configuration may do.
+        let target = Target::at(self.target(cwd), &self.all);
+        let git = target.map_or_else(|_| self.target(cwd).git(), |target| target.git());
         let head = self.head();
         let tip = git.resolve(&head).unwrap_or(head);
         let progress = &origin.progress;
@@ -70,7 +73,7 @@ impl Worktree {
     /// nor checked out in `cwd`, and whose merge would change something.
     #[must_use]
     pub fn has_unmerged_commits(&self, cwd: &Path) -> bool {
-        let git = Git::at(&self.checkout);
+        let git = self.checkout.git();
         let own = Vec::from_iter(git.branch_of(&self.head()));
         self.origin().is_ok_and(|origin| !self.is_merged(&self.head(), &origin, &own, cwd))
     }
@@ -81,14 +84,16 @@ impl Worktree {
         let is_same = |(git, [_, now]): (Git<'_>, [String; 2])| {
             git.run(["diff-tree", "--quiet", &self.head(), &now, "--"])
         };
-        self.changes(&self.checkout).and_then(is_same).is_err()
+        self.changes(&self.checkout.folder).and_then(is_same).is_err()
     }
 
     /// Removes its folder, and the branches that we created for it. Work counts as merged as for [`has_unmerged_commits`](Self::has_unmerged_commits).
     ///
     /// Errors: it is in use, locked or missing, or has unmerged work and `force` is false.
     pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<()> {
-        Journal::recover(&Target::at(self.target(cwd), &self.all)?)?;
+        if let Ok(target) = Target::at(self.target(cwd), &self.all) {
+            Journal::recover(&target)?;
+        }
         let mut claimed = self.claim()?;
         self.check_removable()?;
         let outside = if force { Vec::new() } else { claimed.commit_left_over()?.changes };
@@ -99,7 +104,7 @@ impl Worktree {
                 self.path.display()
             )));
         }
-        let git = Git::at(&self.checkout);
+        let git = self.checkout.git();
         let ours = claimed.deletable_branches(&git);
         let current = git.branch_of(&self.head()).filter(|it| claimed.owns(it));
         let branches = Vec::from_iter(ours.iter().cloned().chain(current));
@@ -133,22 +138,23 @@ impl Worktree {
     }
 
     /// Returns the checkout of this repository that `cwd` is in, unless that is this worktree.
-    pub(crate) fn target(&self, cwd: &Path) -> PathBuf {
-        if cwd == self.checkout {
-            return self.checkout.clone();
-        }
-        let git = Git::at(cwd);
-        let is_same = git.path("--git-common-dir").is_ok_and(|common| common == self.common);
-        let top = git.path("--show-toplevel").ok().filter(|top| is_same && *top != self.path);
-        top.unwrap_or_else(|| self.checkout.clone())
+    pub(crate) fn target(&self, cwd: &Path) -> Checkout {
+        let other = match self.all.containing(cwd) {
+            Some(worktree) => Some(worktree.as_checkout()),
+            None if crate::is_among_worktrees(cwd) => None,
+            None => Checkout::containing(cwd),
+        };
+        let is_target =
+            |other: &Checkout| other.common == self.checkout.common && other.folder != self.path;
+        other.filter(is_target).unwrap_or_else(|| self.checkout.clone())
     }
 
     fn is_merged(&self, reference: &str, origin: &Origin, own: &[String], cwd: &Path) -> bool {
-        let git = Git::at(&self.target(cwd));
+        let git = self.target(cwd).git();
         let Some(tip) = git.resolve(reference) else { return false };
         let changes_nothing = || {
             // Only a merge may run a program that was configured after the worker started.
-            let target = Target::at(git.folder().to_owned(), &self.all)
+            let target = Target::at(self.target(cwd), &self.all)
                 .ok()
                 .filter(|it| it.programs == origin.programs)?;
             let tree = target.try_merge(&origin.start(&git, &tip)?, "HEAD", &tip).ok()?.ok()?;

@@ -50,7 +50,7 @@ impl Worktree {
             let is_changed = |name: &&PathBuf| {
                 let current = now.get(*name);
                 current != accepted.get(*name)
-                    && current != hash(&self.checkout.join(name)).as_ref()
+                    && current != hash(&self.checkout.folder.join(name)).as_ref()
             };
             changed.extend(names.filter(is_changed).cloned());
         }
@@ -120,9 +120,11 @@ mod tests {
     fn worktree(root: &Path) -> Worktree {
         let checkout = files::real(root).unwrap();
         let path = checkout.join("tree");
+        let git_dir = checkout.join(".git");
+        let checkout =
+            crate::checkout::Checkout { folder: checkout, common: git_dir.clone(), git_dir };
         let tree = Worktree {
             all: crate::Worktrees::new(names()),
-            common: checkout.join(".git"),
             checkout,
             path,
             id: "w".into(),
@@ -145,7 +147,7 @@ mod tests {
             let cwd = tree.path.join("sub");
             let file = if listed.ends_with('/') { "deep/file" } else { "" };
             for name in [format!("{listed}{file}"), format!("sub/{listed}{file}")] {
-                write(tree.checkout.join(&name), "the person's");
+                write(tree.checkout.folder.join(&name), "the person's");
                 for text in [Some("new"), Some("edited"), None] {
                     match text {
                         Some(text) => write(tree.path.join(&name), text),
@@ -164,7 +166,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let tree = worktree(root.path());
         let changed = || tree.changed_settings(&tree.path, &names());
-        for top in [&tree.checkout, &tree.path] {
+        for top in [&tree.checkout.folder, &tree.path] {
             write(top.join("servers.json"), "{}");
             std::os::unix::fs::symlink("servers.json", top.join(".mcp.json")).unwrap();
         }

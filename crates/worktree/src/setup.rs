@@ -6,6 +6,8 @@ use std::process::Stdio;
 
 use messaging_runtime::{files, program};
 
+use crate::checkout::Checkout;
+use crate::config::GitConfig;
 use crate::git::{self, Cancel, Git};
 use crate::{Origin, Worktree};
 
@@ -18,10 +20,11 @@ impl Worktree {
     pub(crate) fn set_up(
         &self,
         git: &Git<'_>,
+        config: &GitConfig,
         origin: &mut Origin,
         cancel: Cancel<'_>,
     ) -> io::Result<()> {
-        let Some(line) = self.setup_command()? else { return Ok(()) };
+        let Some(line) = command(&self.checkout, config)? else { return Ok(()) };
         let mut command = program::shell(line.as_ref());
         command.current_dir(&self.path).env("PWD", &self.path).stdin(Stdio::null());
         for name in git::LOCAL_VARIABLES {
@@ -39,23 +42,25 @@ impl Worktree {
             .extend(names.into_iter().filter_map(|it| self.stamp(&it).map(|stamp| (it, stamp))));
         Ok(())
     }
+}
 
-    /// Reads the command. Errors: it comes from a tracked file, which git's settings can include.
-    fn setup_command(&self) -> io::Result<Option<String>> {
-        let git = Git::at(&self.checkout);
-        let found = git.list(["config", "-z", "--show-origin", "--get", KEY]).unwrap_or_default();
-        let [source, line] = &found[..] else { return Ok(None) };
+/// Reads the command.
+///
+/// Errors: it comes from or through a tracked file, which git's settings can include.
+pub(crate) fn command(checkout: &Checkout, config: &GitConfig) -> io::Result<Option<String>> {
+    let Some(setting) = config.find(KEY).filter(|setting| !setting.value.trim().is_empty()) else {
+        return Ok(None);
+    };
 
-        let file =
-            source.strip_prefix("file:").and_then(|it| files::real(self.checkout.join(it)).ok());
-        if let Some(name) = file.as_ref().and_then(|it| it.strip_prefix(&self.checkout).ok())
-            && !git.run(["ls-files", "--", &format!(":(literal){}", name.display())])?.is_empty()
-        {
+    for file in setting.file.iter().flat_map(|file| config.with_includers(file)) {
+        let real = files::destination(&file);
+        let mut steps = file.ancestors().filter(|step| step.is_symlink()).chain([&*real]);
+        if let Some(tracked) = steps.find(|step| checkout.is_tracked_nearby(step)) {
+            let name = tracked.strip_prefix(&checkout.folder).unwrap_or(tracked).display();
             return Err(io::Error::other(format!(
-                "{KEY} is set in the tracked file {}; set it with `git config` instead",
-                name.display()
+                "{KEY} is set through the tracked file {name}; set it with `git config` instead"
             )));
         }
-        Ok(Some(line.clone()).filter(|it| !it.trim().is_empty()))
     }
+    Ok(Some(setting.value.clone()))
 }

@@ -117,7 +117,7 @@ impl Worktree {
         if files::real(&folder)? != folder {
             return Ok(true);
         }
-        let git = outer.beside(&folder).trusting(&origin.programs, &self.checkout)?;
+        let git = outer.beside(&folder).trusting(&origin.programs, &self.checkout.folder)?;
         let status = git.run([
             "status",
             "--porcelain",

@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use messaging_runtime::{files, program};
 
 use crate::changes::{self, Change};
+use crate::checkout::Checkout;
+use crate::config::GitConfig;
 use crate::git::{Git, Programs};
 use crate::{Worktrees, conflicts, some_of};
 
@@ -22,12 +24,14 @@ const COMMIT_HOOKS: [&str; 6] = [
 ];
 
 /// A checkout that takes a worker's work.
-#[derive(Debug)]
 pub(crate) struct Target {
-    pub(crate) folder: PathBuf,
-    pub(crate) git_dir: PathBuf,
+    pub(crate) checkout: Checkout,
+    /// The checkout whose programs run. It is another one if a parent worker's worktree takes the work.
+    pub(crate) persons: Checkout,
+    pub(crate) config: GitConfig,
     pub(crate) programs: Programs,
     pub(crate) worktrees: Worktrees,
+    git: Git<'static>,
 }
 
 /// A checkout's commit hooks.
@@ -38,27 +42,36 @@ pub(crate) struct Hooks {
 }
 
 impl Target {
-    pub(crate) fn at(folder: PathBuf, worktrees: &Worktrees) -> io::Result<Self> {
-        let git = Git::at(&folder);
-        Ok(Self {
-            git_dir: git.path("--git-dir")?,
-            programs: git.programs()?,
-            folder,
-            worktrees: worktrees.clone(),
-        })
+    /// Errors: as [`GitConfig::read`].
+    pub(crate) fn at(checkout: Checkout, worktrees: &Worktrees) -> io::Result<Self> {
+        let mut config = GitConfig::read(&checkout)?;
+        let mut git = checkout.unchecked_git();
+        let mut persons = checkout.clone();
+        if let Some(parent) = worktrees.containing(&checkout.folder) {
+            persons = parent.checkout;
+            git = git.running(&config.programs(), &persons.folder)?;
+            config = GitConfig::read(&persons)?;
+        }
+
+        let programs = config.programs();
+        for key in
+            programs.keys().filter(|key| key.starts_with("hook.") && key.ends_with(".command"))
+        {
+            git = git.with_setting(key, ":");
+        }
+        Ok(Self { checkout, persons, config, programs, worktrees: worktrees.clone(), git })
     }
 
     /// Returns git with the person's filters, and without hooks.
     pub(crate) fn git(&self) -> Git<'static> {
-        self.configured_hooks().fold(Git::at(&self.folder), |git, name| {
-            git.with_setting(&format!("hook.{name}.command"), ":")
-        })
+        self.git.clone()
     }
 
     /// Returns the current branch and its commit. Errors: the person is in the middle of a git command.
     pub(crate) fn head(&self) -> io::Result<(String, String)> {
-        let refuse = |why: &str| io::Error::other(format!("{} {why}", self.folder.display()));
-        if let Some(command) = conflicts::open_command(&self.git_dir) {
+        let refuse =
+            |why: &str| io::Error::other(format!("{} {why}", self.checkout.folder.display()));
+        if let Some(command) = conflicts::open_command(&self.checkout.git_dir) {
             return Err(refuse(&format!("has an unfinished `git {command}`")));
         }
 
@@ -84,7 +97,7 @@ impl Target {
 
     pub(crate) fn hooks(&self) -> io::Result<Hooks> {
         let folder = self.git().with_hooks().run(["rev-parse", "--git-path", "hooks"])?;
-        let folder = self.folder.join(folder);
+        let folder = self.checkout.folder.join(folder);
         let runs = |path: &Path| program::is_executable(path) || (cfg!(windows) && path.is_file());
         let found = COMMIT_HOOKS.into_iter().filter(|name| runs(&folder.join(name)));
         let names = found.chain(self.configured_hooks()).map(str::to_owned).collect();
@@ -109,7 +122,7 @@ impl Target {
                 let names = [word].into_iter().chain(rest.map(|(_, rest)| rest));
                 let is_script =
                     |it: &PathBuf| it.is_file() || (word.starts_with("./") && !it.exists());
-                paths.extend(names.map(|name| self.folder.join(name)).filter(is_script));
+                paths.extend(names.map(|name| self.checkout.folder.join(name)).filter(is_script));
             }
         }
         paths
@@ -119,7 +132,8 @@ impl Target {
     pub(crate) fn changes_to(&self, paths: &[PathBuf], changes: &[Change]) -> BTreeSet<String> {
         let folded = |path: &Path| PathBuf::from(path.to_string_lossy().to_lowercase());
         let real = Vec::from_iter(paths.iter().filter_map(|path| files::real(path).ok()));
-        let within = paths.iter().chain(&real).filter_map(|it| it.strip_prefix(&self.folder).ok());
+        let within =
+            paths.iter().chain(&real).filter_map(|it| it.strip_prefix(&self.checkout.folder).ok());
         let within = Vec::from_iter(within.map(folded));
 
         let is_met = |change: &&Change| {

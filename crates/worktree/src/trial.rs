@@ -32,11 +32,12 @@ impl Target {
         let folder = scratch.path().join("files");
         fs::create_dir(&folder)?;
         let git = Git::at(&folder)
-            .with_variable("GIT_DIR", &self.git_dir)
+            .with_variable("GIT_DIR", &self.checkout.git_dir)
+            .with_variable("GIT_COMMON_DIR", &self.checkout.common)
             .with_variable("GIT_WORK_TREE", &folder)
             .with_variable("GIT_LFS_SKIP_SMUDGE", "1")
             .with_new_index(&scratch.path().join("index"))
-            .running(&self.programs, &self.folder)?;
+            .running(&self.programs, &self.persons.folder)?;
         git.run(["read-tree", ours])?;
         let attributes = git.bytes(["ls-files", "-z", "--", ":(glob)**/.gitattributes"], &[])?;
         if !attributes.is_empty() {

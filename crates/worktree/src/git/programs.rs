@@ -9,7 +9,8 @@ use super::Git;
 use messaging_runtime::program::quoted;
 
 /// The start of a command that [`in_checkout`] has moved.
-const LEAVE: &str = "unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE; messaging_from=$PWD; ";
+const LEAVE: &str =
+    "unset GIT_DIR GIT_COMMON_DIR GIT_WORK_TREE GIT_INDEX_FILE; messaging_from=$PWD; ";
 
 /// The git settings that name a program to run, by key.
 pub(crate) type Programs = BTreeMap<String, String>;

@@ -1,0 +1,86 @@
+//! A checkout and its git folders, found without trusting a file that a worker can write.
+//! Spec: §11 "Workers"
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+
+use crate::git::Git;
+
+/// A working tree of a repository.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Checkout {
+    pub(crate) folder: PathBuf,
+    /// The folder of its `HEAD` and index.
+    pub(crate) git_dir: PathBuf,
+    /// The folder of the repository's objects and branches.
+    pub(crate) common: PathBuf,
+}
+
+impl Checkout {
+    /// Finds the checkout of a person's folder. It asks git, which refuses another user's repository.
+    pub(crate) fn discover(cwd: &Path) -> io::Result<Self> {
+        let top = Git::at(cwd).path("--show-toplevel")?;
+        let found = Self::containing(cwd).filter(|checkout| checkout.folder == top);
+        found.ok_or_else(|| io::Error::other("git's settings name another folder as its checkout"))
+    }
+
+    /// Finds the nearest checkout at or above a folder.
+    pub(crate) fn containing(folder: &Path) -> Option<Self> {
+        files::real(folder).ok()?.ancestors().find_map(Self::at)
+    }
+
+    /// Reads the `.git` of a folder. Codex's sandbox leaves an empty one in each folder that it may write.
+    pub(crate) fn at(folder: &Path) -> Option<Self> {
+        let link = folder.join(".git");
+        let git_dir = match read_text(&link) {
+            Some(text) => folder.join(text.strip_prefix("gitdir: ")?.trim_end()),
+            None => link,
+        };
+        let git_dir = files::real(git_dir).ok().filter(|found| found.join("HEAD").exists())?;
+
+        // The file `commondir` would let a worker choose the configuration, so its text is not used.
+        let above = files::folder_of(&git_dir);
+        let is_linked = above.ends_with("worktrees") && git_dir.join("commondir").exists();
+        let common = if is_linked { files::folder_of(above) } else { &git_dir }.to_owned();
+        Some(Self { folder: files::real(folder).ok()?, git_dir, common })
+    }
+
+    /// Returns git for objects and references. It must not read or write files, which runs filters.
+    pub(crate) fn git(&self) -> Git<'static> {
+        self.unchecked_git().offline()
+    }
+
+    /// Returns git that may fetch missing objects. Check its [`GitConfig`](crate::config::GitConfig) first.
+    pub(crate) fn unchecked_git(&self) -> Git<'static> {
+        Git::at(&self.folder)
+            .with_variable("GIT_DIR", &self.git_dir)
+            .with_variable("GIT_COMMON_DIR", &self.common)
+            .with_variable("GIT_WORK_TREE", &self.folder)
+    }
+
+    /// Whether git tracks a file, in this checkout or in a related worktree, submodule or superproject.
+    pub(crate) fn is_tracked_nearby(&self, file: &Path) -> bool {
+        let Ok(folder) = files::real(files::folder_of(file)) else { return false };
+        let Some(other) = Self::containing(&folder) else { return false };
+        let is_related = other.common.starts_with(&self.common)
+            || self.common.starts_with(&other.common)
+            || other.folder.starts_with(&self.folder);
+        let file = folder.join(file.file_name().unwrap_or_default());
+        let Ok(name) = file.strip_prefix(&other.folder) else { return false };
+
+        let pattern = format!(":(literal,icase){}", name.display());
+        let is_listed =
+            || !other.git().run(["ls-files", "--", &pattern]).is_ok_and(|listed| listed.is_empty());
+        is_related && !file.starts_with(&other.common) && is_listed()
+    }
+}
+
+/// Reads a small file that a worker may have replaced. Opening a named pipe would block.
+pub(crate) fn read_text(path: &Path) -> Option<String> {
+    const MOST_BYTES: u64 = 64 << 20;
+    path.metadata().ok().filter(|found| found.is_file() && found.len() <= MOST_BYTES)?;
+    Some(String::from_utf8_lossy(&fs::read(path).ok()?).into_owned())
+}

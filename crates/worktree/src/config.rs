@@ -1,0 +1,146 @@
+//! Reads a checkout's git configuration, and refuses programs that a worker may have put there.
+//! Spec: §11 "Workers"
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::files;
+
+use crate::checkout::Checkout;
+use crate::git::Programs;
+use crate::place;
+
+/// Every setting of a checkout, in the order in which git reads them.
+#[derive(Debug)]
+pub(crate) struct GitConfig(pub(crate) Vec<GitSetting>);
+
+#[derive(Debug)]
+pub(crate) struct GitSetting {
+    /// Its section and its last part are lowercase.
+    pub(crate) key: String,
+    pub(crate) value: String,
+    /// The file that sets it, unless a variable does.
+    pub(crate) file: Option<PathBuf>,
+    /// Whether a sandboxed worker can write that file, or the place that the value names.
+    pub(crate) is_untrusted: bool,
+}
+
+impl GitConfig {
+    /// Errors: a program or a remote is set where a worker can write, or git's message.
+    pub(crate) fn read(checkout: &Checkout) -> io::Result<Self> {
+        let git = checkout.git().with_hooks();
+        let fields = git.list(["config", "--list", "-z", "--show-scope", "--show-origin"])?;
+        let config =
+            Self(fields.chunks(3).filter_map(|entry| GitSetting::parse(entry, checkout)).collect());
+
+        let planted =
+            config.0.iter().find(|setting| setting.is_untrusted && setting.can_run_program());
+        if let Some(GitSetting { key, file, .. }) = planted {
+            let file = file.as_deref().unwrap_or(Path::new("the environment")).display();
+            return Err(io::Error::other(format!(
+                "git's setting {key} in {file} could run a worker's code; remove it, or if it is yours, set it in {} to a program outside the worktrees",
+                checkout.common.join("config").display()
+            )));
+        }
+
+        let pointer = checkout.git_dir.join("commondir");
+        let named =
+            crate::checkout::read_text(&pointer).map(|text| checkout.git_dir.join(text.trim_end()));
+        if named.is_some_and(|named| files::destination(&named) != checkout.common) {
+            let pointer = pointer.display();
+            return Err(io::Error::other(format!(
+                "{pointer} names another repository; a worker may have written it"
+            )));
+        }
+        Ok(config)
+    }
+
+    /// Returns the setting that wins for a lowercase key.
+    pub(crate) fn find(&self, key: &str) -> Option<&GitSetting> {
+        self.0.iter().rfind(|setting| setting.key == key)
+    }
+
+    /// Returns the filters, merge drivers and configured hooks.
+    pub(crate) fn programs(&self) -> Programs {
+        let is_program = |GitSetting { key, .. }: &&GitSetting| {
+            is_driver(key) || key.starts_with("filter.") || key.starts_with("hook.")
+        };
+        self.0
+            .iter()
+            .filter(is_program)
+            .map(|setting| (setting.key.clone(), setting.value.clone()))
+            .collect()
+    }
+
+    /// Lists a configuration file, and the files through which it is included.
+    pub(crate) fn with_includers(&self, file: &Path) -> Vec<PathBuf> {
+        let mut chain = vec![file.to_owned()];
+        // An include comes before the settings of the file that it names.
+        for setting in self.0.iter().rev() {
+            let Some(included) = setting.included_file() else { continue };
+            let included = files::destination(&included);
+            if chain.iter().any(|known| files::destination(known) == included) {
+                chain.extend(setting.file.clone());
+            }
+        }
+        chain
+    }
+}
+
+impl GitSetting {
+    fn parse(entry: &[String], checkout: &Checkout) -> Option<Self> {
+        let [scope, origin, pair] = entry else { return None };
+        let (key, value) = pair.split_once('\n').unwrap_or((pair, "true"));
+        let file = origin.strip_prefix("file:").map(|path| checkout.folder.join(path));
+
+        // Claude Code's sandbox may write the whole git folder, except `config` and `hooks`.
+        let is_writable = |file: PathBuf| {
+            place::is_among_worktrees(&file)
+                || (file.starts_with(&checkout.common) && file != checkout.common.join("config"))
+        };
+        let is_untrusted = scope == "worktree"
+            || file.as_deref().map(files::destination).is_some_and(is_writable)
+            || place::is_among_worktrees(Path::new(value));
+        Some(Self { key: key.to_owned(), value: value.to_owned(), file, is_untrusted })
+    }
+
+    /// Whether one of our git commands, other than a hook, could start a program because of it.
+    fn can_run_program(&self) -> bool {
+        const SECTIONS: [&str; 9] = [
+            "credential",
+            "filter",
+            "gpg",
+            "hook",
+            "lfs",
+            "messaging",
+            "protocol",
+            "remote",
+            "url",
+        ];
+        const KEYS: [&str; 4] =
+            ["core.alternaterefscommand", "core.askpass", "core.gitproxy", "core.sshcommand"];
+        let section = self.key.split('.').next().unwrap_or_default();
+        SECTIONS.contains(&section) || KEYS.contains(&self.key.as_str()) || is_driver(&self.key)
+    }
+
+    /// Returns the file that it includes, which need not exist.
+    pub(crate) fn included_file(&self) -> Option<PathBuf> {
+        let is_conditional = self.key.starts_with("includeif.") && self.key.ends_with(".path");
+        if self.key != "include.path" && !is_conditional {
+            return None;
+        }
+        let folder = self.file.as_deref().map_or(Path::new(""), files::folder_of);
+        Some(folder.join(with_home(&self.value)))
+    }
+}
+
+pub(crate) fn is_driver(key: &str) -> bool {
+    key.starts_with("merge.") && key.ends_with(".driver")
+}
+
+/// Expands a leading `~/`, as git and a shell do.
+pub(crate) fn with_home(path: &str) -> PathBuf {
+    let below_home =
+        path.strip_prefix("~/").and_then(|rest| Some(std::env::home_dir()?.join(rest)));
+    below_home.unwrap_or_else(|| path.into())
+}

@@ -329,10 +329,10 @@ fn check_channels(
 
 /// Asks the person about settings that a worker changed in its worktree, and records a yes.
 async fn confirm_settings(context: &Context, request: &Request) -> Result<bool, Fault> {
-    let changed = request.changed_settings();
-    let worktree = files::real(&request.cwd)
-        .ok()
-        .and_then(|cwd| messaging_harness::worker::worktrees().containing(&cwd));
+    let place = context.place()?;
+    let changed = request.changed_settings(&place);
+    let worktree =
+        files::real(&request.cwd).ok().and_then(|cwd| worker::worktrees(&place).containing(&cwd));
     let Some(worktree) = worktree.filter(|_| !changed.is_empty()) else { return Ok(true) };
 
     let names = one_line(&changed.join(", "), 400);

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_harness::settings::Scope;
 use messaging_harness::setup::{Action, Installed, Kept, Plan, Trouble};
 use messaging_harness::table::Harness;
-use messaging_harness::worker::Worktree;
+use messaging_harness::worker::{Worktree, Worktrees, worktrees};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
@@ -156,7 +156,7 @@ impl Uninstall {
         }
         service.as_ref().map(Service::uninstall).transpose()?;
         control::stop(context).await?;
-        let unmerged = unmerged(&workers);
+        let unmerged = unmerged(&worktrees(&context.place()?), &workers);
         let projects = Kept::paths(&home);
         let mut text = "Uninstalled. Restart your coding agents.\n".to_owned();
         for folder in &unmerged {
@@ -254,14 +254,12 @@ async fn stop_workers(context: &Context) -> Result<(), Fault> {
 
 /// Lists the worktrees that have unmerged work, among those of these workers and those of the
 /// repository in the current folder.
-fn unmerged(workers: &[Worker]) -> Vec<PathBuf> {
+fn unmerged(worktrees: &Worktrees, workers: &[Worker]) -> Vec<PathBuf> {
     let here = files::real(".").unwrap_or_default();
-    let known = workers.iter().filter_map(|worker| {
-        messaging_harness::worker::worktrees().containing(Path::new(worker.cwd.as_ref()?))
-    });
+    let known =
+        workers.iter().filter_map(|worker| worktrees.containing(Path::new(worker.cwd.as_ref()?)));
     let has_work = |it: &Worktree| it.has_unmerged_commits(&here) || it.has_uncommitted_files();
-    let mut all =
-        Vec::from_iter(known.chain(messaging_harness::worker::worktrees().all_near(&here)));
+    let mut all = Vec::from_iter(known.chain(worktrees.all_near(&here)));
     all.sort_by(|one, other| one.path().cmp(other.path()));
     all.dedup();
     all.into_iter().filter(has_work).map(|it| it.path().to_owned()).collect()

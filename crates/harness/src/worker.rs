@@ -93,9 +93,9 @@ impl Job {
         }
     }
 
-    fn changed_settings(&self, cwd: &Path) -> Vec<String> {
+    fn changed_settings(&self, place: &Place, cwd: &Path) -> Vec<String> {
         let cwd = files::real(cwd).unwrap_or_default();
-        match (self, worktrees().containing(&cwd)) {
+        match (self, worktrees(place).containing(&cwd)) {
             (Self::Command(_), _) | (_, None) => Vec::new(),
             (job, Some(worktree)) => {
                 worktree.changed_settings(&cwd, &worktree::project_settings(job.harness()))
@@ -104,8 +104,8 @@ impl Job {
     }
 
     /// Errors: `forbidden` if a worker has changed the settings that it would read in `cwd`.
-    fn check_settings(&self, cwd: &Path) -> Result<(), Refused> {
-        let changed = self.changed_settings(cwd);
+    fn check_settings(&self, place: &Place, cwd: &Path) -> Result<(), Refused> {
+        let changed = self.changed_settings(place, cwd);
         if changed.is_empty() {
             return Ok(());
         }
@@ -201,8 +201,8 @@ impl Request {
     /// Lists the harness's settings that have changed in the worktree where the worker would start.
     /// The worker does not start until the person has [accepted](Worktree::accept_settings) them.
     #[must_use]
-    pub fn changed_settings(&self) -> Vec<String> {
-        self.job.changed_settings(&self.cwd)
+    pub fn changed_settings(&self, place: &Place) -> Vec<String> {
+        self.job.changed_settings(place, &self.cwd)
     }
 }
 
@@ -348,7 +348,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             (argv.first().cloned().unwrap_or_default(), Some(checked(prompt)?), Some(Harness::Acp))
         }
     };
-    request.job.check_settings(&cwd)?;
+    request.job.check_settings(place, &cwd)?;
 
     let found = match &request.offered {
         Some(offered) => program::find_in(&offered.path, &program, &cwd),
@@ -375,7 +375,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         Some(title) => one_line(title, usize::MAX),
         None => one_line(first_line.unwrap_or(&program), 64),
     };
-    let worktree = request.worktree.then(|| Draft::new(&worktrees(), &cwd, &name)).transpose();
+    let worktree = request.worktree.then(|| Draft::new(&worktrees(place), &cwd, &name)).transpose();
     let worktree = worktree.map_err(|error| invalid(&error.to_string()))?;
     let worktree = worktree.map(|draft| draft.with_uncommitted(request.uncommitted));
     // A resumed worker keeps its title, which does not describe the new run.

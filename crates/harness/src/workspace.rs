@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::ids::SessionName;
 use messaging_runtime::files::real;
+use messaging_worktree::git::is_object_id;
 
 /// Where an agent works.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,11 +89,6 @@ impl Checkout {
         };
         is_object_id(&id).then_some(id)
     }
-}
-
-/// Whether a text is a full SHA-1 or SHA-256 ID, which git cannot mistake for an option.
-pub(crate) fn is_object_id(text: &str) -> bool {
-    [40, 64].contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// The git folder of a worktree: `.git`, or the folder that a `.git` file names.

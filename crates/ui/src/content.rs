@@ -144,7 +144,8 @@ pub(crate) async fn load(
         }
         Wanted::Diff(cwd) => {
             let cwd = cwd.clone();
-            Ok(Content::Diff(workers::apart(move || workers::diff(&cwd)).await?))
+            let place = place.clone();
+            Ok(Content::Diff(workers::apart(move || workers::diff(&place, &cwd)).await?))
         }
         Wanted::Task(id) => Ok(Content::Task(Box::new(task(client, *id).await?))),
         Wanted::Thread { thread: Thread::Room(room), before, pages } => {

@@ -71,7 +71,12 @@ impl Restart {
     /// Prepares it, and starts nothing.
     ///
     /// Errors: `invalid_state` if the worker cannot be continued.
-    pub fn of(record: &Record, parent: SessionKey, text: &str) -> Result<Self, Refused> {
+    pub fn of(
+        place: &Place,
+        record: &Record,
+        parent: SessionKey,
+        text: &str,
+    ) -> Result<Self, Refused> {
         let request = record.restarting(parent, text.to_owned())?;
         let exact = |text: &str| Exact::new(text, Alphabet::Ascii).unwrapped().replace('\n', "");
         let mut question = format!(
@@ -81,7 +86,7 @@ impl Restart {
             exact(&Shell::Posix.line(&request.job.words())),
         );
 
-        let changed = request.changed_settings();
+        let changed = request.changed_settings(place);
         if !changed.is_empty() {
             let names = exact(&changed.join(", "));
             question += &format!(" It changed settings that can run commands: {names}.");
@@ -94,7 +99,7 @@ impl Restart {
     /// Errors: as [`worker::start`].
     pub fn run(self, place: &Place) -> Result<(), Refused> {
         if let Some(worktree) =
-            self.worktree.filter(|_| self.request.changed_settings() == self.changed)
+            self.worktree.filter(|_| self.request.changed_settings(place) == self.changed)
         {
             worktree.accept_settings(&self.request.cwd)?;
         }
@@ -209,7 +214,7 @@ impl Reviewer<'_> {
 
     async fn restart(&self, name: &SessionName, text: &str) -> Result<Restart, Failure> {
         let record = find(self.client, &self.key, &self.place, name).await?;
-        Ok(Restart::of(&record, self.key.clone(), text)?)
+        Ok(Restart::of(&self.place, &record, self.key.clone(), text)?)
     }
 
     /// Asks about a merge, or with the confirmed question merges, and removes the worktree.

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use messaging_client::Place;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::folder;
-use messaging_harness::worker::{self, Job, Preset, Request, Worktree};
+use messaging_harness::worker::{self, Job, Preset, Request};
 use messaging_harness::workspace::Workspace;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::TmuxPane;
@@ -37,12 +37,6 @@ pub(crate) fn installed() -> Vec<Preset> {
     Preset::every().filter(is_found).collect()
 }
 
-fn worktree(cwd: &str) -> io::Result<Worktree> {
-    messaging_harness::worker::worktrees()
-        .containing(Path::new(cwd))
-        .ok_or_else(|| io::Error::other("its worktree was removed"))
-}
-
 /// Reads the end of a worker's log.
 pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
     let file = worker::log_path(place, task).and_then(|path| folder::open(&path, false));
@@ -54,8 +48,10 @@ pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
 }
 
 /// Returns the start of a worktree's patch.
-pub(crate) fn diff(cwd: &str) -> io::Result<String> {
-    let patch = worktree(cwd)?.diff(&here())?;
+pub(crate) fn diff(place: &Place, cwd: &str) -> io::Result<String> {
+    let worktree = worker::worktrees(place).containing(Path::new(cwd));
+    let patch =
+        worktree.ok_or_else(|| io::Error::other("its worktree was removed"))?.diff(&here())?;
     let start = messaging_core::json::utf16_cut(&patch, SHOWN_BYTES);
     let more = if start.len() < patch.len() { "\n[`messaging diff` shows the rest.]" } else { "" };
     Ok(format!("{start}{more}"))

@@ -7,10 +7,10 @@ use std::{fs, io};
 use messaging_core::peer_text::one_line;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Observed;
-use messaging_runtime::files;
 
 use crate::changes::{self, Change};
 use crate::git::Git;
+use crate::records::RecordFile;
 use crate::snapshot::{LeftOut, Snapshot};
 use crate::{BRANCH_PREFIX, Claimed, MergeError, conflicts, some_of, warnings};
 
@@ -195,7 +195,7 @@ impl Claimed {
         let mut created = self.worktree.created_branches();
         let Some(recorded) = created.get_mut(name) else { return Ok(()) };
         tip.clone_into(recorded);
-        files::replace(&self.worktree.branches_file(), &serde_json::to_vec(&created)?)
+        self.worktree.write(RecordFile::Branches, &created)
     }
 
     /// Records a branch for `workers clean`, if it appeared while we held the worktree or is
@@ -207,7 +207,7 @@ impl Claimed {
             return Ok(());
         }
         created.insert(name, tip);
-        files::replace(&self.worktree.branches_file(), &serde_json::to_vec(&created)?)
+        self.worktree.write(RecordFile::Branches, &created)
     }
 
     /// Chooses the branch for `tip`: the current one if the worker created it, or else one of ours.

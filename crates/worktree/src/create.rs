@@ -15,7 +15,7 @@ use crate::checkout::Checkout;
 use crate::git::{Cancel, Git};
 use crate::journal::Journal;
 use crate::target::Target;
-use crate::{Claimed, FOLDER, Origin, Worktree, Worktrees, all_branches, place, snapshot, some_of};
+use crate::{Claimed, FOLDER, Origin, Worktree, Worktrees, place, snapshot, some_of};
 
 /// The file whose patterns select the untracked files to copy into a worktree.
 const INCLUDE: &str = ".worktreeinclude";
@@ -146,6 +146,8 @@ impl Draft {
         origin.has_uncommitted = origin.base != self.base;
         self.register(&origin.base, cancel)?;
         let lock = worktree.lock()?;
+        worktree.record_location()?;
+        worktree.all.prune_records();
         let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
         let git = git.running(&origin.programs, &worktree.checkout.folder)?;
         git.run(["read-tree", "--reset", "-u", "HEAD"])?;
@@ -168,8 +170,7 @@ impl Draft {
         }
         // Create the caller's folder, which the checkout omits if it holds no tracked file.
         fs::create_dir_all(self.cwd())?;
-        files::replace(&worktree.origin_file(), &serde_json::to_vec(&origin)?)?;
-        worktree.record(&origin.progress)?;
+        worktree.record_origin(&origin)?;
 
         let mut notes = left_behind(&source, worktree, &origin, &empty)?;
         notes.extend(self.recovered.clone());
@@ -178,7 +179,7 @@ impl Draft {
                 "The worktree is inside your checkout, where your tools may find it, because {why}."
             )
         }));
-        let existing = all_branches(&source)?;
+        let existing = source.branches()?;
         Ok((Claimed { worktree: worktree.clone(), origin, existing, _lock: lock }, notes))
     }
 

@@ -4,6 +4,7 @@
 mod programs;
 mod search_path;
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -229,6 +230,14 @@ impl<'a> Git<'a> {
         full.strip_prefix("refs/heads/").map(str::to_owned)
     }
 
+    /// Returns each branch's commit, by the branch's name.
+    pub(crate) fn branches(&self) -> io::Result<BTreeMap<String, String>> {
+        let format = "--format=%(refname:lstrip=2) %(objectname)";
+        let lines = self.run(["for-each-ref", format, "refs/heads"])?;
+        let pairs = lines.lines().filter_map(|line| line.split_once(' '));
+        Ok(pairs.map(|(name, tip)| (name.to_owned(), tip.to_owned())).collect())
+    }
+
     /// Whether `newer` is `older`, or descends from it.
     pub fn is_ancestor(&self, older: &str, newer: &str) -> bool {
         self.run(["merge-base", "--is-ancestor", older, newer]).is_ok()
@@ -260,6 +269,12 @@ impl<'a> Git<'a> {
         let id = self.clone().with_identity().feed(command, format!("{message}\n").as_bytes())?;
         Ok(id.trim_end().to_owned())
     }
+}
+
+/// Whether a text is a full SHA-1 or SHA-256 ID, which git cannot mistake for an option.
+#[must_use]
+pub fn is_object_id(text: &str) -> bool {
+    [40, 64].contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Runs a command with its output in a file, because a process that it leaves running would keep a

@@ -21,6 +21,7 @@ mod place;
 mod portable;
 mod preview;
 mod progress;
+mod records;
 mod replay;
 mod resolve;
 mod review;
@@ -30,8 +31,9 @@ mod snapshot;
 mod target;
 mod trial;
 mod warnings;
+mod worktrees;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, TryLockError};
 use std::io;
@@ -44,28 +46,21 @@ use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
 use crate::checkout::Checkout;
-use crate::config::GitConfig;
-use crate::git::{Cancel, Git, Programs};
+use crate::git::{Cancel, Git};
 pub use commit::subject;
 pub use create::Draft;
 pub use merge::{MergeError, MergeOptions, MergePlan, Merged};
 pub use place::is_among_worktrees;
 pub use portable::{Portable, Span};
 pub use preview::Revision;
-use progress::Progress;
 pub use progress::Work;
+use records::Origin;
+pub use worktrees::Worktrees;
 
 /// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.
 const FOLDER: &str = ".messaging-worktrees";
 /// The start of the name of each branch that we create.
 const BRANCH_PREFIX: &str = "worker-";
-
-/// Finds the worktrees of workers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Worktrees {
-    /// The files and folders of a project that make some harness run commands.
-    harness_settings: Vec<String>,
-}
 
 /// The worktree of a worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,43 +71,6 @@ pub struct Worktree {
     path: PathBuf,
     /// The name of its folder, and of its entry in the repository.
     id: String,
-}
-
-/// The state of the repository when a worktree was created.
-#[derive(Debug, Serialize, Deserialize)]
-struct Origin {
-    /// The commit that the worktree started from.
-    base: String,
-    /// The branch that it started from.
-    #[serde(default)]
-    branch: Option<String>,
-    /// Whether `base` is a snapshot of the person's uncommitted files.
-    #[serde(default)]
-    has_uncommitted: bool,
-    /// What has happened since, which has its own file.
-    #[serde(skip)]
-    progress: Progress,
-    /// The branches that existed. The keeper neither moves nor deletes them.
-    branches: BTreeSet<String>,
-    /// The git filters and merge drivers that the person had configured.
-    programs: Programs,
-    /// The files copied into the worktree, each with a stamp that changes on a write.
-    copied: BTreeMap<String, [i64; 4]>,
-}
-
-impl Origin {
-    fn read_now(git: &Git<'_>, config: &GitConfig, base: String) -> io::Result<Self> {
-        let branches = all_branches(git)?.into_keys().collect();
-        Ok(Self {
-            progress: Progress::from_base(&base),
-            base,
-            branch: git.branch_of("HEAD"),
-            has_uncommitted: false,
-            branches,
-            programs: config.programs(),
-            copied: BTreeMap::new(),
-        })
-    }
 }
 
 /// A worktree that is locked against our other processes until this is dropped.
@@ -127,49 +85,11 @@ pub struct Claimed {
     _lock: Locked,
 }
 
-impl Worktrees {
-    /// Takes the paths in a project that make a harness run commands. A folder ends with `/`.
-    #[must_use]
-    pub const fn new(harness_settings: Vec<String>) -> Self {
-        Self { harness_settings }
-    }
-
-    /// Finds the worktree that contains a worker's folder. Returns `None` if there is none, it was
-    /// removed or moved, or the person made it.
-    #[must_use]
-    pub fn containing(&self, folder: &Path) -> Option<Worktree> {
-        let mut nested =
-            folder.ancestors().filter_map(|it| Some((it, place::checkout_of(it.parent()?)?)));
-        let (path, checkout) = nested.next()?;
-        // Earlier versions nested the worktrees of a worker's own workers inside its worktree.
-        let checkout = nested.last().map_or(checkout, |(_, outer)| outer);
-        let checkout = Checkout::at(&checkout)?;
-        let id = path.file_name()?.to_str()?.to_owned();
-        let found = Worktree { all: self.clone(), checkout, path: path.to_owned(), id };
-        found.is_ours().then_some(found)
-    }
-
-    /// Lists the worktrees of the checkout that `folder` is in. Only those with our record count,
-    /// because a name alone may be the person's.
-    #[must_use]
-    pub fn all_near(&self, folder: &Path) -> Vec<Worktree> {
-        let checkout = self.containing(folder).map(|worktree| worktree.checkout.folder);
-        let checkout = checkout.or_else(|| Git::at(folder).path("--show-toplevel").ok());
-        let places = checkout.iter().flat_map(|it| [place::beside(it), it.join(FOLDER)]);
-        let entries = places.filter_map(|it| fs::read_dir(it).ok()).flatten();
-        let found = entries.filter_map(|entry| self.containing(&entry.ok()?.path()));
-        found.filter(|it| it.origin_file().exists()).collect()
-    }
-}
-
 impl Worktree {
     /// Whether the repository's entry of this name is one that we created, and still belongs to
     /// this folder. Git names an entry after its first folder, and reuses the name of a removed one.
     fn is_ours(&self) -> bool {
-        let read = |name| {
-            let bytes = fs::read(self.git_dir().join(name)).unwrap_or_default();
-            String::from_utf8_lossy(&bytes).into_owned()
-        };
+        let read = |name| checkout::read_text(&self.git_dir().join(name)).unwrap_or_default();
         // Only the end is compared, because the path may be relative, or the checkout renamed.
         let place = files::folder_of(&self.path).file_name().unwrap_or_default();
         let link = Path::new(place).join(&self.id).join(".git");
@@ -181,7 +101,7 @@ impl Worktree {
             read("HEAD").trim_end() == format!("ref: refs/heads/{branch}")
                 || read("logs/HEAD").contains(&format!("moving from {branch} to "))
         };
-        is_in_place && (self.origin_file().exists() || began_on_our_branch())
+        is_in_place && !self.git_dir().is_symlink() && (self.is_marked() || began_on_our_branch())
     }
 
     /// Returns the person's checkout that it belongs to.
@@ -217,8 +137,7 @@ impl Worktree {
     }
 
     /// Returns its entry in the repository.
-    #[must_use]
-    pub fn git_dir(&self) -> PathBuf {
+    fn git_dir(&self) -> PathBuf {
         self.checkout.common.join("worktrees").join(&self.id)
     }
 
@@ -230,19 +149,9 @@ impl Worktree {
         }
     }
 
-    fn origin_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.json")
-    }
-
-    fn branches_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.branches.json")
-    }
-
-    /// Reads the branches that the worker or its keeper created, each with the commit that we last
-    /// gave it. The worktree's first branch is not among them.
+    /// Reads the branches that the worker or its keeper created, without the worktree's first.
     fn created_branches(&self) -> BTreeMap<String, String> {
-        let bytes = fs::read(self.branches_file()).unwrap_or_default();
-        serde_json::from_slice(&bytes).unwrap_or_default()
+        self.read(records::RecordFile::Branches).unwrap_or_default()
     }
 
     fn exclude_file(&self) -> PathBuf {
@@ -269,27 +178,10 @@ impl Worktree {
         (!added.is_empty()).then(|| (NAME, (inherited + &added).trim().to_owned()))
     }
 
-    /// Reads the repository's state from when the worktree was created, or reconstructs it for a
-    /// worktree created by an earlier version.
-    fn origin(&self) -> io::Result<Origin> {
-        let git = self.checkout.git();
-        let mut origin = match fs::read(self.origin_file()) {
-            Ok(text) => serde_json::from_slice(&text)?,
-            Err(_) => Origin::read_now(
-                &git,
-                &GitConfig::read(&self.checkout)?,
-                git.run(["merge-base", "HEAD", &self.head()])?,
-            )?,
-        };
-        origin.progress =
-            self.recorded_progress().unwrap_or_else(|| Progress::from_base(&origin.base));
-        self.settle(&mut origin.progress);
-        Ok(origin)
-    }
-
     /// Locks the worktree. Errors: a worker is running in it.
     fn lock(&self) -> io::Result<Locked> {
-        Locked::open(&self.git_dir().join("messaging.lock")).map_err(|error| match error {
+        files::create_private_folders(&self.records())?;
+        Locked::open(&self.records().join("lock")).map_err(|error| match error {
             TryLockError::WouldBlock => {
                 io::Error::other("a worker or another command is using its worktree")
             }
@@ -301,16 +193,23 @@ impl Worktree {
     /// cannot be read.
     pub fn claim(&self) -> io::Result<Claimed> {
         let lock = self.lock()?;
-        let existing = all_branches(&self.checkout.git())?;
-        Ok(Claimed { _lock: lock, origin: self.origin()?, existing, worktree: self.clone() })
+        let origin = self.origin()?;
+        let existing = self.checkout.git().branches()?;
+        Ok(Claimed { _lock: lock, origin, existing, worktree: self.clone() })
+    }
+
+    /// Errors: the folder is missing, or a link could lead our commands to other files.
+    fn check_folder(&self) -> io::Result<()> {
+        match files::real(&self.path) {
+            Ok(real) if real == self.path => Ok(()),
+            _ => Err(io::Error::other("its folder was removed, or replaced by a link")),
+        }
     }
 
     /// Returns a git runner for the worktree. The runner ignores any filter or hook that was
     /// configured after the worktree was created.
     fn git<'a>(&self, origin: &Origin, cancel: Option<Cancel<'a>>) -> io::Result<Git<'a>> {
-        if !files::real(&self.path).is_ok_and(|real| real == self.path) {
-            return Err(io::Error::other("its folder was removed, or replaced by a link"));
-        }
+        self.check_folder()?;
         let git = Git::at(&self.path).until(cancel).with_variable("GIT_DIR", self.git_dir());
         git.with_variable("GIT_COMMON_DIR", &self.checkout.common)
             .with_variable("GIT_WORK_TREE", &self.path)
@@ -333,17 +232,11 @@ impl Worktree {
     /// Deletes the worktree's folder, its entry in the repository and these branches, even with
     /// unmerged work.
     fn delete(&self, branches: &[String]) -> io::Result<()> {
-        let remove = |folder: &Path| match fs::remove_dir_all(folder) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                Err(io::Error::other(format!("cannot remove {}: {error}", folder.display())))
-            }
-            _ => Ok(()),
-        };
         // Without its index the worktree counts as empty, so an interrupted deletion can be repeated.
         let _ = fs::remove_file(self.git_dir().join("index"));
-        remove(&self.path)?;
+        remove_folder(&self.path)?;
         let _lock = self.lock_repository(&|| false)?;
-        remove(&self.git_dir())?;
+        remove_folder(&self.git_dir())?;
         let git = self.checkout.git();
         // Git refuses to delete a branch that the person has since checked out.
         for branch in
@@ -352,10 +245,21 @@ impl Worktree {
             git.run(["branch", "--delete", "--force", "--", branch])?;
         }
         git.run(["update-ref", "--no-deref", "-d", &self.merged_tip()])?;
+        remove_folder(&self.records())?;
         if self.is_place_empty() {
-            remove(files::folder_of(&self.path))?;
+            remove_folder(files::folder_of(&self.path))?;
         }
         Ok(())
+    }
+}
+
+/// Deletes a folder, if it exists.
+fn remove_folder(folder: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(io::Error::other(format!("cannot remove {}: {error}", folder.display())))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -367,14 +271,6 @@ pub fn has_program(cwd: &Path, program: &OsStr) -> bool {
     let is_committed =
         || Git::at(cwd).run([OsStr::new("cat-file"), OsStr::new("-e"), &object]).is_ok();
     path.is_absolute() || path.components().count() == 1 || is_committed()
-}
-
-/// Returns each branch's commit, by the branch's name.
-fn all_branches(git: &Git<'_>) -> io::Result<BTreeMap<String, String>> {
-    let format = "--format=%(refname:lstrip=2) %(objectname)";
-    let lines = git.run(["for-each-ref", format, "refs/heads"])?;
-    let pairs = lines.lines().filter_map(|line| line.split_once(' '));
-    Ok(pairs.map(|(name, tip)| (name.to_owned(), tip.to_owned())).collect())
 }
 
 /// Lists the first names, and counts the rest.

@@ -124,6 +124,7 @@ impl Worktree {
         if options.message.as_ref().is_some_and(|it| it.trim().is_empty()) {
             return Err(MergeError::Other("the commit message is empty".to_owned()));
         }
+        self.require_checkout()?;
         let target = Target::at(self.target(cwd), &self.all)?;
         let recovered = Journal::recover(&target)?;
         let mut claimed = self.claim()?;

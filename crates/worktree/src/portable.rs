@@ -2,9 +2,9 @@
 //! Spec: §11 "Offers"
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use messaging_core::ids::Ulid;
 use messaging_runtime::files;
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Worktree;
 use crate::git::Git;
+use crate::records::RecordFile;
 use crate::review::PATCH;
 
 /// The start of a Git LFS pointer.
@@ -55,7 +56,7 @@ impl Worktree {
         let tree = |name: &str| {
             git.run(["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{tree}}")])
         };
-        let sent = self.sent().filter(|sent| sent.base == base);
+        let sent = self.read::<Span>(RecordFile::Sent).filter(|sent| sent.base == base);
         let from = sent.map(|sent| if sent.task == task { sent.from } else { sent.to });
         let from = from.filter(|from| *from != base).and_then(|from| tree(&from).ok());
         let span = Span { task, from: from.unwrap_or_else(|| base.clone()), to: tree(&now)?, base };
@@ -79,7 +80,7 @@ impl Worktree {
 
     /// Makes the next task's patch start where this one ends.
     pub fn mark_sent(&self, span: &Span) -> io::Result<()> {
-        files::replace(&self.sent_file(), &serde_json::to_vec(span)?)
+        self.write(RecordFile::Sent, span)
     }
 
     /// Returns the branch that was checked out when the worktree was created.
@@ -106,14 +107,6 @@ impl Worktree {
         // Windows cannot delete the lock's file while it is open.
         drop(claimed);
         self.delete(&[])
-    }
-
-    fn sent(&self) -> Option<Span> {
-        serde_json::from_slice(&fs::read(self.sent_file()).ok()?).ok()
-    }
-
-    fn sent_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.sent.json")
     }
 
     /// Lists the changed paths that have a content filter, and whether that is Git LFS. Another

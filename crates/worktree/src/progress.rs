@@ -2,14 +2,14 @@
 //! Spec: §11 "Workers"
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::io;
+use std::path::Path;
 
-use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::Checkout;
-use crate::git::Git;
+use crate::checkout::{Checkout, read_text};
+use crate::git::{Git, is_object_id};
+use crate::records::RecordFile;
 use crate::{BRANCH_PREFIX, Origin, Worktree, conflicts};
 
 /// The state of a worktree's committed work.
@@ -23,6 +23,8 @@ pub enum Work {
     Conflict,
     /// It is on one of the person's branches.
     Merged,
+    /// Its checkout was moved or deleted.
+    Unreachable,
 }
 
 /// What has happened to a worktree's work since its creation.
@@ -58,6 +60,14 @@ pub(crate) struct Landing {
 impl Progress {
     pub(crate) fn from_base(base: &str) -> Self {
         Self { base: base.to_owned(), ..Self::default() }
+    }
+
+    /// Whether every commit is named by its id, so that git takes none for an option.
+    pub(crate) fn has_only_ids(&self) -> bool {
+        let merged =
+            self.merges.iter().flat_map(|merge| [&merge.before, &merge.after, &merge.base]);
+        let others = self.earlier.iter().chain(&self.resolving).chain([&self.base]);
+        merged.chain(others).all(|id| is_object_id(id))
     }
 
     /// Records that the work up to `tip` is merged.
@@ -109,6 +119,9 @@ impl Worktree {
         let unmerged = BTreeMap::from_iter(unmerged);
 
         let work = |(worktree, state): (&Self, &Option<State>)| {
+            if !worktree.has_checkout() {
+                return Work::Unreachable;
+            }
             let Some(state) = state else { return Work::Unmerged };
             let listed = unmerged.get(&*worktree.checkout.folder).and_then(Option::as_ref);
             let is_merged = |commit| {
@@ -129,12 +142,10 @@ impl Worktree {
     /// Reads the worktree's state, without git if its branch is a loose reference.
     fn state(&self) -> Option<State> {
         let loose = || {
-            let head = fs::read_to_string(self.git_dir().join("HEAD")).ok()?;
+            let head = read_text(&self.git_dir().join("HEAD"))?;
             let branch = head.trim_end().strip_prefix("ref: refs/heads/")?;
-            let tip =
-                fs::read_to_string(self.checkout.common.join("refs/heads").join(branch)).ok()?;
-            let tip =
-                Some(tip.trim_end()).filter(|it| it.bytes().all(|it| it.is_ascii_hexdigit()))?;
+            let tip = read_text(&self.checkout.common.join("refs/heads").join(branch))?;
+            let tip = Some(tip.trim_end()).filter(|tip| is_object_id(tip))?;
             Some((Some(branch.to_owned()), tip.to_owned()))
         };
         let git = self.checkout.git();
@@ -144,16 +155,12 @@ impl Worktree {
         Some(State { branch, tip, progress })
     }
 
-    fn progress_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.progress.json")
-    }
-
     pub(crate) fn recorded_progress(&self) -> Option<Progress> {
-        serde_json::from_slice(&fs::read(self.progress_file()).ok()?).ok()
+        self.read(RecordFile::Progress)
     }
 
     pub(crate) fn record(&self, progress: &Progress) -> io::Result<()> {
-        files::replace(&self.progress_file(), &serde_json::to_vec(progress)?)
+        self.write(RecordFile::Progress, progress)
     }
 
     /// Moves the base forward after a resolved conflict, and back after a merge that the person undid.

@@ -91,6 +91,12 @@ impl Worktree {
     ///
     /// Errors: it is in use, locked or missing, or has unmerged work and `force` is false.
     pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<()> {
+        if force && !self.has_checkout() {
+            drop(self.lock()?);
+            return [&self.path, &self.records()]
+                .into_iter()
+                .try_for_each(|folder| crate::remove_folder(folder));
+        }
         if let Ok(target) = Target::at(self.target(cwd), &self.all) {
             Journal::recover(&target)?;
         }
@@ -125,7 +131,7 @@ impl Worktree {
     pub(crate) fn check_removable(&self) -> io::Result<()> {
         let has = |name| self.git_dir().join(name).exists();
         // Git itself locks a worktree while it adds it, which is before we write the origin.
-        if has("locked") && self.origin_file().exists() {
+        if has("locked") && self.is_marked() {
             return Err(io::Error::other("it is locked; run `git worktree unlock` first"));
         }
         if has("index") && !self.path.exists() {

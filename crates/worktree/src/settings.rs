@@ -14,6 +14,7 @@ use messaging_runtime::files;
 use sha2::{Digest as _, Sha256};
 
 use crate::Worktree;
+use crate::records::RecordFile;
 
 /// The most entries that are read below one settings folder. A larger one always counts as changed.
 const ENTRIES: usize = 10_000;
@@ -32,7 +33,7 @@ impl Worktree {
         for root in &roots {
             accepted.extend(hashes(&self.path, root).unwrap_or_default());
         }
-        files::replace(&self.settings_file(), &serde_json::to_vec(&accepted)?)
+        self.write(RecordFile::Settings, &accepted)
     }
 
     /// Lists the settings that apply in `cwd`, and are neither as they were accepted nor as in the
@@ -68,12 +69,7 @@ impl Worktree {
 
     /// Reads the record. A worktree of an earlier version has none.
     fn accepted_settings(&self) -> Hashes {
-        let bytes = fs::read(self.settings_file()).unwrap_or_default();
-        serde_json::from_slice(&bytes).unwrap_or_default()
-    }
-
-    fn settings_file(&self) -> PathBuf {
-        self.git_dir().join("messaging.settings.json")
+        self.read(RecordFile::Settings).unwrap_or_default()
     }
 }
 
@@ -124,12 +120,11 @@ mod tests {
         let checkout =
             crate::checkout::Checkout { folder: checkout, common: git_dir.clone(), git_dir };
         let tree = Worktree {
-            all: crate::Worktrees::new(names()),
+            all: crate::Worktrees::new(root.join("state"), names()),
             checkout,
             path,
             id: "w".into(),
         };
-        fs::create_dir_all(tree.git_dir()).unwrap();
         fs::create_dir_all(tree.path.join("sub")).unwrap();
         tree
     }

@@ -132,13 +132,15 @@ impl Worktree {
         Ok(is_changed)
     }
 
-    /// Restores the worktree's `.git` file, so that the person's git does not follow one that the
-    /// worker wrote.
+    /// Restores the files that lead from the worktree to its repository, so that the person's git
+    /// does not follow those that the worker wrote.
     pub(crate) fn restore_link(&self) -> io::Result<()> {
+        self.check_folder()?;
         let link = self.path.join(".git");
         if link.symlink_metadata().is_ok_and(|it| it.is_dir()) {
             fs::rename(&link, self.git_dir().join(format!("replaced-{}", crate::random_suffix())))?;
         }
+        files::replace(&self.git_dir().join("commondir"), b"../..\n")?;
         files::replace(&link, format!("gitdir: {}\n", self.git_dir().display()).as_bytes())
     }
 }

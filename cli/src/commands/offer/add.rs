@@ -101,7 +101,7 @@ impl Add {
             return Err(Fault::new(Code::TooLarge, "a device has at most 16 offers")
                 .next("remove one with `messaging offer remove`."));
         }
-        let (offer, mut warnings) = self.resolve(&link).await?;
+        let (offer, mut warnings) = self.resolve(context, &link).await?;
         warnings.extend(check_harness(context, preset, &offer).await?);
         if earlier.contains_key(&name) {
             warnings.push(format!("this replaces the offer {name}, and keeps none of its options"));
@@ -156,7 +156,11 @@ impl Add {
     }
 
     /// Resolves the folder and the devices. Also returns warnings.
-    async fn resolve(self, link: &Link<'_>) -> Result<(Offer, Vec<String>), Fault> {
+    async fn resolve(
+        self,
+        context: &Context,
+        link: &Link<'_>,
+    ) -> Result<(Offer, Vec<String>), Fault> {
         let typed = self.cwd.unwrap_or_else(|| ".".into());
         let cwd = files::real(&typed).ok().filter(|cwd| cwd.is_dir() && cwd.to_str().is_some());
         let cwd = cwd.ok_or_else(|| {
@@ -164,7 +168,7 @@ impl Add {
             Fault::new(Code::NotFound, why).next("check --cwd.")
         })?;
         if self.worktree {
-            Draft::new(&worktrees(), &cwd, &self.name).map_err(|error| {
+            Draft::new(&worktrees(&context.place()?), &cwd, &self.name).map_err(|error| {
                 Fault::new(Code::InvalidRequest, one_line(&error.to_string(), 600))
                     .next("check --cwd, or leave out --worktree.")
             })?;

@@ -21,7 +21,7 @@ use crate::render::Report;
 /// What is left of a worker.
 enum Remains {
     Worktree(Worktree),
-    /// An offer's old branch, or only the entry of an interrupted worker.
+    /// An offer's old branch, the work in a checkout that has moved, or only the entry of an interrupted worker.
     Record(Box<Record>),
 }
 
@@ -72,12 +72,14 @@ pub(super) async fn run(
         Vec::from_iter(Shelf::Branch.records(&place).into_iter().map(|it| it.worker.task));
     let is_left = |it: &Record| {
         let is_interrupted = || Stage::of(std::slice::from_ref(it)) == [Stage::Interrupted];
-        branches.contains(&it.worker.task) || (it.worker.branch.is_none() && is_interrupted())
+        branches.contains(&it.worker.task)
+            || it.is_stranded()
+            || (it.worker.branch.is_none() && is_interrupted())
     };
     let all = match &name {
         Some(name) => match caller.record(name.clone()).await? {
             record if is_left(&record) => vec![Remains::Record(record.into())],
-            record => vec![Remains::Worktree(ended_worktree(&record.worker)?)],
+            record => vec![Remains::Worktree(ended_worktree(&place, &record.worker)?)],
         },
         None => {
             let mut worktrees = Vec::from_iter(records.iter().filter_map(Record::worktree));
@@ -87,7 +89,7 @@ pub(super) async fn run(
             worktrees.extend(
                 folders
                     .filter(|_| is_person)
-                    .flat_map(|it| messaging_harness::worker::worktrees().all_near(&it)),
+                    .flat_map(|it| worker::worktrees(&place).all_near(&it)),
             );
             worktrees.sort_by(|one, other| one.path().cmp(other.path()));
             worktrees.dedup();
@@ -153,6 +155,12 @@ fn remove(remains: &Remains, runs: &[Record], force: bool) -> io::Result<()> {
     }
     match remains {
         Remains::Worktree(worktree) => worktree.remove(&here(), force),
+        Remains::Record(record) if record.is_stranded() && !force => {
+            let branch = record.worker.branch.as_deref().unwrap_or_default();
+            Err(io::Error::other(format!(
+                "its checkout has moved, and has its work on the branch {branch}"
+            )))
+        }
         Remains::Record(record) => record.delete_branch(force),
     }
 }

@@ -69,7 +69,7 @@ pub(in crate::commands) async fn restart(
     };
 
     let ended = |why: String| Fault::new(Code::UnknownSession, why);
-    let mut restart = Restart::of(&record, send.key.clone(), text)
+    let mut restart = Restart::of(&context.place()?, &record, send.key.clone(), text)
         .map_err(|why| ended(why.message).next("see `messaging spawn --help`."))?;
     if context.globals.yes || !prompt::can_ask() {
         context.tell(&format!("{}\n", restart.question));

@@ -5,7 +5,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line, terminal_safe};
-use messaging_harness::worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree};
+use messaging_harness::worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree, worktrees};
 use messaging_ipc::shapes::Worker;
 use serde_json::json;
 
@@ -73,7 +73,7 @@ impl Diff {
         caller: &Caller<'_>,
     ) -> Result<Report, Fault> {
         let worker = find(caller, or_only(context, caller, "diff", self.name).await?).await?;
-        let worktree = worktree(&worker)?;
+        let worktree = worktree(&context.place()?, &worker)?;
         let (key, text) = match self.stat {
             true => ("stat", worktree.stat(&here(), context.screen.width)),
             false => ("diff", worktree.diff(&here())),
@@ -177,9 +177,9 @@ async fn locate(
     name: &SessionName,
 ) -> Result<(Worktree, Option<Worker>), Fault> {
     match find(caller, name.clone()).await {
-        Ok(worker) => Ok((ended_worktree(&worker)?, Some(worker))),
+        Ok(worker) => Ok((ended_worktree(&context.place()?, &worker)?, Some(worker))),
         Err(fault) if fault.code == Code::NotFound && !context.caller().is_agent() => {
-            let named = messaging_harness::worker::worktrees()
+            let named = worktrees(&context.place()?)
                 .all_near(&here())
                 .into_iter()
                 .find(|it| it.id() == name.as_str());

@@ -4,12 +4,14 @@
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use messaging_client::Place;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
-use messaging_harness::worker::{self, Worktree};
+use messaging_harness::worker::{self, Record, Worktree};
 use messaging_ipc::shapes::Worker;
+use messaging_runtime::program::quoted;
 use serde_json::json;
 
 use super::Caller;
@@ -87,7 +89,7 @@ pub(super) fn here() -> PathBuf {
     messaging_runtime::files::real(".").unwrap_or_default()
 }
 
-pub(super) fn worktree(worker: &Worker) -> Result<Worktree, Fault> {
+pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, Fault> {
     let name = &worker.name;
     let Some(cwd) = worker.cwd.as_ref().filter(|_| worker.branch.is_some()) else {
         let fault = Fault::new(Code::InvalidState, format!("worker {name} has no worktree"));
@@ -95,15 +97,24 @@ pub(super) fn worktree(worker: &Worker) -> Result<Worktree, Fault> {
             "see its changes with `git status`; `messaging spawn --worktree` keeps them apart.",
         ));
     };
-    messaging_harness::worker::worktrees().containing(Path::new(cwd)).ok_or_else(|| {
+    worker::worktrees(place).containing(Path::new(cwd)).ok_or_else(|| {
+        let next = match &worker.branch {
+            Some(branch) if Record::of(place, worker.clone()).is_stranded() => {
+                format!(
+                    "in the checkout's new folder, run `git merge {}`.",
+                    quoted(&one_line(branch, 256))
+                )
+            }
+            _ => format!("see its result with `messaging workers show {name}`."),
+        };
         Fault::new(Code::NotFound, format!("the worktree of worker {name} was removed or moved"))
-            .next(format!("see its result with `messaging workers show {name}`."))
+            .next(next)
     })
 }
 
-pub(super) fn ended_worktree(worker: &Worker) -> Result<Worktree, Fault> {
+pub(super) fn ended_worktree(place: &Place, worker: &Worker) -> Result<Worktree, Fault> {
     let name = &worker.name;
-    let worktree = worktree(worker)?;
+    let worktree = worktree(place, worker)?;
     worker.result.as_ref().map(|_| worktree).ok_or_else(|| {
         Fault::new(Code::InvalidState, format!("worker {name} is still running"))
             .next(format!("run `messaging wait {name}` or `messaging stop {name}` first."))

@@ -12,8 +12,9 @@ use messaging_ipc::shapes::{Edit, GitCommand};
 
 use super::git_command::GitUse;
 use super::{Intent, resolve};
-use crate::workspace::{Checkout, is_object_id};
+use crate::workspace::Checkout;
 use messaging_worktree::git::Git;
+use messaging_worktree::git::is_object_id;
 
 /// How long all commands of one inspection may take.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(1);

@@ -63,7 +63,7 @@ impl Server<'_> {
         }
         let cwd = worker.cwd.as_deref().filter(|_| worker.branch.is_some());
         if let Some(worktree) =
-            cwd.and_then(|cwd| crate::worker::worktrees().containing(Path::new(cwd)))
+            cwd.and_then(|cwd| crate::worker::worktrees(&self.place).containing(Path::new(cwd)))
         {
             let notes = self.attach_changes(task, worker, worktree, &facts).await;
             sent.push(("patch", notes.map(|notes| lines.extend(notes))));

@@ -14,7 +14,7 @@ use super::extension;
 use super::file::Offer;
 use super::serve::Server;
 use crate::table::Harness;
-use crate::worker::Refused;
+use crate::worker::{Refused, Worktrees, worktrees};
 
 const UNKNOWN: &str =
     "This offer has no worker for the earlier task of your device. Send a new task.";
@@ -49,21 +49,20 @@ impl Server<'_> {
                 return Ok(Err(BUSY));
             }
         }
-        Ok(check(self.offer, &worker)
+        Ok(check(&worktrees(&self.place), self.offer, &worker)
             .map(|()| Worker { conversation: Some(conversation), ..worker }))
     }
 }
 
 /// Checks that a worker has ended, and that the offer's current settings fit its folder and conversation.
-fn check(offer: &Offer, worker: &Worker) -> Result<(), &'static str> {
+fn check(worktrees: &Worktrees, offer: &Offer, worker: &Worker) -> Result<(), &'static str> {
     worker.result.as_ref().ok_or(BUSY)?;
     let cwd = Path::new(worker.cwd.as_deref().ok_or(GONE)?);
     let is_in_place = match offer.worktree {
         true if cwd == offer.cwd => false,
         true => {
-            let worktree =
-                crate::worker::worktrees().containing(cwd).filter(|_| cwd.is_dir()).ok_or(GONE)?;
-            crate::worker::worktrees().all_near(&offer.cwd).contains(&worktree)
+            let worktree = worktrees.containing(cwd).filter(|_| cwd.is_dir()).ok_or(GONE)?;
+            worktrees.all_near(&offer.cwd).contains(&worktree)
         }
         false => cwd == offer.cwd,
     };

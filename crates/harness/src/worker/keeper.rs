@@ -215,9 +215,14 @@ impl Keeper {
             return Ok((Some(worktree), notes));
         }
 
-        plan.job.check_settings(plan.cwd.as_ref()).map_err(|it| io::Error::other(it.message))?;
-        let resumed =
-            plan.spawn.branch.as_ref().and_then(|_| worktrees().containing(plan.cwd.as_ref()));
+        plan.job
+            .check_settings(&plan.daemon.place(), plan.cwd.as_ref())
+            .map_err(|it| io::Error::other(it.message))?;
+        let resumed = plan
+            .spawn
+            .branch
+            .as_ref()
+            .and_then(|_| worktrees(&plan.daemon.place()).containing(plan.cwd.as_ref()));
         Ok((resumed.map(|worktree| worktree.claim()).transpose()?, Vec::new()))
     }
 
@@ -428,7 +433,7 @@ impl Keeper {
         let may_rest = offered.is_none()
             && finish.end.reason != EndReason::Stopped
             && !lock(&self.transcript).is_unresumable
-            && job.check_settings(cwd.as_ref()).is_ok();
+            && job.check_settings(&self.daemon.place(), cwd.as_ref()).is_ok();
         if let Some(conversation) = conversation.filter(|_| may_rest) {
             rest::begin(self.plan.clone(), conversation);
         }

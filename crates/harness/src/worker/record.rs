@@ -18,7 +18,7 @@ use messaging_runtime::family::Process;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use super::{Job, Plan, Stage, Worktree};
+use super::{Job, Plan, Stage, Worktree, Worktrees, worktrees};
 use crate::folder;
 
 /// The size limit of a record.
@@ -45,6 +45,9 @@ pub struct Record {
     pub(super) keeper: Option<Process>,
     /// Whether a later worker has taken its name.
     pub(super) is_shadowed: bool,
+    /// The worktrees of the home that it was read from.
+    #[serde(skip)]
+    worktrees: Option<Worktrees>,
 }
 
 /// What a restart repeats.
@@ -95,7 +98,7 @@ impl Shelf {
     /// Reads its records, oldest first.
     #[must_use]
     pub fn records(self, place: &Place) -> Vec<Record> {
-        let mut records = Vec::from_iter(self.files(place).filter_map(|path| read(&path)));
+        let mut records = Vec::from_iter(self.files(place).filter_map(|path| read(place, &path)));
         records.sort_by_key(|it| it.worker.task);
         records
     }
@@ -111,6 +114,7 @@ impl From<Worker> for Record {
             options: None,
             keeper: None,
             is_shadowed: false,
+            worktrees: None,
         }
     }
 }
@@ -126,7 +130,7 @@ impl Record {
     /// Reads the record of a task.
     #[must_use]
     pub fn of_task(place: &Place, task: &Ulid) -> Option<Self> {
-        Shelf::ALL.into_iter().find_map(|shelf| read(&shelf.file(place, task)?))
+        Shelf::ALL.into_iter().find_map(|shelf| read(place, &shelf.file(place, task)?))
     }
 
     /// Returns the record of a worker that the daemon knows, with the daemon's facts.
@@ -134,7 +138,7 @@ impl Record {
     pub fn of(place: &Place, worker: Worker) -> Self {
         match Self::of_task(place, &worker.task) {
             Some(record) => record.updated(worker),
-            None => worker.into(),
+            None => Self { worktrees: Some(worktrees(place)), ..worker.into() },
         }
     }
 
@@ -171,7 +175,7 @@ impl Record {
     #[must_use]
     pub fn worktree(&self) -> Option<Worktree> {
         let cwd = self.worker.cwd.as_ref().filter(|_| self.worker.branch.is_some())?;
-        crate::worker::worktrees().containing(Path::new(cwd))
+        self.worktrees.as_ref()?.containing(Path::new(cwd))
     }
 
     /// Returns the name by which commands find it: its own, or its worktree's if that was taken.
@@ -246,7 +250,13 @@ impl Record {
         });
 
         let worker = Worker { conversation: plan.job.conversation(), ..worker.clone() };
-        Self { options, keeper: Some(crate::seat::worker::this_process()), ..worker.into() }
+        let worktrees = Some(worktrees(&plan.daemon.place()));
+        Self {
+            options,
+            keeper: Some(crate::seat::worker::this_process()),
+            worktrees,
+            ..worker.into()
+        }
     }
 
     /// Records the end of the run.
@@ -304,8 +314,8 @@ impl Record {
     }
 }
 
-fn read(path: &Path) -> Option<Record> {
+fn read(place: &Place, path: &Path) -> Option<Record> {
     let mut bytes = Vec::new();
     folder::open(path, false)?.take(RECORD_BYTES).read_to_end(&mut bytes).ok()?;
-    serde_json::from_slice(&bytes).ok()
+    Some(Record { worktrees: Some(worktrees(place)), ..serde_json::from_slice(&bytes).ok()? })
 }

@@ -65,6 +65,10 @@ impl Stage {
                 (Some(Work::Conflict), _) => Self::Conflict,
                 (_, None) if is_lost => Self::Interrupted,
                 (Some(Work::Unmerged), _) => Self::ToReview,
+                (Some(Work::Unreachable), None) if record.observed.files.total > 0 => {
+                    Self::ToReview
+                }
+                (None, None) if record.is_stranded() => Self::ToReview,
                 // The branch does not show this work.
                 (Some(Work::Nothing), None) if record.observed.outside.total > 0 => Self::ToReview,
                 (Some(_), None) if record.observed.error.is_some() => Self::ToReview,
@@ -147,6 +151,16 @@ impl Waiting {
 }
 
 impl Record {
+    /// Whether it has work in a checkout that has moved together with its worktree.
+    #[must_use]
+    pub fn is_stranded(&self) -> bool {
+        let has_moved = self.checkout.as_deref().is_some_and(messaging_runtime::files::is_gone);
+        has_moved
+            && self.outcome.is_none()
+            && self.observed.files.total > 0
+            && self.worktree().is_none()
+    }
+
     /// Gives a run the result `lost` if its keeper has ended without one.
     pub(super) fn or_lost(mut self) -> Self {
         if self.worker.result.is_none() && !self.keeper.is_some_and(|it| it.lives()) {

@@ -4,16 +4,19 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use messaging_client::Place;
 use messaging_worktree::{Draft, Worktree, Worktrees};
 
 use crate::settings::{Places, Scope};
 use crate::table::Harness;
 use crate::table::beside::{Moved, Trust};
 
-/// Returns the worktrees of this user's workers.
+/// Returns the worktrees of a daemon's workers.
 #[must_use]
-pub fn worktrees() -> Worktrees {
-    Worktrees::new(project_settings(None))
+pub fn worktrees(place: &Place) -> Worktrees {
+    // A user without any state folder can start no worker, and nothing can be created below this path.
+    let state = crate::folder::of(place).unwrap_or_else(|| "/dev/null".into());
+    Worktrees::new(state, project_settings(None))
 }
 
 /// Lists the paths in a project that make a harness run commands. An unknown harness may read those of any.
@@ -55,6 +58,6 @@ pub(super) fn trust(
         places: &Places::of_this_process(),
         from: worktree.checkout().join(within),
         to: cwd,
-        state: worktree.git_dir(),
+        state: worktree.records(),
     })
 }

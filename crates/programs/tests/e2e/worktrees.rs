@@ -615,7 +615,8 @@ fn a_worktree_without_our_records_is_still_cleaned() {
     let shop = Shop::new();
     for work in ["touch b", "git switch -qc feature; touch b"] {
         shop.work("w", work);
-        shop.sh("rm .git/worktrees/*/messaging.*");
+        let records = shop.alice.home().join("harness/worktrees");
+        shop.sh(&format!("rm -r .git/worktrees/*/messaging.* {}", records.display()));
         shop.ok("clean w --force");
         shop.assert_nothing_is_left();
     }

@@ -28,7 +28,7 @@ fn main() -> ExitCode {
 fn run(words: &[&str]) -> io::Result<Vec<u8>> {
     let [verb, name, flags @ ..] = words else { return Err(io::ErrorKind::InvalidInput.into()) };
     let home = PathBuf::from(env::var_os("HOME").unwrap_or_default());
-    let worktrees = Worktrees::new(vec![".mcp.json".to_owned()]);
+    let worktrees = Worktrees::new(home.join("state"), vec![".mcp.json".to_owned()]);
     let cwd = env::current_dir()?;
     let link = home.join(format!("worker-{name}"));
     if *verb == "spawn" {

@@ -1,0 +1,175 @@
+//! Stores what we know of a worktree in the state folder, and takes over the records of earlier versions.
+//! Spec: §11 "Workers"
+//!
+//! Those lie in the repository, where a worker can write. So they supply commits and names, but no
+//! program and no consent.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_runtime::files;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::Worktree;
+use crate::checkout::read_text;
+use crate::config::GitConfig;
+use crate::git::{Git, Programs, is_object_id};
+use crate::portable::Span;
+use crate::progress::Progress;
+use crate::worktrees::WorktreeLocation;
+
+/// One of a worktree's records.
+#[derive(Clone, Copy)]
+pub(crate) enum RecordFile {
+    Location,
+    Origin,
+    Progress,
+    /// The branches that the worker or its keeper created, each with the commit that we last gave it.
+    Branches,
+    /// The harness settings that the person has accepted.
+    Settings,
+    /// What an offer's last result covered.
+    Sent,
+}
+
+impl RecordFile {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Location => "location.json",
+            Self::Origin => "origin.json",
+            Self::Progress => "progress.json",
+            Self::Branches => "branches.json",
+            Self::Settings => "settings.json",
+            Self::Sent => "sent.json",
+        }
+    }
+}
+
+/// The state of the repository when a worktree was created.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    /// The commit that the worktree started from.
+    pub(crate) base: String,
+    /// The branch that it started from.
+    #[serde(default)]
+    pub(crate) branch: Option<String>,
+    /// Whether `base` is a snapshot of the person's uncommitted files.
+    #[serde(default)]
+    pub(crate) has_uncommitted: bool,
+    /// What has happened since, which has its own file.
+    #[serde(skip)]
+    pub(crate) progress: Progress,
+    /// The branches that existed. The keeper neither moves nor deletes them.
+    pub(crate) branches: BTreeSet<String>,
+    /// The git filters and merge drivers that the person had configured.
+    pub(crate) programs: Programs,
+    /// The files copied into the worktree, each with a stamp that changes on a write.
+    pub(crate) copied: BTreeMap<String, [i64; 4]>,
+}
+
+impl Origin {
+    pub(crate) fn read_now(git: &Git<'_>, config: &GitConfig, base: String) -> io::Result<Self> {
+        Ok(Self {
+            progress: Progress::from_base(&base),
+            base,
+            branch: git.branch_of("HEAD"),
+            has_uncommitted: false,
+            branches: git.branches()?.into_keys().collect(),
+            programs: config.programs(),
+            copied: BTreeMap::new(),
+        })
+    }
+}
+
+pub(crate) fn read<T: DeserializeOwned>(records: &Path, file: RecordFile) -> Option<T> {
+    serde_json::from_slice(&fs::read(records.join(file.name())).ok()?).ok()
+}
+
+impl Worktree {
+    /// Returns the private folder of its records, which is removed with it.
+    #[must_use]
+    pub fn records(&self) -> PathBuf {
+        self.all.records_of(&self.id)
+    }
+
+    pub(crate) fn read<T: DeserializeOwned>(&self, file: RecordFile) -> Option<T> {
+        read(&self.records(), file)
+    }
+
+    pub(crate) fn write(&self, file: RecordFile, value: &impl Serialize) -> io::Result<()> {
+        files::create_private_folders(&self.records())?;
+        files::replace(&self.records().join(file.name()), &serde_json::to_vec(value)?)
+    }
+
+    pub(crate) fn record_location(&self) -> io::Result<()> {
+        let location =
+            WorktreeLocation { path: self.path.clone(), checkout: self.checkout.clone() };
+        self.write(RecordFile::Location, &location)
+    }
+
+    /// Records a new worktree's origin. A copy marks its entry in the repository as ours, and
+    /// gives a home without the record the worktree's base.
+    pub(crate) fn record_origin(&self, origin: &Origin) -> io::Result<()> {
+        self.write(RecordFile::Progress, &origin.progress)?;
+        self.write(RecordFile::Origin, origin)?;
+        files::replace(&self.git_dir().join(MARK), &serde_json::to_vec(origin)?)
+    }
+
+    /// Whether we have finished creating its entry in the repository.
+    pub(crate) fn is_marked(&self) -> bool {
+        self.git_dir().join(MARK).exists()
+    }
+
+    /// Reads its origin and its progress.
+    pub(crate) fn origin(&self) -> io::Result<Origin> {
+        self.require_checkout()?;
+        let mut origin = self.read(RecordFile::Origin).map_or_else(|| self.adopt(), Ok)?;
+        origin.progress =
+            self.read(RecordFile::Progress).unwrap_or_else(|| Progress::from_base(&origin.base));
+        self.settle(&mut origin.progress);
+        Ok(origin)
+    }
+
+    /// Creates the records of a worktree that has none in this home.
+    fn adopt(&self) -> io::Result<Origin> {
+        let git = self.checkout.git();
+        let config = GitConfig::read(&self.checkout)?;
+        let old = self.read_old::<Origin>(MARK).filter(|old| is_object_id(&old.base));
+        let origin = match old {
+            Some(old) => Origin { programs: config.programs(), ..old },
+            None => {
+                Origin::read_now(&git, &config, git.run(["merge-base", "HEAD", &self.head()])?)?
+            }
+        };
+        // Its keeper may still be creating it, and then writes the true origin.
+        if !self.is_marked() && self.read::<WorktreeLocation>(RecordFile::Location).is_some() {
+            return Ok(origin);
+        }
+
+        if self.read::<Progress>(RecordFile::Progress).is_none()
+            && let Some(progress) =
+                self.read_old("messaging.progress.json").filter(Progress::has_only_ids)
+        {
+            self.write(RecordFile::Progress, &progress)?;
+        }
+        if let Some(branches) = self.read_old::<BTreeMap<String, String>>("messaging.branches.json")
+        {
+            self.write(RecordFile::Branches, &branches)?;
+        }
+        if let Some(sent) = self.read_old::<Span>("messaging.sent.json") {
+            self.write(RecordFile::Sent, &sent)?;
+        }
+        self.write(RecordFile::Origin, &origin)?;
+        self.record_location()?;
+        Ok(origin)
+    }
+
+    fn read_old<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
+        serde_json::from_str(&read_text(&self.git_dir().join(name))?).ok()
+    }
+}
+
+/// The file in the repository's entry that has a copy of the origin.
+const MARK: &str = "messaging.json";

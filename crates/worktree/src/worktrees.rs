@@ -1,0 +1,163 @@
+//! Finds worktrees by our records, also after their checkout has moved.
+//! Spec: §11 "Workers"
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+
+use crate::checkout::Checkout;
+use crate::records::{self, RecordFile};
+use crate::{FOLDER, Worktree, place};
+
+/// The worktrees of one home's workers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Worktrees {
+    /// The folder of our records, which no sandboxed worker can write.
+    pub(crate) state: PathBuf,
+    pub(crate) harness_settings: Vec<String>,
+}
+
+/// Where a worktree is, and whose it is.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct WorktreeLocation {
+    pub(crate) path: PathBuf,
+    pub(crate) checkout: Checkout,
+}
+
+impl Worktrees {
+    /// Takes a private folder for the records, and the paths in a project that make a harness run
+    /// commands. A folder among those ends with `/`.
+    #[must_use]
+    pub const fn new(state: PathBuf, harness_settings: Vec<String>) -> Self {
+        Self { state, harness_settings }
+    }
+
+    /// Finds the worktree that contains a worker's folder. Returns `None` if there is none, it was
+    /// removed or moved, or the person made it.
+    #[must_use]
+    pub fn containing(&self, folder: &Path) -> Option<Worktree> {
+        let mut nested =
+            folder.ancestors().filter_map(|path| Some((path, place::checkout_of(path.parent()?)?)));
+        let (path, named) = nested.next()?;
+        let id = path.file_name()?.to_str()?;
+        let with = |checkout| Worktree {
+            all: self.clone(),
+            checkout,
+            path: path.to_owned(),
+            id: id.to_owned(),
+        };
+
+        let recorded =
+            records::read::<WorktreeLocation>(&self.records_of(id), RecordFile::Location);
+        if let Some(location) = recorded {
+            let worktree = Some(with(location.checkout)).filter(|_| location.path == path)?;
+            if worktree.has_checkout() {
+                return worktree.is_ours().then_some(worktree);
+            }
+            // Without its repository it stays listed, so that its work is not forgotten.
+            return Some(worktree.relocated().unwrap_or(worktree));
+        }
+
+        // Earlier versions nested the worktrees of a worker's own workers inside its worktree.
+        let named = nested.last().map_or(named, |(_, outer)| outer);
+        let worktree = match Checkout::at(&named) {
+            Some(checkout) => with(checkout),
+            None => with(Checkout {
+                common: named.join(".git"),
+                git_dir: named.join(".git"),
+                folder: named,
+            })
+            .found_elsewhere()?,
+        };
+        worktree.is_ours().then_some(worktree)
+    }
+
+    /// Lists the worktrees of the checkout that `folder` is in. Only those with our record count,
+    /// because a name alone may be the person's.
+    #[must_use]
+    pub fn all_near(&self, folder: &Path) -> Vec<Worktree> {
+        let of_worker = self.containing(folder).map(|worktree| worktree.checkout);
+        let Some(checkout) = of_worker.or_else(|| Checkout::containing(folder)) else {
+            return Vec::new();
+        };
+
+        let places = [place::beside(&checkout.folder), checkout.folder.join(FOLDER)];
+        let mut paths = Vec::from_iter(places.iter().flat_map(|place| entries(place)));
+        paths.extend(self.locations().map(|(_, location)| location.path));
+        paths.sort();
+        paths.dedup();
+
+        let found = paths.iter().filter_map(|path| self.containing(path));
+        found.filter(|worktree| worktree.checkout == checkout && worktree.is_marked()).collect()
+    }
+
+    pub(crate) fn records_of(&self, id: &str) -> PathBuf {
+        self.state.join("worktrees").join(id)
+    }
+
+    /// Deletes the records of worktrees that the person has removed with git.
+    pub(crate) fn prune_records(&self) {
+        for (records, location) in self.locations() {
+            if files::is_gone(&location.path) && self.containing(&location.path).is_none() {
+                // The next spawn tries again.
+                let _ = fs::remove_dir_all(records);
+            }
+        }
+    }
+
+    fn locations(&self) -> impl Iterator<Item = (PathBuf, WorktreeLocation)> {
+        let folders = entries(&self.state.join("worktrees"));
+        folders.filter_map(|folder| {
+            records::read(&folder, RecordFile::Location).map(|location| (folder, location))
+        })
+    }
+}
+
+impl Worktree {
+    /// Whether its checkout is still where we recorded it.
+    #[must_use]
+    pub fn has_checkout(&self) -> bool {
+        self.checkout.folder.exists() && self.checkout.git_dir.exists()
+    }
+
+    /// Errors: its checkout has moved. The message says where the work is.
+    pub(crate) fn require_checkout(&self) -> io::Result<()> {
+        if self.has_checkout() {
+            return Ok(());
+        }
+        Err(io::Error::other(format!(
+            "its checkout {} was moved or deleted; run this in the checkout's new folder, or merge the branch {} with git",
+            self.checkout.folder.display(),
+            self.own_branch()
+        )))
+    }
+
+    /// Finds its checkout again, and records that.
+    fn relocated(&self) -> Option<Self> {
+        let moved = self.found_elsewhere()?;
+        // If either step fails, the next command looks again.
+        let _ = moved.restore_link();
+        let _ = moved.record_location();
+        Some(moved)
+    }
+
+    /// Looks for a checkout that has this worktree's entry: the current one, the repository's main
+    /// one, and those beside the old one.
+    fn found_elsewhere(&self) -> Option<Self> {
+        let cwd = std::env::current_dir().unwrap_or_default();
+        let nearby = cwd.ancestors().chain(self.checkout.common.parent()).map(Path::to_owned);
+        let candidates = nearby.chain(entries(files::folder_of(&self.checkout.folder)));
+
+        let checkouts = candidates
+            .filter(|folder| !place::is_among_worktrees(folder))
+            .filter_map(|folder| Checkout::at(&folder));
+        let mut moved = checkouts.map(|checkout| Self { checkout, ..self.clone() });
+        moved.find(|moved| moved.is_ours() && Checkout::discover(&moved.checkout.folder).is_ok())
+    }
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+}

@@ -20,6 +20,9 @@ use crate::{Claimed, FOLDER, Origin, Worktree, Worktrees, place, snapshot, some_
 /// The file whose patterns select the untracked files to copy into a worktree.
 const INCLUDE: &str = ".worktreeinclude";
 
+const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
+    worker's. Install its own with `git config messaging.setup 'npm ci'`.";
+
 /// A worktree that is about to be created.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Draft {
@@ -32,7 +35,7 @@ pub struct Draft {
     /// Whether it starts with the caller's uncommitted files.
     #[serde(default)]
     has_uncommitted: bool,
-    /// Why it lies inside the checkout.
+    /// Why it does not lie beside the checkout.
     #[serde(default)]
     obstacle: Option<String>,
     /// A note on the killed merge that was undone first.
@@ -76,12 +79,7 @@ impl Draft {
         // Add a suffix, because a name can be reused after its worker has ended. Replace dots,
         // which may be invalid in a branch name.
         let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::random_suffix());
-        let obstacle = place::obstacle(&checkout.folder).map(str::to_owned);
-        let place = if obstacle.is_some() {
-            checkout.folder.join(FOLDER)
-        } else {
-            place::beside(&checkout.folder)
-        };
+        let (place, obstacle) = place::choose(&checkout);
         let path = place.join(&id);
         let within = cwd.strip_prefix(&source.folder).unwrap_or(Path::new("")).to_owned();
         Ok(Self {
@@ -90,7 +88,7 @@ impl Draft {
             within,
             base,
             has_uncommitted: false,
-            obstacle,
+            obstacle: obstacle.map(str::to_owned),
             recovered: recovered.unwrap_or_default(),
         })
     }
@@ -175,9 +173,8 @@ impl Draft {
         let mut notes = left_behind(&source, worktree, &origin, &empty)?;
         notes.extend(self.recovered.clone());
         notes.extend(self.obstacle.iter().map(|why| {
-            format!(
-                "The worktree is inside your checkout, where your tools may find it, because {why}."
-            )
+            let place = one_line(&files::folder_of(&worktree.path).to_string_lossy(), 400);
+            format!("The worktree is in {place}, and not beside your checkout, because {why}.")
         }));
         let existing = source.branches()?;
         Ok((Claimed { worktree: worktree.clone(), origin, existing, _lock: lock }, notes))
@@ -352,6 +349,9 @@ fn left_behind(
         name.trim_end_matches('/') == place::PACKAGES && worktree.path.with_file_name(name).exists()
     };
     ignored.retain(|name| !is_linked(name) && !worktree.path.join(name).exists());
+    let lacks_workspace = ignored.iter().any(|name| name.trim_end_matches('/') == place::PACKAGES)
+        && place::has_workspace_links(&worktree.checkout.folder);
+    ignored.retain(|name| !lacks_workspace || name.trim_end_matches('/') != place::PACKAGES);
     // A file such as `.env` matters more than a folder of build products.
     ignored.sort_by_key(|name| name.ends_with('/'));
 
@@ -369,5 +369,6 @@ fn left_behind(
         .map(|(names, kind, next)| {
             format!("The worktree lacks these {kind}: {}. {next}", one_line(&some_of(names), 400))
         })
+        .chain(lacks_workspace.then(|| NO_WORKSPACE.to_owned()))
         .collect())
 }

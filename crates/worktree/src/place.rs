@@ -1,7 +1,8 @@
 //! Chooses and prepares the folder that holds a checkout's worktrees.
 //! Spec: §11 "Workers"
 //!
-//! It lies beside the checkout, where the person's test runners and file watchers do not find it.
+//! It lies outside every checkout. There the person's test runners and file watchers do not find it,
+//! and `git clean`, `git worktree remove` and `git submodule deinit` do not delete it.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -9,6 +10,9 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
 
+use sha2::{Digest as _, Sha256};
+
+use crate::checkout::Checkout;
 use crate::{FOLDER, Worktree};
 
 /// The packages that Node.js looks for in every folder above a script.
@@ -35,11 +39,35 @@ pub fn is_among_worktrees(path: &Path) -> bool {
     path.iter().any(|name| name.as_encoded_bytes().ends_with(FOLDER.as_bytes()))
 }
 
-/// Says why worktrees cannot lie beside a checkout.
-pub(crate) fn obstacle(checkout: &Path) -> Option<&'static str> {
+/// Returns the folder for a checkout's new worktrees, and why it is not the one beside the checkout.
+pub(crate) fn choose(checkout: &Checkout) -> (PathBuf, Option<&'static str>) {
+    let data =
+        std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
+    let data = data.or_else(|| Some(std::env::home_dir()?.join(".local/share")));
+    let data = files::destination(&data.unwrap_or_else(std::env::temp_dir));
+    let Some(why) = obstacle(checkout, &data) else { return (beside(&checkout.folder), None) };
+
+    let name = checkout.folder.file_name().unwrap_or_default().display();
+    let folder = format!("messaging/{name}-{}{FOLDER}", short_hash(&checkout.folder));
+    (files::destination(&data.join(folder)), Some(why))
+}
+
+/// Returns a file name that tells paths apart.
+pub(crate) fn short_hash(path: &Path) -> String {
+    let hash = Sha256::digest(path.as_os_str().as_encoded_bytes());
+    hash.iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Says why worktrees cannot lie beside a checkout. `data` is the other place.
+fn obstacle(
+    Checkout { folder: checkout, common, .. }: &Checkout,
+    data: &Path,
+) -> Option<&'static str> {
     let folder = beside(checkout);
     let Some(parent) = checkout.parent() else { return Some("it has no parent folder") };
-    if parent.ancestors().any(is_repository) {
+    // A repository of the whole home folder, as for dotfiles, contains both places.
+    let is_repository = |above: &Path| Checkout::at(above).is_some() && !data.starts_with(above);
+    if parent.starts_with(common) || parent.ancestors().any(is_repository) {
         return Some("its parent folder is in a repository");
     }
 
@@ -63,17 +91,34 @@ pub(crate) fn obstacle(checkout: &Path) -> Option<&'static str> {
     None
 }
 
-/// Whether a folder is a checkout. Codex's sandbox puts an empty `.git` in each writable folder while it runs.
-fn is_repository(folder: &Path) -> bool {
-    let git = folder.join(".git");
-    git.join("HEAD").exists() || git.metadata().is_ok_and(|it| it.is_file() && it.len() > 0)
+/// Whether a checkout's packages include its own folders, as in an npm workspace. Through a link to
+/// them, a worker's tests would load the person's code instead of its own.
+pub(crate) fn has_workspace_links(checkout: &Path) -> bool {
+    let packages = checkout.join(PACKAGES);
+    let entries = |folder: &Path| {
+        fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+    };
+    let is_scope = |path: &PathBuf| {
+        path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"@"))
+    };
+    let is_own = |path: PathBuf| {
+        path.is_symlink()
+            && files::real(path)
+                .is_ok_and(|real| real.starts_with(checkout) && !real.starts_with(&packages))
+    };
+
+    let scoped = entries(&packages).filter(is_scope).flat_map(|scope| entries(&scope));
+    entries(&packages).chain(scoped).any(is_own)
+}
+
+pub(crate) fn link_folder(target: &Path, link: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    return std::os::unix::fs::symlink(target, link);
+    #[cfg(windows)]
+    return std::os::windows::fs::symlink_dir(target, link);
 }
 
 impl Worktree {
-    fn is_beside(&self) -> bool {
-        !self.path.starts_with(&self.checkout.folder)
-    }
-
     /// Creates the folder that holds it.
     pub(crate) fn prepare_place(&self) -> io::Result<()> {
         let folder = files::folder_of(&self.path);
@@ -81,18 +126,17 @@ impl Worktree {
         if files::real(folder)? != folder {
             return Err(io::Error::other(format!("{} is a link", folder.display())));
         }
-        if !self.is_beside() {
+        if self.path.starts_with(&self.checkout.folder) {
             return self.exclude_place();
         }
 
         let packages = self.checkout.folder.join(PACKAGES);
-        if packages.is_dir() {
-            #[cfg(unix)]
-            use std::os::unix::fs::symlink;
-            #[cfg(windows)]
-            use std::os::windows::fs::symlink_dir as symlink;
-            // The link may exist. If it cannot be made, `spawn` names the packages as missing.
-            let _ = symlink(packages, folder.join(PACKAGES));
+        let link = folder.join(PACKAGES);
+        // If the link cannot be changed, `spawn` names the packages as missing or the next one tries again.
+        if has_workspace_links(&self.checkout.folder) {
+            let _ = fs::remove_file(link);
+        } else if packages.is_dir() {
+            let _ = link_folder(&packages, &link);
         }
         Ok(())
     }
@@ -100,7 +144,7 @@ impl Worktree {
     /// Makes git ignore the folder. A `.gitignore` in it would hide the worker's files from its own tools.
     fn exclude_place(&self) -> io::Result<()> {
         let file = self.checkout.common.join("info/exclude");
-        let pattern = format!("/{FOLDER}/");
+        let pattern = format!("*{FOLDER}/");
         let known = fs::read(&file).unwrap_or_default();
         if String::from_utf8_lossy(&known).lines().any(|line| line == pattern) {
             return Ok(());

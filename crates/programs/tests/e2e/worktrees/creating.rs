@@ -20,24 +20,6 @@ fn a_worktree_is_outside_the_checkout_and_finds_its_packages() {
 }
 
 #[test]
-fn a_worktree_that_cannot_lie_beside_the_checkout_lies_inside_it() {
-    for (obstacle, said) in [
-        ("git init -q ..", "is in a repository"),
-        (r#"touch "$TREES""#, "is not writable"),
-        (r#"ln -s ~ "$TREES""#, "is not writable"),
-    ] {
-        let shop = Shop::new();
-        shop.sh(obstacle);
-        let (_, notes) = shop.work("w", "echo two > a");
-        assert!(notes.contains(said), "{notes}");
-        assert_eq!(shop.sh("git status --porcelain; cat .messaging-worktrees/*/a"), "two\n");
-        shop.ok("merge w");
-        shop.ok("clean");
-        assert_eq!(shop.sh("ls -A; cat a"), ".git\na\ntwo\n");
-    }
-}
-
-#[test]
 fn the_setup_command_runs_first_and_its_files_are_not_work() {
     let shop = Shop::new();
     shop.sh("git config messaging.setup 'echo made | tee a built > edited'");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::git::Git;
+use crate::git::{Git, path_of};
 
 /// A file's mode and object in a tree. The mode is all zeros if the tree lacks the file.
 #[derive(Clone, Debug)]
@@ -15,13 +15,26 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    pub(crate) fn file(id: &str) -> Self {
+        Self { mode: "100644".to_owned(), id: id.to_owned() }
+    }
+
+    /// Returns the entry that removes a path, in the same repository as `other`.
+    pub(crate) fn absent_like(other: &Self) -> Self {
+        Self { mode: "000000".to_owned(), id: "0".repeat(other.id.len()) }
+    }
+
+    pub(crate) fn is_submodule(&self) -> bool {
+        self.mode == "160000"
+    }
+
     pub(crate) fn is_absent(&self) -> bool {
         self.mode == "000000"
     }
 
     /// Whether it is a file or a link, and not a submodule.
     pub(crate) fn is_blob(&self) -> bool {
-        !self.is_absent() && self.mode != "160000"
+        !self.is_absent() && !self.is_submodule()
     }
 }
 
@@ -51,6 +64,22 @@ pub(crate) fn staged(git: &Git<'_>, tree: &str) -> io::Result<Vec<Change>> {
     Ok(parse(&git.bytes(diff, &[])?))
 }
 
+/// Lists the index.
+pub(crate) fn index_entries(git: &Git<'_>) -> io::Result<Vec<(PathBuf, Entry)>> {
+    let entry = |line: &[u8]| {
+        let (head, path) = line.split_at(line.iter().position(|byte| *byte == b'\t')?);
+        let [mode, id, _] = Vec::from_iter(str::from_utf8(head).ok()?.split(' '))[..] else {
+            return None;
+        };
+        Some((path_of(path.get(1..)?), Entry { mode: mode.to_owned(), id: id.to_owned() }))
+    };
+    Ok(git
+        .bytes(["ls-files", "--stage", "-z"], &[])?
+        .split(|byte| *byte == 0)
+        .filter_map(entry)
+        .collect())
+}
+
 fn parse(raw: &[u8]) -> Vec<Change> {
     let entry = |mode: &str, id: &str| Entry { mode: mode.to_owned(), id: id.to_owned() };
     let change = |fields: &[&[u8]]| {
@@ -64,15 +93,12 @@ fn parse(raw: &[u8]) -> Vec<Change> {
     Vec::from_iter(raw.split(|byte| *byte == 0)).chunks(2).filter_map(change).collect()
 }
 
-fn path_of(name: &[u8]) -> PathBuf {
-    #[cfg(unix)]
-    return <std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(name).into();
-    #[cfg(not(unix))]
-    return String::from_utf8_lossy(name).into_owned().into();
-}
-
 /// Writes entries into the index. An absent entry removes its path.
 pub(crate) fn stage(git: &Git<'_>, entries: &[(&Path, &Entry)]) -> io::Result<()> {
+    if entries.is_empty() {
+        return Ok(());
+    }
+
     let mut lines = Vec::new();
     for (path, Entry { mode, id }) in entries {
         lines.extend(format!("{mode} {id}\t").bytes());
@@ -181,6 +207,8 @@ pub(crate) fn check_out(git: &Git<'_>, old: &str, new: &str) -> io::Result<()> {
     let switch = || git.run(["read-tree", "-m", "-u", old, new]).map(drop);
     // Git refuses a file whose times have changed. Refreshing looks at every file, so it comes second.
     switch().or_else(|error| {
-        git.run(["update-index", "-q", "--refresh"]).and_then(|_| switch()).map_err(|_| error)
+        git.run(["update-index", "-q", "--ignore-submodules", "--refresh"])
+            .and_then(|_| switch())
+            .map_err(|_| error)
     })
 }

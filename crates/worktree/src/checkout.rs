@@ -53,12 +53,32 @@ impl Checkout {
         self.unchecked_git().offline()
     }
 
+    /// Returns git for changing references, without the hooks that its configuration defines.
+    pub(crate) fn reference_git(&self) -> io::Result<Git<'static>> {
+        let git = self.git();
+        // Git exits with 1 if there are none.
+        let hooks = git
+            .list(["config", "-z", "--name-only", "--get-regexp", r"^hook\..*\.command$"])
+            .unwrap_or_default();
+        git.running(&hooks.into_iter().map(|key| (key, String::new())).collect(), &self.folder)
+    }
+
     /// Returns git that may fetch missing objects. Check its [`GitConfig`](crate::config::GitConfig) first.
     pub(crate) fn unchecked_git(&self) -> Git<'static> {
         Git::at(&self.folder)
             .with_variable("GIT_DIR", &self.git_dir)
             .with_variable("GIT_COMMON_DIR", &self.common)
             .with_variable("GIT_WORK_TREE", &self.folder)
+    }
+
+    /// Returns one of its own references, such as `HEAD`, as every checkout of the repository names it.
+    pub(crate) fn own_reference(&self, name: &str) -> String {
+        match self.git_dir.file_name() {
+            Some(entry) if self.git_dir != self.common => {
+                format!("worktrees/{}/{name}", entry.display())
+            }
+            _ => format!("main-worktree/{name}"),
+        }
     }
 
     /// Whether git tracks a file, in this checkout or in a related worktree, submodule or superproject.

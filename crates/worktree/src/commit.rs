@@ -9,7 +9,7 @@ use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Observed;
 
 use crate::changes::{self, Change};
-use crate::git::Git;
+use crate::git::{Cancel, Git};
 use crate::records::RecordFile;
 use crate::snapshot::{LeftOut, Snapshot};
 use crate::{BRANCH_PREFIX, Claimed, MergeError, conflicts, some_of, warnings};
@@ -39,8 +39,7 @@ impl Claimed {
     ) -> Vec<String> {
         let deadline = Instant::now() + COMMIT_TIME;
         let is_late = || Instant::now() > deadline;
-        let git = self.worktree.git(&self.origin, Some(&is_late));
-        let committed = git.and_then(|git| self.commit(&git, subject, body)).map(LeftOut::all);
+        let committed = self.commit(Some(&is_late), subject, body).map(LeftOut::all);
         observed.outside = committed.iter().flatten().collect();
         let listed = self.list_work(observed);
         observed.error = committed.and(listed).err().and_then(|error| Str::cut(&error.to_string()));
@@ -103,6 +102,7 @@ impl Claimed {
             "-r",
             "-z",
             "--name-status",
+            "--ignore-submodules=none",
             &git.fork_point(base, &head),
             &head,
             "--",
@@ -140,30 +140,28 @@ impl Claimed {
     /// Errors: a conflict is unresolved, or git's message.
     pub(crate) fn commit(
         &mut self,
-        git: &Git<'_>,
+        cancel: Option<Cancel<'_>>,
         subject: Option<&str>,
         body: &str,
     ) -> io::Result<LeftOut> {
         self.worktree.restore_link()?;
-        let resolved = conflicts::check_resolved(
-            git,
-            &self.worktree.git_dir(),
-            &self.origin.progress.handed_back,
-        );
+        let private = self.worktree.private_git(&self.origin, cancel)?;
+        let resolved = self.worktree.check_resolved(&private, &self.origin.progress.handed_back);
         if let Err(MergeError::Conflict(_)) = resolved {
-            self.record_conflict(git.resolve("HEAD"))?;
+            self.record_conflict(private.head.clone())?;
         }
         resolved?;
 
         let Self { worktree, origin, .. } = &*self;
-        let Snapshot { index, tree, left_out } = worktree.snapshot(git, origin)?;
-        let merging = git.resolve("MERGE_HEAD^{commit}");
-        let is_same = merging.is_none() && git.resolve("HEAD^{tree}").as_ref() == Some(&tree);
-        let tip = match git.resolve("HEAD") {
+        let git = &worktree.checkout.git().until(cancel);
+        let Snapshot { tree, left_out } = worktree.snapshot(&private, origin)?;
+        let merging = worktree.merge_head();
+        let is_same = merging.is_none() && private.resolve("HEAD^{tree}").as_ref() == Some(&tree);
+        let tip = match private.head.clone() {
             Some(head) if is_same => head,
             head => {
                 let parents = Vec::from_iter(head.iter().chain(&merging).map(String::as_str));
-                let subject = subject.map_or_else(|| changed_names(git, &tree), str::to_owned);
+                let subject = subject.map_or_else(|| changed_names(&private, &tree), str::to_owned);
                 git.commit(&tree, &parents, &format!("{subject}\n\n{body}"))?
             }
         };
@@ -179,11 +177,24 @@ impl Claimed {
         ] {
             let _ = fs::remove_file(format!("{}.lock", locked.display()));
         }
-        git.run(["update-ref", "--no-deref", "-m", body, &branch, &tip])?;
-        git.run(["symbolic-ref", "HEAD", &branch])?;
-        index.persist(worktree.git_dir().join("index"))?;
-        if merging.is_some() {
-            git.run(["merge", "--quit"])?;
+        if private.head.as_ref() != Some(&tip)
+            || git.branch_of(&worktree.head()).as_ref() != Some(&name)
+        {
+            let references = worktree.as_checkout().reference_git()?.until(cancel);
+            references.run([
+                "update-ref",
+                "--no-deref",
+                "-m",
+                "messaging: commit",
+                &branch,
+                &tip,
+            ])?;
+            references.run(["symbolic-ref", "HEAD", &branch])?;
+        }
+        private.save_index()?;
+        for name in ["MERGE_HEAD", "MERGE_MODE", "MERGE_MSG"] {
+            // These exist only during a merge.
+            let _ = fs::remove_file(worktree.git_dir().join(name));
         }
         self.record_branch(name, tip)?;
         self.worktree.settle(&mut self.origin.progress);
@@ -212,13 +223,15 @@ impl Claimed {
 
     /// Chooses the branch for `tip`: the current one if the worker created it, or else one of ours.
     fn branch_for(&self, git: &Git<'_>, tip: &str) -> String {
-        git.branch_of("HEAD").filter(|branch| self.owns(branch)).unwrap_or_else(|| {
-            let own = self.worktree.own_branch();
-            let keeps_commits = git
-                .resolve(&format!("refs/heads/{own}"))
-                .is_none_or(|it| it == self.origin.base || git.is_ancestor(&it, tip));
-            if keeps_commits { own } else { format!("{own}-{}", crate::random_suffix()) }
-        })
+        git.branch_of(&self.worktree.head()).filter(|branch| self.owns(branch)).unwrap_or_else(
+            || {
+                let own = self.worktree.own_branch();
+                let keeps_commits = git
+                    .resolve(&format!("refs/heads/{own}"))
+                    .is_none_or(|it| it == self.origin.base || git.is_ancestor(&it, tip));
+                if keeps_commits { own } else { format!("{own}-{}", crate::random_suffix()) }
+            },
+        )
     }
 
     /// Whether a branch may have been created for this worker or by it, and so may take its commits.

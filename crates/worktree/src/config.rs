@@ -1,6 +1,7 @@
 //! Reads a checkout's git configuration, and refuses programs that a worker may have put there.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -65,9 +66,52 @@ impl GitConfig {
         let is_program = |GitSetting { key, .. }: &&GitSetting| {
             is_driver(key) || key.starts_with("filter.") || key.starts_with("hook.")
         };
+        let mut programs = self.selected(is_program);
+
+        // Git LFS starts its extensions in its own folder. In this spelling it runs in the checkout.
+        if self.0.iter().any(|setting| setting.key.starts_with("lfs.extension.")) {
+            programs
+                .values_mut()
+                .for_each(|command| *command = command.replacen("git-lfs ", "git lfs ", 1));
+        }
+        programs
+    }
+
+    /// Returns the settings that decide how files are read, written and merged, and name no program.
+    pub(crate) fn file_settings(&self, checkout: &Checkout) -> BTreeMap<String, String> {
+        const CORE: [&str; 14] = [
+            "attributesfile",
+            "autocrlf",
+            "checkroundtripencoding",
+            "checkstat",
+            "eol",
+            "excludesfile",
+            "filemode",
+            "ignorecase",
+            "longpaths",
+            "precomposeunicode",
+            "sharedrepository",
+            "sparsecheckout",
+            "symlinks",
+            "trustctime",
+        ];
+        let mut settings = self.selected(|GitSetting { key, .. }| {
+            key.strip_prefix("core.").is_some_and(|name| CORE.contains(&name))
+                || (key.starts_with("merge.") && !is_driver(key))
+        });
+
+        let storage = self.find("lfs.storage").map_or("lfs", |setting| &setting.value);
+        settings.insert(
+            "lfs.storage".to_owned(),
+            checkout.common.join(storage).to_string_lossy().into_owned(),
+        );
+        settings
+    }
+
+    fn selected(&self, is_wanted: impl Fn(&&GitSetting) -> bool) -> BTreeMap<String, String> {
         self.0
             .iter()
-            .filter(is_program)
+            .filter(is_wanted)
             .map(|setting| (setting.key.clone(), setting.value.clone()))
             .collect()
     }
@@ -132,6 +176,11 @@ impl GitSetting {
         let folder = self.file.as_deref().map_or(Path::new(""), files::folder_of);
         Some(folder.join(with_home(&self.value)))
     }
+}
+
+/// Whether a value means true to git.
+pub(crate) fn is_true(value: &str) -> bool {
+    !["", "0", "false", "no", "off"].contains(&value.to_lowercase().as_str())
 }
 
 pub(crate) fn is_driver(key: &str) -> bool {

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-use crate::git::Git;
-use crate::{MergeError, some_of};
+use crate::checkout::{Checkout, read_text};
+use crate::git::{Git, is_object_id};
+use crate::{MergeError, Worktree, some_of};
 
-/// The files in a git folder that mark an unfinished command, each with that command.
+/// The files and references that mark an unfinished command, each with that command.
 const UNFINISHED: [(&str, &str); 5] = [
     ("rebase-apply/applying", "am"),
     ("rebase-merge", "rebase"),
@@ -19,48 +20,70 @@ const UNFINISHED: [(&str, &str); 5] = [
 /// Makes git search for a conflict's first line. An attribute can lengthen the marker.
 const SEARCH: &str = "-G^<<<<<<<+ ";
 
-/// Returns the command that has stopped halfway, other than a merge.
-pub(crate) fn unfinished(git_dir: &Path) -> Option<&'static str> {
-    UNFINISHED.iter().find(|(file, _)| git_dir.join(file).exists()).map(|(_, command)| *command)
+/// Returns the command that has stopped halfway in a git folder, other than a merge. `git` runs in
+/// any checkout of that repository.
+pub(crate) fn unfinished(git: &Git<'_>, checkout: &Checkout) -> Option<&'static str> {
+    let has_reftable = checkout.common.join("reftable").exists();
+    let is_set = |name: &str| {
+        checkout.git_dir.join(name).exists()
+            || (has_reftable
+                && name.ends_with("_HEAD")
+                && git.resolve(&checkout.own_reference(name)).is_some())
+    };
+    UNFINISHED.iter().find(|(name, _)| is_set(name)).map(|(_, command)| *command)
 }
 
 /// Returns the command that has stopped halfway.
-pub(crate) fn open_command(git_dir: &Path) -> Option<&'static str> {
-    unfinished(git_dir).or_else(|| git_dir.join("MERGE_HEAD").exists().then_some("merge"))
+pub(crate) fn open_command(git: &Git<'_>, checkout: &Checkout) -> Option<&'static str> {
+    unfinished(git, checkout)
+        .or_else(|| checkout.git_dir.join("MERGE_HEAD").exists().then_some("merge"))
 }
 
-/// Refuses a worktree in which git has stopped halfway, or an unmerged file is not resolved. A file
-/// that was handed back only has to be free of markers, because the worker may be unable to run git.
-pub(crate) fn check_resolved(
-    git: &Git<'_>,
-    git_dir: &Path,
-    handed_back: &BTreeMap<String, bool>,
-) -> Result<(), MergeError> {
-    if let Some(command) = unfinished(git_dir) {
-        return Err(MergeError::Conflict(format!(
-            "a `git {command}` is unfinished in its worktree"
-        )));
+impl Worktree {
+    /// Returns the command that has stopped halfway in it, other than a merge.
+    pub(crate) fn unfinished_command(&self) -> Option<&'static str> {
+        unfinished(&self.checkout.git(), &self.as_checkout())
     }
 
-    // Each entry is `MODE BLOB STAGE\tNAME`. Git leaves our side in the folder, or else theirs.
-    let entries = git.list(["ls-files", "-z", "--unmerged"])?;
-    let mut left_by_git = BTreeMap::new();
-    for (head, name) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
-        if let [_, blob, "2" | "3"] = Vec::from_iter(head.split(' '))[..] {
-            left_by_git.entry(name).or_insert(blob);
+    /// Returns the commit that is being merged into it.
+    pub(crate) fn merge_head(&self) -> Option<String> {
+        let text = read_text(&self.git_dir().join("MERGE_HEAD"))?;
+        text.lines().next().filter(|id| is_object_id(id)).map(str::to_owned)
+    }
+
+    /// Refuses a worktree in which git has stopped halfway, or an unmerged file is not resolved. A file
+    /// that was handed back only has to be free of markers, because the worker may be unable to run git.
+    pub(crate) fn check_resolved(
+        &self,
+        git: &Git<'_>,
+        handed_back: &BTreeMap<String, bool>,
+    ) -> Result<(), MergeError> {
+        if let Some(command) = self.unfinished_command() {
+            return Err(MergeError::Conflict(format!(
+                "a `git {command}` is unfinished in its worktree"
+            )));
         }
-    }
-    left_by_git.retain(|name, blob| match handed_back.contains_key(*name) {
-        true => has_markers(&git.folder().join(name)),
-        false => !is_resolved(git, name, blob),
-    });
 
-    match &Vec::from_iter(left_by_git.into_keys())[..] {
-        [] => Ok(()),
-        open => Err(MergeError::Conflict(format!(
-            "the conflicts in {} are unresolved in its worktree",
-            some_of(open)
-        ))),
+        // Each entry is `MODE BLOB STAGE\tNAME`. Git leaves our side in the folder, or else theirs.
+        let entries = git.list(["ls-files", "-z", "--unmerged"])?;
+        let mut left_by_git = BTreeMap::new();
+        for (head, name) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
+            if let [_, blob, "2" | "3"] = Vec::from_iter(head.split(' '))[..] {
+                left_by_git.entry(name).or_insert(blob);
+            }
+        }
+        left_by_git.retain(|name, blob| match handed_back.contains_key(*name) {
+            true => has_markers(&git.folder().join(name)),
+            false => !is_resolved(git, name, blob),
+        });
+
+        match &Vec::from_iter(left_by_git.into_keys())[..] {
+            [] => Ok(()),
+            open => Err(MergeError::Conflict(format!(
+                "the conflicts in {} are unresolved in its worktree",
+                some_of(open)
+            ))),
+        }
     }
 }
 

@@ -140,7 +140,7 @@ impl Draft {
         let worktree = &self.worktree;
         let target = Target::at(self.source.clone(), &worktree.all)?;
         let source = target.git().until(Some(cancel));
-        let mut origin = Origin::read_now(&source, &target.config, self.start(&source)?)?;
+        let mut origin = Origin::read_now(&self.source, &target.config, self.start(&source)?)?;
         origin.has_uncommitted = origin.base != self.base;
         self.register(&origin.base, cancel)?;
         let lock = worktree.lock()?;
@@ -149,7 +149,7 @@ impl Draft {
         let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
         let git = git.running(&origin.programs, &worktree.checkout.folder)?;
         git.run(["read-tree", "--reset", "-u", "HEAD"])?;
-        let empty = clone_submodules(&git, &self.source.folder)?;
+        let empty = crate::submodules::clone_all(&git, &self.source.folder)?;
         let included = self.included(&source)?.into_iter().map(|name| (name, true));
         // A harness's settings are never linked, or the worker could change the person's.
         let settings = self.differing(harness_files).into_iter().map(|name| (name, false));
@@ -185,9 +185,10 @@ impl Draft {
         if !self.has_uncommitted {
             return Ok(self.base.clone());
         }
-        let index = snapshot::copy_index(&self.source.git_dir, &self.source.git_dir)?;
+        let index = tempfile::NamedTempFile::new_in(&self.source.git_dir)?.into_temp_path();
+        crate::private_git::copy_index(&self.source.git_dir.join("index"), &index)?;
         let git = source.clone().with_variable("GIT_INDEX_FILE", &index);
-        snapshot::stage_all(&git)?;
+        snapshot::UnstagedFiles::find(&git)?.stage(&git)?;
         git.commit(
             &git.run(["write-tree"])?,
             &[&self.base],
@@ -205,7 +206,7 @@ impl Draft {
             ["worktree", "add", "--quiet", "--no-checkout", "--no-track", "-b"].map(OsStr::new);
         let branch = self.branch();
         checkout
-            .git()
+            .reference_git()?
             .run(add.into_iter().chain([branch.as_ref(), path.as_os_str(), base.as_ref()]))
             .map(drop)
     }
@@ -287,31 +288,6 @@ fn write_excludes(git: &Git<'_>, file: &Path) -> io::Result<()> {
         );
     }
     fs::write(file, text + "\n")
-}
-
-/// Clones each submodule from the person's own copy, which needs no network and includes their
-/// unpushed commits. Returns the paths of the submodules that stay empty.
-fn clone_submodules(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>> {
-    let mut empty = Vec::new();
-    for (name, commit) in git.submodules()? {
-        let from = source.join(&name);
-        let to = git.folder().join(&name);
-        if !from.join(".git").exists()
-            || git.beside(&from).resolve(&format!("{commit}^{{commit}}")).is_none()
-        {
-            empty.push(name);
-            continue;
-        }
-        let clone = ["clone", "--quiet", "--no-checkout", "--"].map(OsStr::new);
-        let local = git.beside(source).with_setting("protocol.file.allow", "always");
-        local.run(clone.into_iter().chain([from.as_os_str(), to.as_os_str()]))?;
-        let submodule = git.beside(&to);
-        submodule.run(["checkout", "--quiet", "--force", "--detach", &commit])?;
-        empty.extend(
-            clone_submodules(&submodule, &from)?.iter().map(|inner| format!("{name}/{inner}")),
-        );
-    }
-    Ok(empty)
 }
 
 /// Describes what the caller's checkout has and the worktree lacks.

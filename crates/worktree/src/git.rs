@@ -1,6 +1,7 @@
 //! Runs git so that neither inherited variables nor an agent's files decide where it acts or what it runs.
 //! Spec: §11 "Workers"
 
+mod new_dir;
 mod programs;
 mod search_path;
 
@@ -17,7 +18,8 @@ use std::time::Duration;
 use messaging_runtime::group::{self, Group};
 use messaging_runtime::program;
 
-pub(crate) use programs::{Programs, in_checkout};
+pub(crate) use new_dir::write_git_dir;
+pub(crate) use programs::{Programs, in_checkout, moved_to};
 pub use search_path::{confine_search_paths, set_git_path};
 
 /// The variables that point git at another repository, index or configuration file.
@@ -100,6 +102,22 @@ impl<'a> Git<'a> {
     pub(crate) fn with_setting(mut self, key: &str, value: &str) -> Self {
         self.settings.push(format!("{key}={value}"));
         self
+    }
+
+    pub(crate) fn cancel(&self) -> Option<Cancel<'a>> {
+        self.cancel
+    }
+
+    /// Uses a git folder of ours, and no other configuration.
+    pub(crate) fn isolated(self, git_dir: &Path) -> Self {
+        let folder = self.folder.clone();
+        self.offline()
+            .with_variable("GIT_DIR", git_dir)
+            .with_variable("GIT_WORK_TREE", folder)
+            .with_variable("GIT_CONFIG_COUNT", "0")
+            .with_variable("GIT_CONFIG_GLOBAL", "/dev/null")
+            .with_variable("GIT_CONFIG_NOSYSTEM", "1")
+            .with_variable("GIT_CONFIG_PARAMETERS", "")
     }
 
     pub(crate) fn folder(&self) -> &Path {
@@ -219,6 +237,18 @@ impl<'a> Git<'a> {
         Ok(self.feed(args, &[])?.split_terminator('\0').map(str::to_owned).collect())
     }
 
+    /// Does the same as [`list`](Self::list) with `input`, for paths that need not be UTF-8.
+    pub(crate) fn paths(
+        &self,
+        args: impl IntoIterator<Item: AsRef<OsStr>>,
+        input: &[u8],
+    ) -> io::Result<Vec<PathBuf>> {
+        let output = self.bytes(args, input)?;
+        let items =
+            output.strip_suffix(b"\0").into_iter().flat_map(|items| items.split(|byte| *byte == 0));
+        Ok(items.map(path_of).collect())
+    }
+
     /// Resolves a name to an object's id.
     pub fn resolve(&self, name: &str) -> Option<String> {
         self.run(["rev-parse", "--quiet", "--verify", name]).ok()
@@ -269,6 +299,21 @@ impl<'a> Git<'a> {
         let id = self.clone().with_identity().feed(command, format!("{message}\n").as_bytes())?;
         Ok(id.trim_end().to_owned())
     }
+}
+
+pub(crate) fn path_of(name: &[u8]) -> PathBuf {
+    #[cfg(unix)]
+    return <std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(name).into();
+    #[cfg(not(unix))]
+    return String::from_utf8_lossy(name).into_owned().into();
+}
+
+/// Joins paths for a command's input.
+pub(crate) fn nul_terminated(paths: &[&Path]) -> Vec<u8> {
+    paths
+        .iter()
+        .flat_map(|path| path.as_os_str().as_encoded_bytes().iter().copied().chain([0]))
+        .collect()
 }
 
 /// Whether a text is a full SHA-1 or SHA-256 ID, which git cannot mistake for an option.

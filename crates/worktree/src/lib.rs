@@ -7,6 +7,7 @@
 //! person's checkout, and never through the worktree's `.git` file.
 #![forbid(unsafe_code)]
 
+mod attributes;
 mod changes;
 mod checkout;
 mod commit;
@@ -15,11 +16,13 @@ mod conflicts;
 mod create;
 pub mod git;
 mod journal;
+mod letter_case;
 mod links;
 mod merge;
 mod place;
 mod portable;
 mod preview;
+mod private_git;
 mod progress;
 mod records;
 mod replay;
@@ -28,6 +31,7 @@ mod review;
 mod settings;
 mod setup;
 mod snapshot;
+mod submodules;
 mod target;
 mod trial;
 mod warnings;
@@ -206,16 +210,6 @@ impl Worktree {
         }
     }
 
-    /// Returns a git runner for the worktree. The runner ignores any filter or hook that was
-    /// configured after the worktree was created.
-    fn git<'a>(&self, origin: &Origin, cancel: Option<Cancel<'a>>) -> io::Result<Git<'a>> {
-        self.check_folder()?;
-        let git = Git::at(&self.path).until(cancel).with_variable("GIT_DIR", self.git_dir());
-        git.with_variable("GIT_COMMON_DIR", &self.checkout.common)
-            .with_variable("GIT_WORK_TREE", &self.path)
-            .trusting(&origin.programs, &self.checkout.folder)
-    }
-
     /// Waits until none of our other processes is adding or removing a worktree, because git's own
     /// steps for that are racy.
     fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<Locked> {
@@ -237,7 +231,7 @@ impl Worktree {
         remove_folder(&self.path)?;
         let _lock = self.lock_repository(&|| false)?;
         remove_folder(&self.git_dir())?;
-        let git = self.checkout.git();
+        let git = self.checkout.reference_git()?;
         // Git refuses to delete a branch that the person has since checked out.
         for branch in
             branches.iter().filter(|it| git.resolve(&format!("refs/heads/{it}")).is_some())

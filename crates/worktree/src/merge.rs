@@ -158,6 +158,7 @@ impl Worktree {
         plan.claimed.record_conflict(is_conflict.then(|| plan.tip.clone()))?;
         let changes = plan.choose_steps(tree?, &options)?;
         if !changes.is_empty() {
+            self.require_submodule_commits(&plan.target.checkout.folder, &changes)?;
             plan.inspect(&changes, options.no_verify)?;
         }
         Ok(plan)
@@ -375,21 +376,23 @@ impl MergePlan {
     fn move_worker(&self, commit: &str) -> io::Result<()> {
         let Self { claimed, branch, tip, .. } = self;
         let worktree = &claimed.worktree;
-        let git = worktree.git(&claimed.origin, None)?;
+        let git = worktree.checkout.reference_git()?;
+        let private = worktree.private_git(&claimed.origin, None)?;
         let changes = changes::between(&git, tip, commit)?;
         if !claimed.deletable_branches(&git).contains(branch)
-            || git.resolve("HEAD").as_ref() != Some(tip)
-            || !changes::in_the_way(&git, &changes, &[])?.is_empty()
+            || private.head.as_ref() != Some(tip)
+            || !changes::in_the_way(&private, &changes, &[])?.is_empty()
         {
             return Ok(());
         }
 
         git.run(["update-ref", "--no-deref", &worktree.merged_tip(), tip])?;
         if !changes.is_empty() {
-            changes::check_out(&git, tip, commit).inspect_err(|_| {
+            changes::check_out(&private, tip, commit).inspect_err(|_| {
                 // A file that a failed filter left out would count as deleted by the worker.
-                let _ = crate::journal::write_back(&git, &changes);
+                let _ = crate::journal::write_back(&private, &changes);
             })?;
+            private.save_index()?;
         }
         git.run(["update-ref", "-m", "merged", &format!("refs/heads/{branch}"), commit, tip])?;
         claimed.record_moved(branch, commit)?;

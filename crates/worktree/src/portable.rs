@@ -116,9 +116,9 @@ impl Worktree {
             git.bytes(["diff-tree", "-r", "-z", "--name-only", &span.from, &span.to, "--"], &[])?;
 
         // The worker may have added or removed an attribute, so ask on both sides.
-        let own = self.is_filled().then(|| self.git(&self.origin()?, None)).transpose()?;
+        let own = self.is_filled().then(|| self.private_git(&self.origin()?, None)).transpose()?;
         let mut filtered = BTreeMap::new();
-        for side in own.iter().chain([git]) {
+        for side in own.as_deref().into_iter().chain([git]) {
             let found = side.feed(["check-attr", "-z", "--stdin", "filter"], &names)?;
             for entry in Vec::from_iter(found.split_terminator('\0')).chunks(3) {
                 if let [name, _, value] = entry

@@ -28,7 +28,14 @@ impl Worktree {
         let commit = git.run(["rev-parse", "--verify", &self.head()])?;
         let into = git.branch_of("HEAD");
 
-        let diff = ["diff-tree", "--patch", "--find-renames", "--no-ext-diff", "--no-textconv"];
+        let diff = [
+            "diff-tree",
+            "--patch",
+            "--ignore-submodules=none",
+            "--find-renames",
+            "--no-ext-diff",
+            "--no-textconv",
+        ];
         let [start, now] = &range;
         let git = git.with_setting("core.quotePath", "false");
         let patch = git.feed(diff.into_iter().chain([start, now, "--"]), &[])?;

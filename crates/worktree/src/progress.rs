@@ -129,7 +129,11 @@ impl Worktree {
                     || state.landing().is_some_and(|it| worktree.is_kept(it))
             };
             match state.commit() {
-                _ if conflicts::open_command(&worktree.git_dir()).is_some() => Work::Conflict,
+                _ if conflicts::open_command(&worktree.checkout.git(), &worktree.as_checkout())
+                    .is_some() =>
+                {
+                    Work::Conflict
+                }
                 Some(commit) if is_merged(commit) => Work::Merged,
                 _ if state.progress.conflict.as_ref() == Some(&state.tip) => Work::Conflict,
                 Some(_) => Work::Unmerged,

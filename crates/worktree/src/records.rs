@@ -13,9 +13,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::Worktree;
-use crate::checkout::read_text;
+use crate::checkout::{Checkout, read_text};
 use crate::config::GitConfig;
-use crate::git::{Git, Programs, is_object_id};
+use crate::git::{Programs, is_object_id};
 use crate::portable::Span;
 use crate::progress::Progress;
 use crate::worktrees::WorktreeLocation;
@@ -65,12 +65,23 @@ pub(crate) struct Origin {
     pub(crate) branches: BTreeSet<String>,
     /// The git filters and merge drivers that the person had configured.
     pub(crate) programs: Programs,
+    /// The person's other settings for reading and writing files.
+    #[serde(default)]
+    pub(crate) file_settings: BTreeMap<String, String>,
+    /// The text of the repository's `info/attributes`.
+    #[serde(default)]
+    pub(crate) attributes: String,
     /// The files copied into the worktree, each with a stamp that changes on a write.
     pub(crate) copied: BTreeMap<String, [i64; 4]>,
 }
 
 impl Origin {
-    pub(crate) fn read_now(git: &Git<'_>, config: &GitConfig, base: String) -> io::Result<Self> {
+    pub(crate) fn read_now(
+        checkout: &Checkout,
+        config: &GitConfig,
+        base: String,
+    ) -> io::Result<Self> {
+        let git = checkout.git();
         Ok(Self {
             progress: Progress::from_base(&base),
             base,
@@ -78,6 +89,8 @@ impl Origin {
             has_uncommitted: false,
             branches: git.branches()?.into_keys().collect(),
             programs: config.programs(),
+            file_settings: config.file_settings(checkout),
+            attributes: read_text(&checkout.common.join("info/attributes")).unwrap_or_default(),
             copied: BTreeMap::new(),
         })
     }
@@ -134,15 +147,15 @@ impl Worktree {
 
     /// Creates the records of a worktree that has none in this home.
     fn adopt(&self) -> io::Result<Origin> {
-        let git = self.checkout.git();
         let config = GitConfig::read(&self.checkout)?;
-        let old = self.read_old::<Origin>(MARK).filter(|old| is_object_id(&old.base));
-        let origin = match old {
-            Some(old) => Origin { programs: config.programs(), ..old },
-            None => {
-                Origin::read_now(&git, &config, git.run(["merge-base", "HEAD", &self.head()])?)?
+        let now = |base| Origin::read_now(&self.checkout, &config, base);
+        let origin = match self.read_old::<Origin>(MARK).filter(|old| is_object_id(&old.base)) {
+            Some(Origin { base, branch, has_uncommitted, branches, copied, .. }) => {
+                Origin { branch, has_uncommitted, branches, copied, ..now(base)? }
             }
+            None => now(self.checkout.git().run(["merge-base", "HEAD", &self.head()])?)?,
         };
+        files::create_private_folders(&self.records())?;
         // Its keeper may still be creating it, and then writes the true origin.
         if !self.is_marked() && self.read::<WorktreeLocation>(RecordFile::Location).is_some() {
             return Ok(origin);

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use crate::changes::{self, Change};
 use crate::journal::{Journal, REFLOG_ACTION};
-use crate::{MergeError, snapshot, some_of};
+use crate::{MergeError, some_of};
 
 /// A commit to make.
 #[derive(Debug)]
@@ -84,7 +84,8 @@ fn commit_all(
         journal.will_commit(at + 1 == steps.len())?;
 
         // A separate index keeps the person's staged changes out of the commit.
-        let index = snapshot::copy_index(&target.checkout.git_dir, &journal.folder())?;
+        let index = journal.folder().join("index");
+        crate::private_git::copy_index(&target.checkout.git_dir.join("index"), &index)?;
         let apart = git.clone().with_variable("GIT_INDEX_FILE", &index);
         if !staged.is_empty() {
             apart.run(["read-tree", "-m", "-i", &tree])?;

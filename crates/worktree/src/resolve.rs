@@ -1,14 +1,17 @@
 //! Prepares a conflict in the worktree, so that editing files is enough to resolve it.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeMap;
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 
-use crate::git::Git;
+use crate::checkout::read_text;
+use crate::git::is_object_id;
 use crate::journal::Journal;
+use crate::private_git::PrivateGit;
 use crate::target::Target;
 use crate::{Claimed, Worktree, conflicts, merge, trial};
 
@@ -25,16 +28,16 @@ impl Worktree {
         // Use the same merge drivers as the trial merge.
         let drivers = target.programs.iter().filter(|(key, _)| key.starts_with("merge."));
         claimed.origin.programs.extend(drivers.map(|(key, value)| (key.clone(), value.clone())));
-        let git = self.git(&claimed.origin, None)?;
 
+        let git = self.private_git(&claimed.origin, None)?;
         let mut names = trial::unmerged(&git)?;
-        if let Some(command) = conflicts::unfinished(&self.git_dir()) {
+        if let Some(command) = self.unfinished_command() {
             names.extend(claimed.leave(&git, command)?);
-        } else if conflicts::check_resolved(&git, &self.git_dir(), &Default::default()).is_ok() {
+        } else if self.check_resolved(&git, &BTreeMap::new()).is_ok() {
             names.clear();
         }
         if names.is_empty() {
-            names = claimed.merge_in(&git, &target, theirs)?;
+            names = claimed.merge_in(&target, theirs)?;
         }
 
         names.sort();
@@ -54,26 +57,26 @@ impl Worktree {
 
 impl Claimed {
     /// Starts a merge of the person's commit, and returns the files that conflict or have markers.
-    fn merge_in(
-        &mut self,
-        git: &Git<'_>,
-        target: &Target,
-        theirs: String,
-    ) -> io::Result<Vec<String>> {
+    fn merge_in(&mut self, target: &Target, theirs: String) -> io::Result<Vec<String>> {
         self.commit_left_over()?;
-        let tip = git.run(["rev-parse", "--verify", "HEAD"])?;
-        let start = self.origin.start(&target.git(), &tip).ok_or_else(merge::unrelated)?;
-        let mut names = conflicts::with_added_markers(git, &start, &tip)?;
+        let git = target.git();
+        let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
+        let start = self.origin.start(&git, &tip).ok_or_else(merge::unrelated)?;
+
+        let mut names = conflicts::with_added_markers(&git, &start, &tip)?;
         if start != theirs {
-            names.extend(self.open_merge(git, &start, &theirs)?);
+            names.extend(self.open_merge(&start, &theirs)?);
             self.origin.progress.resolving = Some(theirs);
         }
         Ok(names)
     }
 
-    fn open_merge(&self, git: &Git<'_>, start: &str, theirs: &str) -> io::Result<Vec<String>> {
-        git.run(["update-index", "-q", "--refresh"])?;
-        let names = trial::merge(git, start, "HEAD", theirs)?;
+    fn open_merge(&self, start: &str, theirs: &str) -> io::Result<Vec<String>> {
+        let git = self.worktree.private_git(&self.origin, None)?;
+        git.run(["update-index", "-q", "--ignore-submodules", "--refresh"])?;
+        let names = trial::merge(&git, start, "HEAD", theirs)?;
+
+        git.save_index()?;
         files::replace(
             &self.worktree.git_dir().join("MERGE_HEAD"),
             format!("{theirs}\n").as_bytes(),
@@ -83,22 +86,29 @@ impl Claimed {
 
     /// Ends an unfinished command and keeps the files as they are. The commits that a rebase had not
     /// reached become a merge, whose conflicts are returned.
-    fn leave(&self, git: &Git<'_>, command: &str) -> io::Result<Vec<String>> {
-        let git_dir = self.worktree.git_dir();
-        let read = |folder| fs::read_to_string(git_dir.join(folder).join("orig-head")).ok();
-        let rebased = read("rebase-merge").or_else(|| read("rebase-apply"));
-        let mut names = Vec::new();
+    fn leave(&self, private: &PrivateGit<'_>, command: &str) -> io::Result<Vec<String>> {
+        let worktree = &self.worktree;
+        let git = worktree.as_checkout().reference_git()?;
+        let rebased = || {
+            let read = |folder| read_text(&worktree.git_dir().join(folder).join("orig-head"));
+            let text = read("rebase-merge").or_else(|| read("rebase-apply"))?;
+            Some(text.trim().to_owned()).filter(|id| is_object_id(id))
+        };
 
-        if let Some(rebased) = rebased.and_then(|it| git.resolve(it.trim())) {
+        let mut names = Vec::new();
+        if let (Some(rebased), Some(head)) = (rebased(), &private.head) {
             let reached =
-                git.resolve("REBASE_HEAD").unwrap_or_else(|| git.fork_point("HEAD", &rebased));
-            let tree = self.worktree.snapshot(git, &self.origin)?.tree;
-            let commit = git.commit(&tree, &["HEAD"], "")?;
+                git.resolve("REBASE_HEAD").unwrap_or_else(|| git.fork_point(head, &rebased));
+            let commit = worktree.checkout.git().commit(
+                &worktree.snapshot(private, &self.origin)?.tree,
+                &[head],
+                "",
+            )?;
             git.run(["update-ref", "--no-deref", "HEAD", &commit])?;
-            git.run(["read-tree", "--reset", &commit])?;
-            names = self.open_merge(git, &reached, &rebased)?;
+            private.save_index()?;
+            names = self.open_merge(&reached, &rebased)?;
         }
-        git.clone().with_identity().run([command, "--quit"])?;
+        git.with_identity().run([command, "--quit"])?;
         Ok(names)
     }
 }

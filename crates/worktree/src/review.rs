@@ -15,8 +15,14 @@ use crate::{Claimed, Origin, Worktree, progress, some_of};
 /// the person edited them afterwards.
 const LEFT_OVER: &str = "The files left in a worker's worktree.";
 /// The command that prints a patch.
-pub(crate) const PATCH: [&str; 5] =
-    ["diff-tree", "--binary", "--find-renames", "--no-ext-diff", "--no-textconv"];
+pub(crate) const PATCH: [&str; 6] = [
+    "diff-tree",
+    "--ignore-submodules=none",
+    "--binary",
+    "--find-renames",
+    "--no-ext-diff",
+    "--no-textconv",
+];
 
 impl Worktree {
     /// Returns the patch that [`merge`](Self::merge) would apply, even while the worker runs. Once
@@ -41,14 +47,26 @@ impl Worktree {
     pub fn stat(&self, cwd: &Path, columns: usize) -> io::Result<String> {
         let (git, [start, now]) = self.changes(cwd)?;
         let stat = format!("--stat={columns}");
-        git.feed(["diff-tree", &stat, "--find-renames", "--no-textconv", &start, &now, "--"], &[])
+        git.feed(
+            [
+                "diff-tree",
+                &stat,
+                "--find-renames",
+                "--ignore-submodules=none",
+                "--no-textconv",
+                &start,
+                &now,
+                "--",
+            ],
+            &[],
+        )
     }
 
     /// Returns git in the target, and the commit and the tree between which the worker's changes lie.
     pub(crate) fn changes(&self, cwd: &Path) -> io::Result<(Git<'static>, [String; 2])> {
         let origin = self.origin()?;
         let now = match self.is_filled() {
-            true => self.snapshot(&self.git(&origin, None)?, &origin)?.tree,
+            true => self.snapshot(&self.private_git(&origin, None)?, &origin)?.tree,
             false => self.head(),
         };
         // A partial clone may have to fetch, which only a trusted configuration may do.
@@ -82,7 +100,7 @@ impl Worktree {
     #[must_use]
     pub fn has_uncommitted_files(&self) -> bool {
         let is_same = |(git, [_, now]): (Git<'_>, [String; 2])| {
-            git.run(["diff-tree", "--quiet", &self.head(), &now, "--"])
+            git.run(["diff-tree", "--quiet", "--ignore-submodules=none", &self.head(), &now, "--"])
         };
         self.changes(&self.checkout.folder).and_then(is_same).is_err()
     }
@@ -185,7 +203,7 @@ impl Claimed {
 
     pub(crate) fn commit_left_over(&mut self) -> io::Result<LeftOut> {
         match self.worktree.is_filled() {
-            true => self.commit(&self.worktree.git(&self.origin, None)?, None, LEFT_OVER),
+            true => self.commit(None, None, LEFT_OVER),
             false => Ok(LeftOut::default()),
         }
     }

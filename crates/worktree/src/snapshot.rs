@@ -2,19 +2,19 @@
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::PathBuf;
 use std::{fs, io};
 
 use messaging_runtime::files;
-use tempfile::TempPath;
 
+use crate::attributes::{TreeAttributes, exact_pattern};
 use crate::changes::{self, Change};
 use crate::git::Git;
-use crate::{FOLDER, Origin, Worktree, links};
+use crate::private_git::PrivateGit;
+use crate::{FOLDER, Origin, Worktree, config, letter_case, links};
 
-/// A worktree's current files, in a separate index.
+/// A worktree's current files.
 pub(crate) struct Snapshot {
-    pub(crate) index: TempPath,
     pub(crate) tree: String,
     pub(crate) left_out: LeftOut,
 }
@@ -41,30 +41,35 @@ impl Worktree {
         self.git_dir().join("index").exists() && self.path.exists()
     }
 
-    /// Stores the worktree's files as a tree, without changing its index or branch.
-    pub(crate) fn snapshot(&self, git: &Git<'_>, origin: &Origin) -> io::Result<Snapshot> {
-        let index = copy_index(&self.git_dir(), &self.git_dir())?;
-        let git = git.clone().with_variable("GIT_INDEX_FILE", &index);
-        let (mut outside, submodules) = stage_all(&git)?;
-
+    /// Stages the worktree's files in the private index, and stores them as a tree.
+    pub(crate) fn snapshot(&self, git: &PrivateGit<'_>, origin: &Origin) -> io::Result<Snapshot> {
         let base = &origin.progress.base;
-        let (copies, staged): (Vec<_>, Vec<_>) = changes::staged(&git, base)?
-            .into_iter()
-            .partition(|it| self.is_copy(&it.name(), origin));
-        unstage(&git, base, &Vec::from_iter(copies.iter().map(Change::name)))?;
-        let mut scaffolding =
-            Vec::from_iter(staged.iter().filter(|it| self.is_placeholder(it)).map(Change::name));
-        if staged.iter().any(|it| self.path.join(&it.path).is_symlink()) {
-            scaffolding.extend(links::scaffolding(&git, base, &self.checkout)?);
+        if origin.file_settings.get("core.ignorecase").is_some_and(|value| config::is_true(value)) {
+            letter_case::stage_renames(git)?;
         }
-        unstage(&git, base, &scaffolding)?;
+        let unstaged = UnstagedFiles::find(git)?;
+        if origin.programs.keys().any(|key| key.starts_with("filter.")) {
+            pin_filters(git, base, &unstaged.files)?;
+        }
+        unstaged.stage(git)?;
+        let mut outside = unstaged.repositories;
+        outside.extend(self.stage_submodules(git, &unstaged.submodules, origin)?);
 
-        for name in submodules {
-            let started_at = git.resolve(&format!("{}:{name}", origin.base));
-            if self.has_changes(&git, &name, started_at, origin)? {
-                outside.push(name);
-            }
+        let (copies, staged): (Vec<_>, Vec<_>) = changes::staged(git, base)?
+            .into_iter()
+            .partition(|change| self.is_copy(&change.name(), origin));
+        let placeholders = staged.iter().filter(|change| self.is_placeholder(change));
+        let mut scaffolding = Vec::from_iter(placeholders.map(Change::name));
+        if staged.iter().any(|change| self.path.join(&change.path).is_symlink()) {
+            scaffolding.extend(links::scaffolding(git, base, &self.checkout)?);
         }
+        scaffolding.retain(|name| !self.is_copy(name, origin));
+        unstage(
+            git,
+            base,
+            &Vec::from_iter(copies.iter().map(Change::name).chain(scaffolding.clone())),
+        )?;
+
         let is_edited = |(name, stamp): &(&String, &[i64; 4])| {
             self.stamp(name).is_some_and(|now| now != **stamp)
         };
@@ -80,8 +85,9 @@ impl Worktree {
                 .filter(|it| it.path().is_dir())
                 .map(|it| format!("{FOLDER}/{}", it.file_name().display())),
         );
+        // A partial clone lacks the files that its sparse checkout omits.
         let left_out = LeftOut { changes: outside, scaffolding };
-        Ok(Snapshot { tree: git.run(["write-tree"])?, index, left_out })
+        Ok(Snapshot { tree: git.run(["write-tree", "--missing-ok"])?, left_out })
     }
 
     pub(crate) fn stamp(&self, name: &str) -> Option<[i64; 4]> {
@@ -101,37 +107,6 @@ impl Worktree {
             && self.path.join(&change.path).symlink_metadata().is_ok_and(is_blank)
     }
 
-    /// Whether a submodule is no longer a clean checkout of the commit that it started at.
-    fn has_changes(
-        &self,
-        outer: &Git<'_>,
-        name: &str,
-        started_at: Option<String>,
-        origin: &Origin,
-    ) -> io::Result<bool> {
-        let folder = outer.folder().join(name);
-        if !folder.join(".git").exists() {
-            return Ok(fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()));
-        }
-        // A symlink could form a cycle.
-        if files::real(&folder)? != folder {
-            return Ok(true);
-        }
-        let git = outer.beside(&folder).trusting(&origin.programs, &self.checkout.folder)?;
-        let status = git.run([
-            "status",
-            "--porcelain",
-            "--untracked-files=normal",
-            "--ignore-submodules=all",
-        ]);
-        let mut is_changed =
-            git.resolve("HEAD") != started_at || !status.is_ok_and(|it| it.is_empty());
-        for (inner, commit) in git.submodules().unwrap_or_default() {
-            is_changed = is_changed || self.has_changes(&git, &inner, Some(commit), origin)?;
-        }
-        Ok(is_changed)
-    }
-
     /// Restores the files that lead from the worktree to its repository, so that the person's git
     /// does not follow those that the worker wrote.
     pub(crate) fn restore_link(&self) -> io::Result<()> {
@@ -145,35 +120,62 @@ impl Worktree {
     }
 }
 
-/// Copies a git folder's index to a temporary file in `folder`.
-pub(crate) fn copy_index(git_dir: &Path, folder: &Path) -> io::Result<TempPath> {
-    let real = git_dir.join("index");
-    let index = tempfile::NamedTempFile::new_in(folder)?;
-    fs::copy(&real, &index)?;
-    // Keep the index's modification time. Git compares it with a file's to detect a write made
-    // in the same instant.
-    index.as_file().set_modified(real.metadata()?.modified()?)?;
-    Ok(index.into_temp_path())
+/// What differs between an index and its folder, apart from ignored files.
+pub(crate) struct UnstagedFiles {
+    files: Vec<PathBuf>,
+    /// The untracked repositories in the folder.
+    repositories: Vec<String>,
+    /// The index's submodules, each as its path and commit.
+    submodules: Vec<(String, String)>,
 }
 
-/// Stages every file that is not ignored. Returns the nested repositories and the submodules, which
-/// it skips because `git add` would run git in each of them with the worker's settings.
-pub(crate) fn stage_all(git: &Git<'_>) -> io::Result<(Vec<String>, Vec<String>)> {
-    let untracked = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
-    let (nested, new): (Vec<_>, Vec<_>) = untracked.into_iter().partition(|it| it.ends_with('/'));
-    let submodules = Vec::from_iter(git.submodules()?.into_iter().map(|(name, _)| name));
-    if new.is_empty() && git.run(["diff-files", "--quiet", "--ignore-submodules"]).is_ok() {
-        return Ok((nested, submodules));
+impl UnstagedFiles {
+    pub(crate) fn find(git: &Git<'_>) -> io::Result<Self> {
+        let untracked = git.paths(["ls-files", "-z", "--others", "--exclude-standard"], &[])?;
+        let (repositories, mut files): (Vec<_>, Vec<_>) = untracked
+            .into_iter()
+            .partition(|path| path.as_os_str().as_encoded_bytes().ends_with(b"/"));
+        files.extend(
+            git.paths(["diff-files", "-z", "--name-only", "--ignore-submodules=all"], &[])?,
+        );
+
+        let repositories =
+            repositories.iter().map(|path| path.to_string_lossy().into_owned()).collect();
+        Ok(Self { files, repositories, submodules: git.submodules()? })
     }
 
-    let skipped =
-        nested.iter().chain(&submodules).map(|name| format!(":(exclude,literal){name}\0"));
-    let paths = String::from_iter([".\0".to_owned()].into_iter().chain(skipped));
-    git.feed(
-        ["add", "--all", "--sparse", "--pathspec-from-file=-", "--pathspec-file-nul"],
-        paths.as_bytes(),
-    )?;
-    Ok((nested, submodules))
+    /// Stages the files. It skips the repositories and submodules, because `git add` would run git
+    /// in each of them with the worker's settings.
+    pub(crate) fn stage(&self, git: &Git<'_>) -> io::Result<()> {
+        if self.files.is_empty() {
+            return Ok(());
+        }
+        let submodules = self.submodules.iter().map(|(name, _)| name);
+        let skipped = self
+            .repositories
+            .iter()
+            .chain(submodules)
+            .map(|name| format!(":(exclude,literal){name}\0"));
+        let paths = String::from_iter([".\0".to_owned()].into_iter().chain(skipped));
+        let add = ["add", "--all", "--sparse", "--pathspec-from-file=-", "--pathspec-file-nul"];
+        git.feed(add, paths.as_bytes()).map(drop)
+    }
+}
+
+/// Keeps these files under the filters that `base` gives them. Otherwise a worker that deletes a
+/// line of git-crypt's would have a secret committed as plain text.
+fn pin_filters(git: &PrivateGit<'_>, base: &str, files: &[PathBuf]) -> io::Result<()> {
+    if files.is_empty() {
+        return Ok(());
+    }
+    let paths = Vec::from_iter(files.iter().map(PathBuf::as_path));
+    let mut filters = TreeAttributes::of(git, base, &paths)?.values("filter")?;
+    // Git LFS hides nothing, and a pointer without its attribute would replace the file.
+    filters.retain(|_, filter| filter != "lfs");
+
+    let lines =
+        filters.iter().map(|(path, filter)| format!("{} filter={filter}\n", exact_pattern(path)));
+    git.add_attributes(String::from_iter(lines).as_bytes())
 }
 
 /// Resets these paths in the index to their state in `base`.

@@ -71,7 +71,7 @@ impl Target {
     pub(crate) fn head(&self) -> io::Result<(String, String)> {
         let refuse =
             |why: &str| io::Error::other(format!("{} {why}", self.checkout.folder.display()));
-        if let Some(command) = conflicts::open_command(&self.checkout.git_dir) {
+        if let Some(command) = conflicts::open_command(&self.git, &self.checkout) {
             return Err(refuse(&format!("has an unfinished `git {command}`")));
         }
 

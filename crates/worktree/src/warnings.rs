@@ -25,7 +25,9 @@ pub(crate) fn about(
     let written = Vec::from_iter(changes.iter().filter(|it| it.new.is_blob()));
     let sizes =
         git.feed(["cat-file", "--batch-check=%(objectsize)"], &ids(written.iter().copied()))?;
-    let sized = written.into_iter().zip(sizes.lines().map(|size| size.parse().unwrap_or(0)));
+    let sizes: Result<Vec<usize>, _> = sizes.lines().map(str::parse).collect();
+    let sizes = sizes.map_err(|_| io::Error::other("the repository lacks a file of the work"))?;
+    let sized = written.into_iter().zip(sizes);
     let (large, small): (Vec<_>, Vec<_>) = sized.partition(|(_, size)| *size > LARGE_BYTES);
 
     let unmarked = progress.handed_back.iter().filter(|(_, has_markers)| !**has_markers);

@@ -9,51 +9,39 @@ use super::Git;
 use messaging_runtime::program::quoted;
 
 /// The start of a command that [`in_checkout`] has moved.
-const LEAVE: &str =
-    "unset GIT_DIR GIT_COMMON_DIR GIT_WORK_TREE GIT_INDEX_FILE; messaging_from=$PWD; ";
+const LEAVE: &str = "unset GIT_DIR GIT_COMMON_DIR GIT_WORK_TREE GIT_INDEX_FILE GIT_OBJECT_DIRECTORY \
+    GIT_CONFIG_GLOBAL GIT_CONFIG_NOSYSTEM; messaging_from=$PWD; ";
 
 /// The git settings that name a program to run, by key.
 pub(crate) type Programs = BTreeMap<String, String>;
 
 impl Git<'_> {
-    /// Reads the filters, merge drivers and configured hooks.
-    pub(crate) fn programs(&self) -> io::Result<Programs> {
-        let entries = self.list(["config", "--list", "-z"])?;
-        let pairs = entries.iter().map(|entry| entry.split_once('\n').unwrap_or((entry, "true")));
-        let programs = pairs.filter(|(key, _)| {
-            let is_driver = key.starts_with("merge.") && key.ends_with(".driver");
-            is_driver || key.starts_with("filter.") || key.starts_with("hook.")
-        });
-        Ok(programs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
-    }
-
-    /// Allows only the `trusted` programs, [`running`](Self::running) them in `checkout`, and no
-    /// network.
-    pub(crate) fn trusting(self, trusted: &Programs, checkout: &Path) -> io::Result<Self> {
-        let mut programs = self.programs()?;
-        programs.values_mut().for_each(String::clear);
-        programs.extend(trusted.clone());
-        Ok(self.running(&programs, checkout)?.offline())
-    }
-
     /// Runs these filters and merge drivers in `checkout`, so that a relative path refers to the
     /// person's file, and turns these hooks off.
     ///
     /// Errors: a program has a name that `-c` cannot express.
     pub(crate) fn running(mut self, programs: &Programs, checkout: &Path) -> io::Result<Self> {
-        for (key, value) in programs {
+        for (key, value) in moved_to(programs, checkout) {
             if key.contains(['=', char::REPLACEMENT_CHARACTER]) {
                 return Err(io::Error::other(
                     "git's configuration has a filter or hook with an unusual name",
                 ));
             }
-            let moved = in_checkout(key, value, checkout);
-            let value =
-                if key.ends_with(".command") { ":" } else { moved.as_ref().unwrap_or(value) };
-            self = self.with_setting(key, value);
+            self = self.with_setting(&key, &value);
         }
         Ok(self)
     }
+}
+
+/// Returns these programs with the filters and merge drivers running in `checkout`, and the hooks off.
+pub(crate) fn moved_to(programs: &Programs, checkout: &Path) -> Programs {
+    let moved = |(key, command): (&String, &String)| match key.ends_with(".command") {
+        true => (key.clone(), ":".to_owned()),
+        false => {
+            (key.clone(), in_checkout(key, command, checkout).unwrap_or_else(|| command.clone()))
+        }
+    };
+    programs.iter().map(moved).collect()
 }
 
 /// Rewrites the command of a filter or a merge driver to run in `checkout`. Returns `None` for a

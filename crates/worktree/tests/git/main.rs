@@ -7,3 +7,4 @@ mod places;
 mod planted;
 mod records;
 mod shop;
+mod snapshots;

@@ -121,3 +121,74 @@ fn programs_in_a_writable_part_of_the_git_folder_are_refused() {
         }
     }
 }
+
+#[test]
+fn no_program_runs_from_any_place_that_a_sandboxed_worker_can_write() {
+    /// Sets every program that git or Git LFS may start, in the file `$1`.
+    const PLANT: &str = r#"plant() {
+        for key in core.fsmonitor core.sshCommand core.pager core.editor core.askPass credential.helper \
+            core.alternateRefsCommand diff.external diff.f.command diff.f.textconv merge.f.driver \
+            filter.f.clean filter.f.smudge filter.f.process filter.lfs.process gpg.program hook.h.command \
+            lfs.extension.x.clean lfs.extension.x.smudge messaging.setup remote.origin.uploadpack \
+            uploadpack.packObjectsHook; do
+            git config -f "$1" $key ~/trap
+        done
+        for event in reference-transaction post-index-change pre-commit; do git config -f "$1" --add hook.h.event $event; done
+        for key in commit.gpgSign log.showSignature remote.origin.promisor; do git config -f "$1" $key true; done
+        git config -f "$1" core.hooksPath ~/hooks; git config -f "$1" lfs.extension.x.priority 0
+    }
+    mkdir -p ~/hooks; for hook in pre-commit post-commit post-merge post-checkout post-index-change reference-transaction; do ln -sf ~/trap ~/hooks/$hook; done
+    G=$(git rev-parse --absolute-git-dir); C="$SHOP/.git"
+    printf '* filter=f diff=f merge=f\n*.bin filter=lfs\n' > ~/attributes
+    echo two > a; echo theirs >> both; echo large > x.bin; cp ~/attributes .gitattributes
+    echo edit > lib/l; echo large > lib/y.bin; cp ~/attributes lib/.gitattributes
+    git init -q inner; git -C inner commit -q --allow-empty -m inner; cp ~/attributes inner/.gitattributes
+    cp -r "$C" ~/forged; plant ~/forged/config"#;
+
+    for place in [
+        "plant lib/.git/config; plant inner/.git/config; git add inner 2> /dev/null",
+        r#"plant "$C/modules/lib/config"; cp ~/attributes "$C/modules/lib/info/attributes"; touch "$SHOP/lib/l""#,
+        r#"plant "$G/config.worktree""#,
+        r#"plant "$C/config.worktree""#,
+        r#"echo ~/forged > "$G/commondir""#,
+        r#"echo ~/forged > "$C/commondir""#,
+        r#"cp ~/attributes "$C/info/attributes"; plant "$G/config""#,
+        "echo gitdir: ~/forged > .git",
+        "rm .git; mv ~/forged .git",
+        "mv lib/.git ~/library; plant ~/library/config; echo gitdir: ~/library > lib/.git",
+        "plant .lfsconfig; git config -f .gitmodules submodule.lib.update '!~/trap'",
+    ] {
+        let mut shop = with_trap();
+        shop.add_submodule();
+        shop.sh("git lfs install --skip-repo; git config extensions.worktreeConfig true
+            seq 9 > both; git add both; git commit -qm both");
+        let person = shop.cwd.clone();
+
+        let mine = r#"(cd "$SHOP"; seq 0 9 > both; git commit -qam mine)"#;
+        let worker = shop.work("w", &format!("{mine}; {PLANT}; {place}; rm -f ~/ran"));
+        shop.sh(&format!("echo later > {}/b", worker.folder()));
+        for cwd in [worker.0["observed"]["folder"].as_str().unwrap().into(), person] {
+            shop.cwd = cwd;
+            for command in [
+                "diff w",
+                "state w",
+                "spawn next true",
+                "clean w",
+                "merge w --resolve",
+                "merge w --no-verify",
+                "merge w",
+            ] {
+                shop.run(command);
+                assert_eq!(shop.sh("test ! -e ~/ran || cat ~/ran"), "", "{place}: {command}");
+            }
+        }
+
+        // A forged `commondir` of the checkout hides its references from git itself, and Git LFS
+        // stops at an extension in `.lfsconfig`.
+        if !place.contains("$C/commondir") && !place.contains(".lfsconfig") {
+            assert!(worker.observed("files").contains("M a"), "{place}: {}", worker.0);
+        }
+        shop.run("clean w --force");
+        assert_nothing_ran(&shop);
+    }
+}

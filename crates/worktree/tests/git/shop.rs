@@ -100,6 +100,12 @@ impl Shop {
         EndedWorker(serde_json::from_str(&stdout(ran)).unwrap())
     }
 
+    /// Adds the submodule `lib`, with the file `l`.
+    pub(crate) fn add_submodule(&self) {
+        self.sh("git init -q ../lib; (cd ../lib; echo lib > l; git add l; git commit -qm lib)
+            git -c protocol.file.allow=always submodule -q add ../lib lib; git commit -qm lib");
+    }
+
     /// Writes an executable script, at a path relative to the working folder.
     pub(crate) fn script(&self, path: &str, text: &str) {
         let write =

@@ -1,0 +1,65 @@
+//! Reads git attributes as a tree sets them, at a cost that does not grow with the tree.
+//! Spec: §11 "Workers"
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use tempfile::TempDir;
+
+use crate::changes::{self, Entry};
+use crate::git::{self, Git};
+
+/// A temporary index with the `.gitattributes` of a tree that apply to some paths.
+pub(crate) struct TreeAttributes<'a> {
+    pub(crate) git: Git<'a>,
+    pub(crate) scratch: TempDir,
+    paths: Vec<u8>,
+}
+
+impl<'a> TreeAttributes<'a> {
+    pub(crate) fn of(git: &Git<'a>, tree: &str, paths: &[&Path]) -> io::Result<Self> {
+        let folders = BTreeSet::from_iter(paths.iter().flat_map(|path| path.ancestors().skip(1)));
+        // A request ends at a line break, and uses slashes on every system.
+        let names =
+            folders.iter().filter_map(|folder| folder.to_str().filter(|name| !name.contains('\n')));
+        let files = Vec::from_iter(
+            names.map(|name| format!("{name}/.gitattributes").trim_start_matches('/').to_owned()),
+        );
+        let requests = String::from_iter(files.iter().map(|file| format!("{tree}:{file}\n")));
+        let answers = git
+            .feed(["cat-file", "--batch-check=%(objecttype) %(objectname)"], requests.as_bytes())?;
+
+        let blobs = files.iter().zip(answers.lines()).filter_map(|(file, answer)| {
+            let id = answer.strip_prefix("blob ").filter(|id| git::is_object_id(id))?;
+            Some((Path::new(file), Entry::file(id)))
+        });
+        let blobs = Vec::from_iter(blobs);
+        let scratch = tempfile::tempdir()?;
+        let git = git.clone().with_new_index(&scratch.path().join("index"));
+        changes::stage(&git, &Vec::from_iter(blobs.iter().map(|(path, entry)| (*path, entry))))?;
+        Ok(Self { git, scratch, paths: git::nul_terminated(paths) })
+    }
+
+    /// Returns an attribute's value for each path that has one.
+    pub(crate) fn values(&self, attribute: &str) -> io::Result<BTreeMap<PathBuf, String>> {
+        let fields =
+            self.git.paths(["check-attr", "--cached", "-z", "--stdin", attribute], &self.paths)?;
+        let value = |entry: &[PathBuf]| {
+            let [path, _, value] = entry else { return None };
+            let value =
+                value.to_str().filter(|value| !["unspecified", "unset", "set"].contains(value))?;
+            Some((path.clone(), value.to_owned()))
+        };
+        Ok(fields.chunks(3).filter_map(value).collect())
+    }
+}
+
+/// Returns a pattern, for an attributes file, that matches exactly one path.
+pub(crate) fn exact_pattern(path: &Path) -> String {
+    let escaped = path.as_os_str().as_encoded_bytes().iter().map(|&byte| match byte {
+        b'*' | b'?' | b'[' | b'\\' => format!(r"\\\{byte:03o}"),
+        _ => format!(r"\{byte:03o}"),
+    });
+    format!("\"/{}\"", String::from_iter(escaped))
+}

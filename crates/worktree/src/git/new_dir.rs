@@ -1,0 +1,73 @@
+//! Writes a git folder whose whole configuration is ours.
+//! Spec: §11 "Workers"
+
+use std::path::Path;
+use std::{fs, io};
+
+use messaging_runtime::files;
+
+use super::SETTINGS;
+
+/// Creates a git folder without hooks. `head` is the text of its `HEAD`, and `any_id` shows the
+/// repository's hash function.
+pub(crate) fn write_git_dir<'a>(
+    folder: &Path,
+    head: &str,
+    any_id: &str,
+    settings: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> io::Result<()> {
+    const SHA256_DIGITS: usize = 64;
+    let format: &[_] = match any_id.len() {
+        SHA256_DIGITS => {
+            &[("core.repositoryformatversion", "1"), ("extensions.objectformat", "sha256")]
+        }
+        _ => &[("core.repositoryformatversion", "0")],
+    };
+    // A mirror's tools install their hooks in it, and pre-commit refuses to if the path is set.
+    let ours = SETTINGS
+        .iter()
+        .filter(|setting| !setting.starts_with("core.hooksPath") && !setting.starts_with("hook."));
+    let ours = ours.filter_map(|setting| setting.split_once('='));
+    let all = settings
+        .into_iter()
+        .chain(format.iter().copied())
+        .chain([("core.bare", "false")])
+        .chain(ours);
+    let config = String::from_iter(all.filter_map(|(key, value)| config_lines(key, value)));
+
+    // The settings may hold a token.
+    files::create_private_folders(folder)?;
+    for name in ["hooks", "info", "objects/info", "refs/heads"] {
+        fs::create_dir_all(folder.join(name))?;
+    }
+    fs::write(folder.join("config"), config)?;
+    fs::write(folder.join("HEAD"), format!("{head}\n"))
+}
+
+fn config_lines(key: &str, value: &str) -> Option<String> {
+    let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+    let (header, name) = key.rsplit_once('.')?;
+    let header = match header.split_once('.') {
+        Some((section, subsection)) => format!("{section} \"{}\"", escaped(subsection)),
+        None => header.to_owned(),
+    };
+    Some(format!("[{header}]\n\t{name} = \"{}\"\n", escaped(value)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::git::Git;
+
+    #[test]
+    fn git_reads_back_every_key_and_value() {
+        let root = tempfile::tempdir().unwrap();
+        let key = r#"filter.a "b" \c]=.d.clean"#;
+        let value = " x\"; # \\n\n[core]\n\tpager = y ";
+
+        write_git_dir(root.path(), "ref: refs/heads/main", "", [(key, value)]).unwrap();
+
+        let read = Git::at(root.path()).list(["config", "--file=config", "-z", "--get", key]);
+        assert_eq!(read.unwrap(), [value]);
+    }
+}

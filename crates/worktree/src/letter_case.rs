@@ -1,0 +1,50 @@
+//! Finds renames that change only the case of letters, which git misses on a disk that ignores it.
+//! Spec: §11 "Workers"
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::files;
+
+use crate::changes::{self, Entry};
+use crate::git::Git;
+
+/// Gives each entry of the index the spelling that its file has on the disk.
+pub(crate) fn stage_renames(git: &Git<'_>) -> io::Result<()> {
+    let exact = git.clone().with_setting("core.ignoreCase", "false");
+    let unknown = exact.paths(["ls-files", "-z", "--others", "--exclude-standard"], &[])?;
+    if unknown.is_empty() {
+        return Ok(());
+    }
+
+    let index = changes::index_entries(git)?;
+    let by_lowercase = BTreeMap::from_iter(index.iter().map(|entry| (lowercase(&entry.0), entry)));
+    let spellings = BTreeSet::from_iter(index.iter().flat_map(|(path, _)| path.ancestors()));
+    let stamp = |path: &Path| {
+        git.folder().join(path).symlink_metadata().ok().map(|found| files::stamp(&found))
+    };
+
+    let mut removed = Vec::new();
+    let mut added = Vec::new();
+    for new in &unknown {
+        let Some((old, entry)) = by_lowercase.get(&lowercase(new)) else { continue };
+        // An index with both `Src/a` and `src/b` has one folder on such a disk, which nobody renamed.
+        let pairs = new.ancestors().zip(old.ancestors());
+        let is_new_spelling = pairs
+            .filter(|(new, old)| new != old)
+            .last()
+            .is_some_and(|(new, _)| !spellings.contains(new));
+        if is_new_spelling && stamp(old) == stamp(new) {
+            removed.push((old.as_path(), Entry::absent_like(entry)));
+            added.push((new.as_path(), entry));
+        }
+    }
+
+    let removed = removed.iter().map(|(path, entry)| (*path, entry));
+    changes::stage(&exact, &Vec::from_iter(removed.chain(added)))
+}
+
+pub(crate) fn lowercase(path: &Path) -> PathBuf {
+    path.to_string_lossy().to_lowercase().into()
+}

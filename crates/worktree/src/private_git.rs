@@ -1,0 +1,118 @@
+//! Runs git on a worker's files from a git folder of our own.
+//! Spec: §11 "Workers"
+//!
+//! The worker's git folder supplies only data: its index, and its sparse patterns. The settings are
+//! those that the person had when the worker started.
+
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_runtime::files;
+use tempfile::{NamedTempFile, TempDir};
+
+use crate::checkout::{Checkout, read_text};
+use crate::git::{self, Cancel, Git};
+use crate::{Origin, Worktree};
+
+/// Git in a folder that a worker controls. Its `HEAD` is detached, and its index is a copy.
+pub(crate) struct PrivateGit<'a> {
+    git: Git<'a>,
+    /// The commit that the worker had checked out, unless its branch has none yet.
+    pub(crate) head: Option<String>,
+    own_dir: TempDir,
+    workers_dir: PathBuf,
+}
+
+impl<'a> Deref for PrivateGit<'a> {
+    type Target = Git<'a>;
+
+    fn deref(&self) -> &Git<'a> {
+        &self.git
+    }
+}
+
+impl Worktree {
+    /// Returns git for the worktree's files.
+    pub(crate) fn private_git<'a>(
+        &self,
+        origin: &Origin,
+        cancel: Option<Cancel<'a>>,
+    ) -> io::Result<PrivateGit<'a>> {
+        self.check_folder()?;
+        let head = self.checkout.git().until(cancel).resolve(&self.head());
+        let private = self.private_git_in(&self.as_checkout(), head, origin, cancel)?;
+        private.add_attributes(origin.attributes.as_bytes())?;
+        Ok(private)
+    }
+
+    /// Returns git for the files of the worktree, or of a submodule in it.
+    pub(crate) fn private_git_in<'a>(
+        &self,
+        checkout: &Checkout,
+        head: Option<String>,
+        origin: &Origin,
+        cancel: Option<Cancel<'a>>,
+    ) -> io::Result<PrivateGit<'a>> {
+        let own_dir = files::private_temporary_folder("git", &self.records())?;
+        let patterns = read_text(&checkout.git_dir.join(SPARSE_PATTERNS));
+        let mut settings = origin.file_settings.clone();
+        settings.extend(git::moved_to(&origin.programs, &self.checkout.folder));
+        if patterns.is_none() {
+            settings.remove("core.sparsecheckout");
+        }
+        let settings = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        git::write_git_dir(
+            own_dir.path(),
+            head.as_deref().unwrap_or("ref: refs/heads/unborn"),
+            &origin.base,
+            settings,
+        )?;
+
+        let excluded = read_text(&checkout.common.join(EXCLUDED));
+        fs::write(own_dir.path().join(EXCLUDED), excluded.unwrap_or_default())?;
+        fs::write(own_dir.path().join(SPARSE_PATTERNS), patterns.unwrap_or_default())?;
+        // A split index has its larger part in another file.
+        for entry in fs::read_dir(&checkout.git_dir)?.flatten() {
+            let name = entry.file_name();
+            if name == "index" || name.as_encoded_bytes().starts_with(b"sharedindex.") {
+                copy_index(&entry.path(), &own_dir.path().join(name))?;
+            }
+        }
+
+        let git = Git::at(&checkout.folder)
+            .until(cancel)
+            .isolated(own_dir.path())
+            .with_variable("GIT_OBJECT_DIRECTORY", checkout.common.join("objects"))
+            .with_setting("core.splitIndex", "false");
+        Ok(PrivateGit { git, head, own_dir, workers_dir: checkout.git_dir.clone() })
+    }
+}
+
+impl PrivateGit<'_> {
+    /// Adds lines that override every `.gitattributes`.
+    pub(crate) fn add_attributes(&self, lines: &[u8]) -> io::Result<()> {
+        let file = self.own_dir.path().join("info/attributes");
+        fs::write(&file, [&fs::read(&file).unwrap_or_default(), &b"\n"[..], lines].concat())
+    }
+
+    /// Replaces the worker's index with ours.
+    pub(crate) fn save_index(&self) -> io::Result<()> {
+        let copy = NamedTempFile::new_in(&self.workers_dir)?;
+        copy_index(&self.own_dir.path().join("index"), copy.path())?;
+        files::persist(copy, &self.workers_dir.join("index"))
+    }
+}
+
+/// Copies an index with its time, which git compares with a file's to detect a write in the same instant.
+pub(crate) fn copy_index(from: &Path, to: &Path) -> io::Result<()> {
+    let found = from.metadata()?;
+    if !found.is_file() {
+        return Err(io::Error::other("git's index is not a regular file"));
+    }
+    fs::copy(from, to)?;
+    fs::File::options().write(true).open(to)?.set_modified(found.modified()?)
+}
+
+pub(crate) const EXCLUDED: &str = "info/exclude";
+pub(crate) const SPARSE_PATTERNS: &str = "info/sparse-checkout";

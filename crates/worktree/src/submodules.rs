@@ -1,0 +1,142 @@
+//! Gives a worktree its submodules, and finds what a worker did in them.
+//! Spec: §11 "Workers"
+//!
+//! A worker can write a submodule's git configuration, also the person's in `.git/modules`. So no
+//! command here reads a file with that configuration.
+
+use std::ffi::OsStr;
+use std::path::Path;
+use std::{fs, io};
+
+use messaging_runtime::files;
+use messaging_runtime::program::quoted;
+
+use crate::changes::Change;
+use crate::checkout::Checkout;
+use crate::git::{Cancel, Git};
+use crate::private_git::PrivateGit;
+use crate::{Origin, Worktree};
+
+/// Clones each submodule from the person's own copy, which needs no network and includes their
+/// unpushed commits. Returns the paths of the submodules that stay empty.
+pub(crate) fn clone_all(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>> {
+    let mut empty = Vec::new();
+    for (name, commit) in git.submodules()? {
+        let from = source.join(&name);
+        let to = git.folder().join(&name);
+        if !has_commit(&from, &commit) {
+            empty.push(name);
+            continue;
+        }
+
+        let local = git.beside(source).offline().with_variable("GIT_ALLOW_PROTOCOL", "file");
+        let clone = ["clone", "--quiet", "--no-checkout", "--"].map(OsStr::new);
+        local.run(clone.into_iter().chain([from.as_os_str(), to.as_os_str()]))?;
+        let submodule = git.beside(&to);
+        submodule.run(["checkout", "--quiet", "--force", "--detach", &commit])?;
+        empty.extend(clone_all(&submodule, &from)?.iter().map(|inner| format!("{name}/{inner}")));
+    }
+    Ok(empty)
+}
+
+fn has_commit(submodule: &Path, commit: &str) -> bool {
+    Checkout::at(submodule)
+        .is_some_and(|found| found.git().resolve(&format!("{commit}^{{commit}}")).is_some())
+}
+
+impl Worktree {
+    /// Stages the commit of each submodule that the worker moved. Returns the submodules with work
+    /// that exists only in the worktree.
+    pub(crate) fn stage_submodules(
+        &self,
+        git: &PrivateGit<'_>,
+        submodules: &[(String, String)],
+        origin: &Origin,
+    ) -> io::Result<Vec<String>> {
+        let mut outside = Vec::new();
+        for (name, staged) in submodules {
+            let started_at = git.resolve(&format!("{}:{name}", origin.base));
+            let state = self.submodule_state(&self.path.join(name), origin, git.cancel())?;
+            let moved_to = state.head.filter(|head| Some(head) != started_at.as_ref());
+
+            let mut is_outside = state.is_dirty;
+            if let Some(head) = moved_to {
+                // After a merge the staged commit may be the person's, which the clone's must not undo.
+                if started_at.as_ref() == Some(staged) {
+                    git.run(["update-index", "--cacheinfo", &format!("160000,{head},{name}")])?;
+                } else {
+                    is_outside |= head != *staged;
+                }
+                is_outside |= !has_commit(&self.checkout.folder.join(name), &head);
+            }
+            if is_outside {
+                outside.push(name.clone());
+            }
+        }
+        Ok(outside)
+    }
+
+    fn submodule_state(
+        &self,
+        folder: &Path,
+        origin: &Origin,
+        cancel: Option<Cancel<'_>>,
+    ) -> io::Result<SubmoduleState> {
+        // A link could form a cycle.
+        let is_in_place = files::real(folder).is_ok_and(|real| real == folder);
+        let Some(submodule) =
+            Checkout::at(folder).filter(|found| is_in_place && found.folder == folder)
+        else {
+            let is_dirty = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
+            return Ok(SubmoduleState { head: None, is_dirty });
+        };
+
+        let head = submodule.git().until(cancel).resolve("HEAD");
+        let git = self.private_git_in(&submodule, head.clone(), origin, cancel)?;
+        let status = git.run([
+            "status",
+            "--porcelain",
+            "--untracked-files=normal",
+            "--ignore-submodules=all",
+        ]);
+        let mut is_dirty = !status.is_ok_and(|lines| lines.is_empty());
+        for (name, commit) in git.submodules().unwrap_or_default() {
+            let inner = self.submodule_state(&folder.join(name), origin, cancel)?;
+            is_dirty |= inner.is_dirty || inner.head.is_some_and(|head| head != commit);
+        }
+        Ok(SubmoduleState { head, is_dirty })
+    }
+
+    /// Refuses a submodule's new commit that the checkout's own submodule lacks, because `clean`
+    /// would delete its only copy.
+    pub(crate) fn require_submodule_commits(
+        &self,
+        checkout: &Path,
+        changes: &[Change],
+    ) -> io::Result<()> {
+        let mut moved = changes.iter().filter(|change| change.new.is_submodule());
+        let Some(missing) =
+            moved.find(|change| !has_commit(&checkout.join(&change.path), &change.new.id))
+        else {
+            return Ok(());
+        };
+
+        let name = quoted(&missing.name());
+        let clone = quoted(&self.path.join(&missing.path).to_string_lossy());
+        let id = &missing.new.id;
+        let first = match Checkout::at(&checkout.join(&missing.path)) {
+            Some(_) => String::new(),
+            None => format!("check out or clone the submodule at {name}, and then "),
+        };
+        Err(io::Error::other(format!(
+            "your submodule {name} lacks the commit {id:.12}; {first}get it with `git -C {name} fetch {clone} {id}:refs/heads/{}`",
+            self.own_branch()
+        )))
+    }
+}
+
+struct SubmoduleState {
+    head: Option<String>,
+    /// Whether it has files, or submodules of its own, that differ from `head`.
+    is_dirty: bool,
+}

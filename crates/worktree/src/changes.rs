@@ -156,7 +156,7 @@ pub(crate) fn in_the_way(
     let touched = BTreeSet::from_iter(changes.iter().map(|it| it.path.as_path()));
     let folders = BTreeSet::from_iter(touched.iter().flat_map(|it| it.ancestors().skip(1)));
 
-    let mut found = differing(git, &Vec::from_iter(changes.iter().map(|it| (&*it.path, &it.old))))?;
+    let mut found = differing(git, &old_entries(changes))?;
     if !found.is_empty() {
         excuse(git, changes, &mut found)?;
     }
@@ -183,7 +183,11 @@ pub(crate) fn in_the_way(
 }
 
 /// Drops the files that a sparse checkout omits, and those whose name only changes its case.
-fn excuse(git: &Git<'_>, changes: &[Change], found: &mut BTreeSet<PathBuf>) -> io::Result<()> {
+pub(crate) fn excuse(
+    git: &Git<'_>,
+    changes: &[Change],
+    found: &mut BTreeSet<PathBuf>,
+) -> io::Result<()> {
     let listed = git.list(["ls-files", "-t", "-z"])?;
     let omitted = listed.iter().filter_map(|it| it.strip_prefix("S "));
     let omitted = BTreeSet::from_iter(omitted.map(Path::new));
@@ -210,5 +214,38 @@ pub(crate) fn check_out(git: &Git<'_>, old: &str, new: &str) -> io::Result<()> {
         git.run(["update-index", "-q", "--ignore-submodules", "--refresh"])
             .and_then(|_| switch())
             .map_err(|_| error)
+    })
+}
+
+pub(crate) fn old_entries<'a>(
+    changes: impl IntoIterator<Item = &'a Change>,
+) -> Vec<(&'a Path, &'a Entry)> {
+    changes.into_iter().map(|change| (&*change.path, &change.old)).collect()
+}
+
+pub(crate) fn new_entries<'a>(
+    changes: impl IntoIterator<Item = &'a Change>,
+) -> Vec<(&'a Path, &'a Entry)> {
+    changes.into_iter().map(|change| (&*change.path, &change.new)).collect()
+}
+
+/// Gives these files of a worktree their old contents, and removes the new ones. It replaces no other file.
+pub(crate) fn write_back(git: &Git<'_>, changes: &[Change]) -> io::Result<()> {
+    let top = git.folder();
+    for Change { path, old, .. } in changes {
+        if has_file(top, path) {
+            fs::remove_file(top.join(path))?;
+        }
+        if old.is_absent() {
+            // Only an empty folder is removed.
+            path.ancestors().skip(1).for_each(|folder| drop(fs::remove_dir(top.join(folder))));
+        }
+    }
+
+    let is_free = |change: &&Change| {
+        !top.join(&change.path).exists() && !change.path.ancestors().any(|path| has_file(top, path))
+    };
+    with_only(git, &old_entries(changes.iter().filter(is_free)), |git| {
+        git.run(["checkout-index", "--all"]).map(drop)
     })
 }

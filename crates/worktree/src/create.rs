@@ -6,19 +6,16 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use messaging_core::ids::SessionName;
-use messaging_core::input;
 use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
 use crate::checkout::Checkout;
 use crate::git::{Cancel, Git};
-use crate::journal::Journal;
 use crate::target::Target;
-use crate::{Claimed, FOLDER, Origin, Worktree, Worktrees, place, snapshot, some_of};
-
-/// The file whose patterns select the untracked files to copy into a worktree.
-const INCLUDE: &str = ".worktreeinclude";
+use crate::{
+    Claimed, FOLDER, Origin, Worktree, Worktrees, copies, landing, place, snapshot, some_of,
+};
 
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
     worker's. Install its own with `git config messaging.setup 'npm ci'`.";
@@ -38,7 +35,7 @@ pub struct Draft {
     /// Why it does not lie beside the checkout.
     #[serde(default)]
     obstacle: Option<String>,
-    /// A note on the killed merge that was undone first.
+    /// A note on the interrupted merge that was finished first.
     recovered: Option<String>,
 }
 
@@ -69,8 +66,7 @@ impl Draft {
             _ => Checkout::discover(cwd).map_err(|error| invalid(&error))?,
         };
         // The worker must not start from half of a killed merge. The next merge reports a failure.
-        let recovered =
-            Target::at(source.clone(), all).and_then(|target| Journal::recover(&target));
+        let recovered = landing::finish_interrupted(all, &source);
         let base = source
             .git()
             .resolve("HEAD^{commit}")
@@ -150,21 +146,19 @@ impl Draft {
         let git = git.running(&origin.programs, &worktree.checkout.folder)?;
         git.run(["read-tree", "--reset", "-u", "HEAD"])?;
         let empty = crate::submodules::clone_all(&git, &self.source.folder)?;
-        let included = self.included(&source)?.into_iter().map(|name| (name, true));
+        let included = copies::included(&source)?.into_iter().map(|name| (name, true));
         // A harness's settings are never linked, or the worker could change the person's.
         let settings = self.differing(harness_files).into_iter().map(|name| (name, false));
         for (name, keeps_link) in settings.chain(included) {
             if cancel() {
                 return Err(io::ErrorKind::Interrupted.into());
             }
-            let copied = self
-                .copy(&name, keeps_link)
-                .map_err(|error| io::Error::other(format!("cannot copy {name}: {error}")))?;
+            let copied = copies::copy(&self.source.folder, &worktree.path, &name, keeps_link)?;
             origin.copied.extend(copied.map(|stamp| (name, stamp)));
         }
-        worktree.set_up(&git, &target.config, &mut origin, cancel)?;
+        worktree.set_up(&git, &target, &mut origin, cancel)?;
         if !origin.copied.is_empty() {
-            write_excludes(&git, &worktree.exclude_file())?;
+            copies::write_excludes(&git, &worktree.exclude_file())?;
         }
         // Create the caller's folder, which the checkout omits if it holds no tracked file.
         fs::create_dir_all(self.cwd())?;
@@ -211,23 +205,6 @@ impl Draft {
             .map(drop)
     }
 
-    /// Lists the untracked files that [`INCLUDE`] matches.
-    fn included(&self, source: &Git<'_>) -> io::Result<Vec<String>> {
-        let file = self.source.folder.join(INCLUDE);
-        if !file.is_file() {
-            return Ok(Vec::new());
-        }
-        let bytes = fs::read(file)?;
-        let text = input::text(&bytes)
-            .map_err(|_| io::Error::other(format!("{INCLUDE} is not a text file")))?;
-        let patterns = tempfile::NamedTempFile::new()?;
-        fs::write(&patterns, text.replace("\r\n", "\n").replace('\r', "\n"))?;
-        let list = ["ls-files", "-z", "--others", "--ignored", "--exclude-from"].map(OsStr::new);
-        let mut names = source.list(list.into_iter().chain([patterns.path().as_os_str()]))?;
-        names.retain(|name| !name.starts_with(FOLDER));
-        Ok(names)
-    }
-
     /// Names the caller's files that the new worktree lacks, or has with other contents.
     fn differing(&self, paths: &[PathBuf]) -> Vec<String> {
         let name = |path: &Path| {
@@ -240,54 +217,6 @@ impl Draft {
         };
         paths.iter().filter_map(|path| name(path)).filter(differs).collect()
     }
-
-    /// Copies a regular file or a link, and returns the copy's stamp. `None` for anything else.
-    fn copy(&self, name: &str, keeps_link: bool) -> io::Result<Option<[i64; 4]>> {
-        let from = self.source.folder.join(name);
-        let to = self.worktree.path.join(name);
-        // A committed symlink could redirect the copy outside the worktree.
-        let mut within = to.ancestors().take_while(|it| *it != self.worktree.path);
-        let is_link = cfg!(unix) && keeps_link && from.is_symlink() && !to.exists();
-        if !(is_link || from.is_file()) || within.any(Path::is_symlink) {
-            return Ok(None);
-        }
-
-        fs::create_dir_all(files::folder_of(&to))?;
-        if is_link {
-            #[cfg(unix)]
-            std::os::unix::fs::symlink(
-                crate::links::copied_target(name, &self.source.folder, &self.worktree.path)?,
-                &to,
-            )?;
-        } else {
-            fs::copy(from, &to)?;
-        }
-        Ok(Some(files::stamp(&to.symlink_metadata()?)))
-    }
-}
-
-/// Writes an exclude file with the person's global ignore patterns, followed by a pattern for each
-/// untracked file in the new worktree.
-fn write_excludes(git: &Git<'_>, file: &Path) -> io::Result<()> {
-    let copies = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
-    if copies.is_empty() {
-        return Ok(());
-    }
-    let config = std::env::var_os("XDG_CONFIG_HOME")
-        .map(PathBuf::from)
-        .or_else(|| Some(std::env::home_dir()?.join(".config")));
-    let global = git.run(["config", "--path", "core.excludesFile"]).ok().map(PathBuf::from);
-    let global = global.or(config.map(|folder| folder.join("git/ignore")));
-    let mut text = global.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
-    for name in copies {
-        text += "\n/";
-        text.extend(
-            name.chars()
-                .flat_map(|c| if c == '/' { [None, Some(c)] } else { [Some('\\'), Some(c)] })
-                .flatten(),
-        );
-    }
-    fs::write(file, text + "\n")
 }
 
 /// Describes what the caller's checkout has and the worktree lacks.
@@ -314,7 +243,7 @@ fn left_behind(
     let mut ignored = Vec::new();
     let mut changed = Vec::new();
     for (state, name) in status.iter().filter_map(|entry| entry.split_at_checked(3)) {
-        if !name.starts_with(FOLDER) && name != INCLUDE && !is_copied(name) {
+        if !name.starts_with(FOLDER) && name != copies::INCLUDE && !is_copied(name) {
             if state == "!! " { &mut ignored } else { &mut changed }.push(name.to_owned());
         }
     }

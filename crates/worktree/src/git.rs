@@ -20,6 +20,7 @@ use messaging_runtime::program;
 
 pub(crate) use new_dir::write_git_dir;
 pub(crate) use programs::{Programs, in_checkout, moved_to};
+pub(crate) use search_path::persons_path;
 pub use search_path::{confine_search_paths, set_git_path};
 
 /// The variables that point git at another repository, index or configuration file.
@@ -67,6 +68,7 @@ pub struct Git<'a> {
     variables: Vec<(&'static str, PathBuf)>,
     cancel: Option<Cancel<'a>>,
     lock: Option<Arc<File>>,
+    is_in_foreground: bool,
 }
 
 impl<'a> Git<'a> {
@@ -80,6 +82,7 @@ impl<'a> Git<'a> {
             variables: Vec::new(),
             cancel: None,
             lock: None,
+            is_in_foreground: false,
         }
     }
 
@@ -175,11 +178,13 @@ impl<'a> Git<'a> {
         Ok(git)
     }
 
-    /// Runs a command that Ctrl-C stops, and that may ask for a passphrase. Errors: its output.
-    pub(crate) fn in_foreground(
-        &self,
-        args: impl IntoIterator<Item: AsRef<OsStr>>,
-    ) -> io::Result<()> {
+    /// Lets Ctrl-C stop each command, and lets it ask for a passphrase.
+    pub(crate) fn in_foreground(self) -> Self {
+        Self { is_in_foreground: true, ..self }
+    }
+
+    /// Runs a command that starts the person's hooks, in the foreground. Errors: its output.
+    pub(crate) fn capture(&self, args: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<()> {
         capture(&mut self.command(args)?, None, OUTPUT_BYTES)
     }
 
@@ -197,9 +202,12 @@ impl<'a> Git<'a> {
             file.rewind()?;
             git.stdin(file);
         }
-        // Ctrl-C must not reach git in the middle of a checkout.
-        let Some(cancel) = self.cancel else { return program::in_background(&mut git).output() };
-        run_until(&mut git, cancel)
+        match self.cancel {
+            Some(cancel) => run_until(&mut git, cancel),
+            None if self.is_in_foreground => git.output(),
+            // Ctrl-C must not reach git in the middle of a checkout.
+            None => program::in_background(&mut git).output(),
+        }
     }
 
     /// Runs a command with `input`, and returns its output. Errors: git's message.
@@ -218,9 +226,10 @@ impl<'a> Git<'a> {
         input: &[u8],
     ) -> io::Result<Vec<u8>> {
         let output = self.output(args, input)?;
-        match output.status.success() {
-            true => Ok(output.stdout),
-            false => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim())),
+        match output.status.code() {
+            Some(0) => Ok(output.stdout),
+            None => Err(stopped()),
+            Some(_) => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim())),
         }
     }
 
@@ -335,7 +344,7 @@ pub(crate) fn capture(
         Some(cancel) => run_until(command, cancel)?.status,
         None => command.status()?,
     };
-    if status.success() {
+    if status.code().ok_or_else(stopped)? == 0 {
         return Ok(());
     }
 
@@ -343,8 +352,7 @@ pub(crate) fn capture(
     file.seek(io::SeekFrom::Start(file.metadata()?.len().saturating_sub(most)))?;
     file.take(most).read_to_end(&mut end)?;
     let said = messaging_core::secrets::redact(String::from_utf8_lossy(&end).trim());
-    let kind = status.code().map_or(io::ErrorKind::Interrupted, |_| io::ErrorKind::Other);
-    Err(io::Error::new(kind, if said.is_empty() { status.to_string() } else { said }))
+    Err(io::Error::other(if said.is_empty() { status.to_string() } else { said }))
 }
 
 /// Runs a command, and ends it with its descendants if it is cancelled.
@@ -359,5 +367,9 @@ fn run_until(command: &mut Command, cancel: Cancel<'_>) -> io::Result<Output> {
         }
     }
     group::end(group, Duration::ZERO);
-    Err(io::Error::new(io::ErrorKind::Interrupted, "the command was stopped before it finished"))
+    Err(stopped())
+}
+
+fn stopped() -> io::Error {
+    io::Error::new(io::ErrorKind::Interrupted, "the command was stopped before it finished")
 }

@@ -13,31 +13,35 @@ mod checkout;
 mod commit;
 mod config;
 mod conflicts;
+mod copies;
 mod create;
 pub mod git;
-mod journal;
+mod history;
+mod hooks;
+mod landing;
 mod letter_case;
 mod links;
 mod merge;
+mod mirror;
 mod place;
 mod portable;
 mod preview;
 mod private_git;
 mod progress;
 mod records;
-mod replay;
 mod resolve;
 mod review;
 mod settings;
 mod setup;
 mod snapshot;
+mod stage;
 mod submodules;
 mod target;
 mod trial;
 mod warnings;
 mod worktrees;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, TryLockError};
 use std::io;
@@ -165,10 +169,7 @@ impl Worktree {
     /// Returns the environment variable that makes the worker's own git ignore the files that we
     /// copied, and run filters and merge drivers as we do.
     pub fn git_settings(&self) -> Option<(&'static str, String)> {
-        self.settings_for(&self.origin().ok()?)
-    }
-
-    fn settings_for(&self, origin: &Origin) -> Option<(&'static str, String)> {
+        let origin = self.origin().ok()?;
         const NAME: &str = "GIT_CONFIG_PARAMETERS";
         let file = Some(self.exclude_file()).filter(|file| file.exists());
         let excludes = file.map(|file| format!("core.excludesFile={}", file.display()));
@@ -240,8 +241,12 @@ impl Worktree {
         }
         git.run(["update-ref", "--no-deref", "-d", &self.merged_tip()])?;
         remove_folder(&self.records())?;
-        if self.is_place_empty() {
-            remove_folder(files::folder_of(&self.path))?;
+        for folder in
+            BTreeSet::from([files::folder_of(&self.path), files::folder_of(&self.stage())])
+        {
+            if place::is_unused(folder) {
+                remove_folder(folder)?;
+            }
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Plans the merge of a worker's work, and records it once the commits are replayed.
+//! Plans the merge of a worker's work, builds its commits outside the checkout, and lands them.
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeSet;
@@ -9,8 +9,11 @@ use messaging_core::peer_text::one_line;
 use serde::Serialize;
 
 use crate::changes::{self, Change};
-use crate::journal::Journal;
-use crate::replay::{self, Step};
+use crate::history::{self, CommitText, PlannedCommit, WorkerCommit};
+use crate::hooks::CommitHooks;
+use crate::landing::{self, Landing, MergeLock};
+use crate::progress::RecordedMerge;
+use crate::stage::Stage;
 use crate::target::Target;
 use crate::{Claimed, Worktree, conflicts, links, some_of, warnings};
 
@@ -31,8 +34,8 @@ pub struct MergeOptions {
 pub enum MergeError {
     /// A conflict, an unfinished rebase or added markers. See [`Worktree::start_resolving`].
     Conflict(String),
-    /// The person's `git commit` failed, with this output.
-    Commit(String),
+    /// One of the person's hooks refused a commit, with this output.
+    Hook(String),
     /// Anything else.
     Other(String),
 }
@@ -41,8 +44,8 @@ impl fmt::Display for MergeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Conflict(why) | Self::Other(why) => f.write_str(why),
-            Self::Commit(output) => {
-                write!(f, "`git commit` failed, so nothing was merged: {output}")
+            Self::Hook(output) => {
+                write!(f, "a git hook refused a commit, so nothing was merged: {output}")
             }
         }
     }
@@ -105,19 +108,14 @@ pub struct MergePlan {
     ours: String,
     /// The commit after which the history is the worker's.
     start: String,
-    steps: Vec<Step>,
+    steps: Vec<PlannedCommit>,
     commits: u64,
     outside: Vec<String>,
 }
 
 impl Worktree {
-    /// Plans a merge and runs it without hooks. Errors: those of both steps.
-    pub fn merge(&self, cwd: &Path) -> io::Result<Merged> {
-        Ok(self.plan_merge(cwd, MergeOptions::default())?.run(false)?)
-    }
-
     /// Commits the worktree's files, and tries to merge them into the checkout that `cwd` is in, or
-    /// else into the worktree's own checkout. It changes nothing there, except to undo a killed merge.
+    /// else into the worktree's own checkout. It changes nothing there, except to finish an interrupted merge.
     ///
     /// Errors: a conflict, uncommitted work in the way, or the worktree is in use.
     pub fn plan_merge(&self, cwd: &Path, options: MergeOptions) -> Result<MergePlan, MergeError> {
@@ -126,7 +124,7 @@ impl Worktree {
         }
         self.require_checkout()?;
         let target = Target::at(self.target(cwd), &self.all)?;
-        let recovered = Journal::recover(&target)?;
+        let recovered = landing::finish_interrupted(&self.all, &target.checkout)?;
         let mut claimed = self.claim()?;
         let outside = claimed.commit_left_over()?.all();
 
@@ -191,11 +189,11 @@ impl MergePlan {
         sentences.join(" ")
     }
 
-    /// Commits the work in the person's checkout. `runs_hooks` says that they have agreed to run
+    /// Creates the commits, and fast-forwards the person's branch to them. `runs_hooks` says that they have agreed to run
     /// [`hooks`](Self::hooks) and [`changed_scripts`](Self::changed_scripts).
     ///
-    /// Errors: `git commit` failed, the checkout has changed since the plan, or a changed filter
-    /// script would run without consent. The checkout is then as it was.
+    /// Errors: a hook refused, the checkout has changed since the plan, or a changed filter script
+    /// would run without consent. The checkout is then as it was, unless the error says otherwise.
     pub fn run(mut self, runs_hooks: bool) -> Result<Merged, MergeError> {
         if !runs_hooks && !self.changed_filters.is_empty() {
             return Err(MergeError::Other(format!(
@@ -208,16 +206,18 @@ impl MergePlan {
             self.warnings.extend(warnings::sentence(start, &self.hooks.drain(..).collect()));
         }
 
-        let mut commit = self.ours.clone();
-        if self.start != self.tip {
-            let worktree = &self.claimed.worktree;
-            let work = [self.start.clone(), self.tip.clone()];
-            let journal = Journal::begin(&self.target, (&self.into, &self.ours), worktree, work)?;
-            commit = replay::run(journal, &self.steps, !self.hooks.is_empty())?;
-        }
+        let commit = if self.start == self.tip { self.ours.clone() } else { self.land()? };
         if commit != self.ours {
             // The work is merged and recorded, also if the worker's branch cannot follow.
             let _ = self.move_worker(&commit);
+            if !self.hooks.is_empty()
+                && let Err(output) = CommitHooks::of(&self.target).run_after_commit(&self.target)
+            {
+                self.warnings.push(format!(
+                    "Your post-commit hook failed: {}",
+                    one_line(&output.to_string(), 400)
+                ));
+            }
         }
 
         let created = self.steps.len() as u64;
@@ -232,6 +232,29 @@ impl MergePlan {
             commit,
             warnings,
         })
+    }
+
+    /// Runs the hooks in the stage, and moves the branch to the commits that they leave. Returns the last.
+    fn land(&mut self) -> Result<String, MergeError> {
+        let Self { claimed, target, into, ours, .. } = self;
+        let worktree = &claimed.worktree;
+        let lock = MergeLock::take(&worktree.all, &target.checkout)?;
+        let hooks = CommitHooks::of(target);
+        if !self.hooks.is_empty() && hooks.need_stage() {
+            let stage = Stage::prepare(&worktree.stage(), target, into, ours)?;
+            self.steps = stage.run_hooks(&hooks, &self.steps, &mut self.warnings)?;
+        }
+
+        let after = history::create(target, ours, &self.steps)?;
+        let merge = RecordedMerge {
+            into: into.clone(),
+            before: ours.clone(),
+            after: after.clone(),
+            base: self.start.clone(),
+        };
+        Landing { worktree: worktree.path.clone(), tip: self.tip.clone(), merge }
+            .run(target, &lock)?;
+        Ok(after)
     }
 
     /// Returns the tree that merging all of the work gives.
@@ -280,27 +303,29 @@ impl MergePlan {
         let staged = changes::staged(&git, &self.ours)?;
         self.target.check_clear(&whole, &staged)?;
 
-        let history =
-            git.run(["rev-list", "--reverse", "--parents"].into_iter().chain(self.range()))?;
-        self.commits = history.lines().count() as u64;
+        let history = history::read(&git, &self.range())?;
+        self.commits = history.len() as u64;
         let is_single = options.squash || options.message.is_some() || self.commits == 1;
         if !is_single && let Some((steps, changes)) = self.each_commit(&history, &tree, &staged)? {
             self.steps = steps;
             return Ok(changes);
         }
 
-        let like_tip = |message: &str| git.commit(&format!("{}^{{tree}}", self.tip), &[], message);
-        let source = match &options.message {
-            Some(message) => like_tip(message)?,
-            None if self.commits == 1 => self.tip.clone(),
-            None => {
-                let list =
-                    ["rev-list", "--reverse", "--no-merges", "--no-commit-header", "--format=%B"];
-                let messages = git.run(list.into_iter().chain(self.range()))?;
-                like_tip(if messages.is_empty() { &self.branch } else { &messages })?
+        let own = history.iter().filter(|commit| commit.parents.len() < 2);
+        let messages = Vec::from_iter(own.map(|commit| commit.text.message.trim())).join("\n\n");
+        let text = match (&options.message, &history[..]) {
+            (Some(message), _) => CommitText { message: message.clone(), author: None },
+            (None, [only]) => only.text.clone(),
+            (None, _) if messages.is_empty() => {
+                CommitText { message: self.branch.clone(), author: None }
             }
+            (None, _) => CommitText { message: messages, author: None },
         };
-        self.steps = vec![Step { source, onto: self.ours.clone(), tree }];
+        self.steps = vec![PlannedCommit {
+            text,
+            onto: git.run(["rev-parse", &format!("{}^{{tree}}", self.ours)])?,
+            tree,
+        }];
         Ok(whole)
     }
 
@@ -308,13 +333,13 @@ impl MergePlan {
     /// scaffolding, markers, or a commit that does not apply alone.
     fn each_commit(
         &self,
-        history: &str,
+        history: &[WorkerCommit],
         goal: &str,
         staged: &[Change],
-    ) -> io::Result<Option<(Vec<Step>, Vec<Change>)>> {
+    ) -> io::Result<Option<(Vec<PlannedCommit>, Vec<Change>)>> {
         let git = self.target.git();
         let range = self.range();
-        if history.lines().any(|line| line.split(' ').count() != 2)
+        if history.iter().any(|commit| commit.parents.len() != 1)
             || links::is_in_history(&git, &range, &self.tip)?
             || conflicts::is_in_history(&git, &range)?
         {
@@ -323,13 +348,15 @@ impl MergePlan {
 
         let mut steps = Vec::new();
         let mut all = Vec::new();
-        let mut onto = self.ours.clone();
-        for (commit, parent) in history.lines().filter_map(|line| line.split_once(' ')) {
-            let Ok(tree) = self.target.try_merge(parent, &onto, commit)? else { return Ok(None) };
+        let mut onto = git.run(["rev-parse", &format!("{}^{{tree}}", self.ours)])?;
+        for WorkerCommit { id, parents, text } in history {
+            let Ok(tree) = self.target.try_merge(&parents.concat(), &onto, id)? else {
+                return Ok(None);
+            };
             let changes = changes::between(&git, &onto, &tree)?;
             if !changes.is_empty() {
                 let onto = std::mem::replace(&mut onto, tree.clone());
-                steps.push(Step { source: commit.to_owned(), onto, tree });
+                steps.push(PlannedCommit { text: text.clone(), onto, tree });
                 all.extend(changes);
             }
         }
@@ -357,14 +384,16 @@ impl MergePlan {
         let mut scripts = target.changes_to(&target.scripts_of("filter."), changes);
         self.changed_filters = scripts.iter().cloned().collect();
 
-        let hooks = target.hooks()?;
-        let others =
-            target.changes_to(&[hooks.paths, target.scripts_of("merge.")].concat(), changes);
-        if no_verify || hooks.names.is_empty() {
+        let hooks = CommitHooks::of(target);
+        let others = target.changes_to(
+            &[hooks.paths(), target.scripts_of("hook."), target.scripts_of("merge.")].concat(),
+            changes,
+        );
+        if no_verify || hooks.names().is_empty() {
             self.warnings
                 .extend(warnings::sentence("The work changes scripts that git runs:", &others));
         } else {
-            self.hooks = hooks.names;
+            self.hooks = hooks.names();
             scripts.extend(others);
         }
         self.changed_scripts = scripts.into_iter().collect();
@@ -390,7 +419,7 @@ impl MergePlan {
         if !changes.is_empty() {
             changes::check_out(&private, tip, commit).inspect_err(|_| {
                 // A file that a failed filter left out would count as deleted by the worker.
-                let _ = crate::journal::write_back(&private, &changes);
+                let _ = changes::write_back(&private, &changes);
             })?;
             private.save_index()?;
         }

@@ -18,6 +18,9 @@ use crate::{FOLDER, Worktree};
 /// The packages that Node.js looks for in every folder above a script.
 pub(crate) const PACKAGES: &str = "node_modules";
 
+/// The name of the stage. No worktree's name has a dot.
+const STAGE: &str = "messaging.stage";
+
 /// Returns the folder beside a checkout.
 pub(crate) fn beside(checkout: &Path) -> PathBuf {
     let mut path = checkout.as_os_str().to_owned();
@@ -153,12 +156,22 @@ impl Worktree {
         write!(fs::File::options().append(true).create(true).open(file)?, "\n{pattern}\n")
     }
 
-    /// Whether the folder that held it has nothing left but our own files.
-    pub(crate) fn is_place_empty(&self) -> bool {
-        let is_ours = |path: PathBuf| {
-            path.ends_with(".gitignore") || (path.ends_with(PACKAGES) && path.is_symlink())
-        };
-        fs::read_dir(files::folder_of(&self.path))
-            .is_ok_and(|mut all| all.all(|it| it.is_ok_and(|it| is_ours(it.path()))))
+    /// Returns the folder of the stage, which its checkout's worktrees share.
+    pub(crate) fn stage(&self) -> PathBuf {
+        match self.path.starts_with(&self.checkout.folder) {
+            true => choose(&self.checkout).0.join(STAGE),
+            false => self.path.with_file_name(STAGE),
+        }
     }
+}
+
+/// Whether a folder of worktrees has nothing left but our own files.
+pub(crate) fn is_unused(place: &Path) -> bool {
+    let is_ours = |path: PathBuf| {
+        path.ends_with(".gitignore")
+            || path.ends_with(STAGE)
+            || (path.ends_with(PACKAGES) && path.is_symlink())
+    };
+    fs::read_dir(place)
+        .is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|entry| is_ours(entry.path()))))
 }

@@ -36,7 +36,7 @@ pub(crate) struct Progress {
     /// The bases that a resolved conflict replaced. They are still in the worker's history.
     earlier: Vec<String>,
     /// Our merges, oldest first.
-    pub(crate) merges: Vec<Landing>,
+    pub(crate) merges: Vec<RecordedMerge>,
     /// The person's commit that is being merged into the worktree, and will be the next base.
     pub(crate) resolving: Option<String>,
     /// The conflicting files that were handed back, each with whether it had markers.
@@ -47,7 +47,7 @@ pub(crate) struct Progress {
 
 /// A merge of ours.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Landing {
+pub(crate) struct RecordedMerge {
     pub(crate) into: String,
     /// The branch's commit before the merge.
     pub(crate) before: String,
@@ -71,7 +71,7 @@ impl Progress {
     }
 
     /// Records that the work up to `tip` is merged.
-    pub(crate) fn land(&mut self, tip: &str, landing: Landing) {
+    pub(crate) fn land(&mut self, tip: &str, landing: RecordedMerge) {
         self.base = tip.to_owned();
         self.merges.push(landing);
         self.resolving = None;
@@ -180,7 +180,7 @@ impl Worktree {
     }
 
     /// Whether a merge is still on a branch, perhaps rebased.
-    fn is_kept(&self, Landing { into, before, after, .. }: &Landing) -> bool {
+    fn is_kept(&self, RecordedMerge { into, before, after, .. }: &RecordedMerge) -> bool {
         let git = self.checkout.git();
         let has_copies = |branch: &str| {
             let sides = format!("{branch}...{after}");
@@ -203,7 +203,7 @@ struct State {
 
 impl State {
     /// Returns our last merge, unless there is newer work.
-    fn landing(&self) -> Option<&Landing> {
+    fn landing(&self) -> Option<&RecordedMerge> {
         self.progress.merges.last().filter(|_| self.tip == self.progress.base)
     }
 

@@ -10,7 +10,6 @@ use messaging_runtime::files;
 
 use crate::checkout::read_text;
 use crate::git::is_object_id;
-use crate::journal::Journal;
 use crate::private_git::PrivateGit;
 use crate::target::Target;
 use crate::{Claimed, Worktree, conflicts, merge, trial};
@@ -22,7 +21,7 @@ impl Worktree {
     /// Errors: the worktree is in use, or git's message.
     pub fn start_resolving(&self, cwd: &Path) -> io::Result<String> {
         let target = Target::at(self.target(cwd), &self.all)?;
-        Journal::recover(&target)?;
+        crate::landing::finish_interrupted(&self.all, &target.checkout)?;
         let (into, theirs) = target.head()?;
         let mut claimed = self.claim()?;
         // Use the same merge drivers as the trial merge.

@@ -6,7 +6,6 @@ use std::path::Path;
 
 use crate::checkout::Checkout;
 use crate::git::Git;
-use crate::journal::Journal;
 use crate::snapshot::LeftOut;
 use crate::target::Target;
 use crate::{Claimed, Origin, Worktree, progress, some_of};
@@ -115,8 +114,9 @@ impl Worktree {
                 .into_iter()
                 .try_for_each(|folder| crate::remove_folder(folder));
         }
-        if let Ok(target) = Target::at(self.target(cwd), &self.all) {
-            Journal::recover(&target)?;
+        let finished = crate::landing::finish_interrupted(&self.all, &self.target(cwd));
+        if !force {
+            finished?;
         }
         let mut claimed = self.claim()?;
         self.check_removable()?;

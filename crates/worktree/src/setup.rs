@@ -1,15 +1,18 @@
-//! Runs the person's `messaging.setup` command in a new worktree.
+//! Runs the person's `messaging.setup` command, in a new worktree or in the stage.
 //! Spec: §11 "Workers"
 
-use std::io;
+use std::path::Path;
 use std::process::Stdio;
+use std::{fs, io};
 
 use messaging_runtime::{files, program};
 
 use crate::checkout::Checkout;
 use crate::config::GitConfig;
 use crate::git::{self, Cancel, Git};
-use crate::{Origin, Worktree};
+use crate::private_git::copy_index;
+use crate::target::Target;
+use crate::{Origin, Worktree, mirror};
 
 const KEY: &str = "messaging.setup";
 /// How much of a failed command's output fits into the error of `spawn`.
@@ -20,28 +23,52 @@ impl Worktree {
     pub(crate) fn set_up(
         &self,
         git: &Git<'_>,
-        config: &GitConfig,
+        target: &Target,
         origin: &mut Origin,
         cancel: Cancel<'_>,
     ) -> io::Result<()> {
-        let Some(line) = command(&self.checkout, config)? else { return Ok(()) };
-        let mut command = program::shell(line.as_ref());
-        command.current_dir(&self.path).env("PWD", &self.path).stdin(Stdio::null());
-        for name in git::LOCAL_VARIABLES {
-            command.env_remove(name);
+        let Some(line) = command(&target.persons, &target.config)? else { return Ok(()) };
+
+        // It sees a mirror. A tool such as pre-commit would otherwise make the person's hooks run a
+        // program in the worktree, which the worker can edit and `clean` deletes.
+        let entry = self.git_dir();
+        let mirror = entry.join("messaging.setup");
+        mirror::write(&mirror, target, &self.own_branch(), &origin.base)?;
+        copy_index(&entry.join("index"), &mirror.join("index"))?;
+        fs::write(self.path.join(".git"), format!("gitdir: {}\n", mirror.display()))?;
+        run(&line, &self.path, Some(cancel))?;
+
+        self.restore_link()?;
+        copy_index(&mirror.join("index"), &entry.join("index"))?;
+        // Submodules that it has initialised keep their repositories in the mirror.
+        match mirror.join("modules").exists() {
+            true => fs::remove_file(mirror.join("config"))?,
+            false => fs::remove_dir_all(mirror)?,
         }
-        command.envs(self.settings_for(origin));
-        git::capture(&mut command, Some(cancel), SHOWN_BYTES)
-            .map_err(|error| io::Error::other(format!("the command in {KEY} failed: {error}")))?;
 
         let mut names =
             git.list(["ls-files", "-z", "--others", "--modified", "--exclude-standard"])?;
         names.extend(std::mem::take(&mut origin.copied).into_keys());
-        origin
-            .copied
-            .extend(names.into_iter().filter_map(|it| self.stamp(&it).map(|stamp| (it, stamp))));
+        origin.copied.extend(
+            names.into_iter().filter_map(|name| self.stamp(&name).map(|stamp| (name, stamp))),
+        );
         Ok(())
     }
+}
+
+/// Runs the command in a folder. Errors: the end of its output.
+pub(crate) fn run(line: &str, folder: &Path, cancel: Option<Cancel<'_>>) -> io::Result<()> {
+    let mut command = program::shell(line.as_ref());
+    command
+        .current_dir(folder)
+        .env("PWD", folder)
+        .env("PATH", git::persons_path())
+        .stdin(Stdio::null());
+    for name in git::LOCAL_VARIABLES {
+        command.env_remove(name);
+    }
+    git::capture(&mut command, cancel, SHOWN_BYTES)
+        .map_err(|error| io::Error::other(format!("the command in {KEY} failed: {error}")))
 }
 
 /// Reads the command.

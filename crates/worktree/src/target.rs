@@ -5,23 +5,13 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use messaging_runtime::{files, program};
+use messaging_runtime::files;
 
 use crate::changes::{self, Change};
 use crate::checkout::Checkout;
 use crate::config::GitConfig;
 use crate::git::{Git, Programs};
 use crate::{Worktrees, conflicts, some_of};
-
-/// The hooks that `git commit` runs.
-const COMMIT_HOOKS: [&str; 6] = [
-    "pre-commit",
-    "prepare-commit-msg",
-    "commit-msg",
-    "post-commit",
-    "post-index-change",
-    "reference-transaction",
-];
 
 /// A checkout that takes a worker's work.
 pub(crate) struct Target {
@@ -32,13 +22,6 @@ pub(crate) struct Target {
     pub(crate) programs: Programs,
     pub(crate) worktrees: Worktrees,
     git: Git<'static>,
-}
-
-/// A checkout's commit hooks.
-pub(crate) struct Hooks {
-    pub(crate) names: Vec<String>,
-    /// The hooks' folder and the targets of their links.
-    pub(crate) paths: Vec<PathBuf>,
 }
 
 impl Target {
@@ -71,7 +54,13 @@ impl Target {
     pub(crate) fn head(&self) -> io::Result<(String, String)> {
         let refuse =
             |why: &str| io::Error::other(format!("{} {why}", self.checkout.folder.display()));
-        if let Some(command) = conflicts::open_command(&self.git, &self.checkout) {
+        let is_open = |name: &str| self.checkout.git_dir.join(name).exists();
+        let between_steps = [("BISECT_START", "bisect"), ("sequencer", "cherry-pick")]
+            .into_iter()
+            .find(|(name, _)| is_open(name));
+        if let Some(command) = conflicts::open_command(&self.git, &self.checkout)
+            .or(between_steps.map(|(_, command)| command))
+        {
             return Err(refuse(&format!("has an unfinished `git {command}`")));
         }
 
@@ -89,25 +78,6 @@ impl Target {
                 some_of(names)
             ))),
         }
-    }
-
-    fn configured_hooks(&self) -> impl Iterator<Item = &str> {
-        self.programs.keys().filter_map(|key| key.strip_prefix("hook.")?.strip_suffix(".command"))
-    }
-
-    pub(crate) fn hooks(&self) -> io::Result<Hooks> {
-        let folder = self.git().with_hooks().run(["rev-parse", "--git-path", "hooks"])?;
-        let folder = self.checkout.folder.join(folder);
-        let runs = |path: &Path| program::is_executable(path) || (cfg!(windows) && path.is_file());
-        let found = COMMIT_HOOKS.into_iter().filter(|name| runs(&folder.join(name)));
-        let names = found.chain(self.configured_hooks()).map(str::to_owned).collect();
-
-        let mut paths = Vec::from(COMMIT_HOOKS.map(|name| folder.join(name)));
-        // Husky's generated hooks, in `.husky/_`, run the scripts one folder up.
-        paths.extend(folder.parent().filter(|_| folder.ends_with("_")).map(Path::to_owned));
-        paths.push(folder);
-        paths.extend(self.scripts_of("hook."));
-        Ok(Hooks { names, paths })
     }
 
     /// Lists the files that the commands of one section of the settings name.

@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use messaging_runtime::files;
 
-use crate::git::Git;
+use crate::git::{Git, is_object_id};
 use crate::target::Target;
 
 /// The reference that newer versions of git overwrite with the tree of each merge.
@@ -28,6 +28,31 @@ impl Target {
             _ => {}
         }
 
+        // Before version 2.45 git cannot do this with trees, and before 2.40 not at all.
+        let base = format!("--merge-base={start}");
+        let merged = self.git().output(
+            [
+                "merge-tree",
+                "--write-tree",
+                "--name-only",
+                "--no-messages",
+                "-z",
+                &base,
+                ours,
+                theirs,
+            ],
+            &[],
+        )?;
+        let text = String::from_utf8_lossy(&merged.stdout);
+        let mut fields = text.split_terminator('\0').map(str::to_owned);
+        match (merged.status.code(), fields.next().filter(|tree| is_object_id(tree))) {
+            (Some(0), Some(tree)) => Ok(Ok(tree)),
+            (Some(1), Some(_)) => Ok(Err(fields.collect())),
+            _ => self.try_merge_in_index(start, ours, theirs),
+        }
+    }
+
+    fn try_merge_in_index(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
         let scratch = files::private_temporary_folder("messaging-merge", &std::env::temp_dir())?;
         let folder = scratch.path().join("files");
         fs::create_dir(&folder)?;

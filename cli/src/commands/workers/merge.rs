@@ -37,8 +37,8 @@ pub(crate) struct Diff {
 
 /// Commit a worker's work to your current branch
 ///
-/// Its commits are replayed with your own `git commit`. Your commit hooks run once you confirm, or with --yes. After a
-/// conflict or a failed hook, or if your uncommitted work is in the way, your checkout stays as it was.
+/// The commits are built outside your checkout, which then changes once, by a fast-forward. Your commit hooks run once
+/// you confirm, or with --yes. After a conflict or a failed hook, or if your uncommitted work is in the way, nothing changes.
 ///
 /// Examples:
 ///   messaging merge tests
@@ -147,7 +147,7 @@ impl Merge {
             return Ok(Report::declined());
         };
 
-        // No signal ends the program before the merge is done or undone.
+        // No signal ends the program before the merge is done.
         let _endings = messaging_runtime::stop::Endings::listen();
         let merged = plan.run(runs_hooks).map_err(refused)?;
         for warning in merged.warnings.iter().filter(|_| !context.globals.json) {
@@ -163,7 +163,7 @@ impl Merge {
     }
 }
 
-/// Undoes a killed merge, and says so. The step that follows reports a failure.
+/// Finishes an interrupted merge, and says so. The step that follows reports a failure.
 pub(super) fn recover(context: &Context, worktree: &Worktree) {
     if let Ok(Some(note)) = worktree.recover(&here()) {
         context.tell(&format!("{note}\n"));
@@ -227,17 +227,18 @@ fn refusal(
         MergeError::Conflict(_) => {
             format!("hand it back with `messaging merge {name} --resolve`.")
         }
-        MergeError::Commit(_) => {
-            "ask the worker for a fix, set the message with -m, or skip the hooks with --no-verify."
+        MergeError::Hook(_) => {
+            "ask the worker for a fix, set the message with -m, or skip the hooks with --no-verify. The hooks run in a separate \
+             folder: if a file is missing there, set `git config messaging.setup` or list it in .worktreeinclude."
                 .to_owned()
         }
         _ => "fix the cause, and run the command again.".to_owned(),
     };
     let error = match error {
-        MergeError::Commit(output) if !context.globals.json => {
+        MergeError::Hook(output) if !context.globals.json => {
             let output = terminal_safe(&output) + "\n";
             context.tell(&worker.map(|it| shown(context, it, &output)).unwrap_or(output));
-            MergeError::Commit("see its output above".to_owned())
+            MergeError::Hook("see its output above".to_owned())
         }
         other => other,
     };

@@ -3,7 +3,6 @@
 
 mod creating;
 mod merging;
-mod property;
 
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -188,43 +187,6 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
     );
     assert_eq!(shop.sh("cat b"), "Say hello\n");
     shop.assert_nothing_is_left();
-}
-
-#[test]
-fn a_merge_that_meets_the_persons_work_changes_nothing() {
-    let shop = Shop::new();
-    shop.sh("git config merge.autoStash true; git config branch.main.mergeOptions --squash");
-    shop.work("w", "echo theirs > a; echo theirs > b");
-    let state = "git rev-parse HEAD; git status --porcelain --ignored; git stash list; grep -rs . * || true; ls .git | grep -v ORIG_HEAD";
-    for (work, said) in [
-        ("echo mine > a", "uncommitted work in a"),
-        ("echo mine > a; git add a", "uncommitted work in a"),
-        ("echo mine > b", "uncommitted work in b"),
-        ("echo b > .gitignore; echo mine > b", "uncommitted work in b"),
-        ("echo mine > a; git commit -qam mine", "conflicts with your branch in a"),
-        ("rm a", "uncommitted work in a"),
-        ("git update-index --assume-unchanged a; echo mine > a", "uncommitted work in a"),
-        ("echo b > .gitignore; mkdir b; echo mine > b/c", "uncommitted work in b/c"),
-        ("git rev-parse HEAD > .git/MERGE_HEAD", "unfinished `git merge`"),
-        ("git switch -q --detach", "is not on a branch"),
-    ] {
-        let start = shop.sh("git rev-parse HEAD");
-        shop.sh(work);
-        let before = shop.sh(state);
-        let ran = shop.workers("merge w");
-        assert!(ran.status != 0 && ran.stderr.contains(said), "{work}: {ran:?}");
-        assert_eq!(shop.sh(state), before, "{work}");
-        shop.sh(&format!(
-            "git update-index --no-assume-unchanged a; git checkout -qf main; git reset -q --hard {}; rm -rf b .gitignore",
-            start.trim()
-        ));
-    }
-    shop.sh("echo mine > c; git add c; git commit -qm mine; echo more >> c");
-    shop.ok("merge w");
-    assert_eq!(
-        shop.sh("cat a c; git status --porcelain; git rev-list --merges --count HEAD"),
-        "theirs\nmine\nmore\n M c\n0\n"
-    );
 }
 
 #[test]
@@ -450,7 +412,7 @@ fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
 
     shop.sh("echo 'b filter=f' > .git/info/attributes");
     shop.sh(
-        "mkfifo ~/gate; git config filter.f.smudge 'mkdir ~/once && cat ~/gate > /dev/null; cat'",
+        "mkfifo ~/gate; git config filter.f.smudge 'test -e .git/index.lock && mkdir ~/once && cat ~/gate > /dev/null; cat'",
     );
     let mut merge = shop.command(&["workers", "merge", name]).process_group(0).spawn().unwrap();
     let gate = std::fs::File::options().write(true).open(shop.house.path().join("gate")).unwrap();

@@ -3,8 +3,11 @@
 #![cfg(unix)]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod interruptions;
+mod merging;
 mod places;
 mod planted;
+mod property;
 mod records;
 mod shop;
 mod snapshots;

@@ -7,6 +7,14 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use tempfile::TempDir;
 
+/// Leaves a staged, an edited, an untracked and an ignored file.
+pub(crate) const DIRTY: &str =
+    "echo 1 > staged; git add staged; echo 2 >> staged; echo 3 > untracked
+    echo ignored >> .git/info/exclude; echo 4 > ignored";
+pub(crate) const TWO_COMMITS: &str =
+    "echo two > a; git commit -nqam 'Two' --author 'W <w@example.org>'
+    echo three > a; mkdir d; echo bad > d/b";
+
 /// A home with the checkout `the shop`, whose branch `main` has the file `a`.
 pub(crate) struct Shop {
     pub(crate) home: PathBuf,
@@ -54,7 +62,7 @@ impl Shop {
     }
 
     /// Returns a command with a clean environment, in a process group of its own.
-    fn command(&self, program: &str) -> Command {
+    pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         command.env_clear().current_dir(&self.cwd).process_group(0);
         command.env("HOME", &self.home).env("PATH", std::env::var_os("PATH").unwrap());
@@ -98,6 +106,17 @@ impl Shop {
     pub(crate) fn work(&self, name: &str, script: &str) -> EndedWorker {
         let ran = self.driver(&format!("spawn {name}")).arg(script).output().unwrap();
         EndedWorker(serde_json::from_str(&stdout(ran)).unwrap())
+    }
+
+    pub(crate) fn hook(&self, name: &str, text: &str) {
+        self.script(&format!(".git/hooks/{name}"), text);
+    }
+
+    /// Describes the checkout: its commit, index, stash and settings, and each file's mode and bytes.
+    pub(crate) fn state(&self) -> String {
+        self.sh("git rev-parse HEAD; git ls-files -s; git stash list; cat .git/config; ls .git/hooks
+            find . -name .git -prune -o -type f -exec cksum {} + -o -print | sort
+            find . -name .git -prune -o -type f -perm -100 -print -o -type l -exec readlink {} ';' | sort")
     }
 
     /// Adds the submodule `lib`, with the file `l`.

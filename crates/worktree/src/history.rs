@@ -1,0 +1,104 @@
+//! Reads a worker's commits, and creates the person's from them.
+//! Spec: §11 "Workers"
+
+use std::io;
+
+use crate::config;
+use crate::git::Git;
+use crate::target::Target;
+
+/// A commit of the worker's.
+pub(crate) struct WorkerCommit {
+    pub(crate) id: String,
+    pub(crate) parents: Vec<String>,
+    pub(crate) text: CommitText,
+}
+
+/// A commit's message and author.
+#[derive(Clone, Debug)]
+pub(crate) struct CommitText {
+    pub(crate) message: String,
+    /// The name, address and date. Without them the person is the author.
+    pub(crate) author: Option<[String; 3]>,
+}
+
+/// A commit to create.
+#[derive(Debug)]
+pub(crate) struct PlannedCommit {
+    pub(crate) text: CommitText,
+    /// The tree that it was planned on.
+    pub(crate) onto: String,
+    pub(crate) tree: String,
+}
+
+/// Reads the commits that `range` selects for `rev-list`, oldest first.
+pub(crate) fn read(git: &Git<'_>, range: &[&str]) -> io::Result<Vec<WorkerCommit>> {
+    let format = "--format=%H %P%x00%an%x00%ae%x00@%ad%x00%B%x00";
+    let list = [
+        "rev-list",
+        "--reverse",
+        "--topo-order",
+        "--no-commit-header",
+        "--date=raw",
+        "--encoding=UTF-8",
+        format,
+    ];
+    let fields = git.list(list.iter().chain(range))?;
+
+    let commit = |fields: &[String]| {
+        let [ids, name, address, date, message] = fields else { return None };
+        let mut ids = ids.split_whitespace().map(str::to_owned);
+        let text = CommitText {
+            message: without_bookkeeping(message),
+            author: Some([name, address, date].map(String::clone)),
+        };
+        Some(WorkerCommit { id: ids.next()?, parents: ids.collect(), text })
+    };
+    Ok(fields.chunks(5).filter_map(commit).collect())
+}
+
+/// Removes the sentence with which earlier versions described their own commits.
+fn without_bookkeeping(message: &str) -> String {
+    let is_ours = |body: &str| {
+        body == "The files left in a worker's worktree."
+            || (body.starts_with("The files that worker ") && body.ends_with(" left uncommitted."))
+    };
+    match message.trim_end().split_once("\n\n") {
+        Some((subject, body)) if is_ours(body) => format!("{subject}\n"),
+        _ => message.to_owned(),
+    }
+}
+
+impl CommitText {
+    /// Makes git commit as this author.
+    pub(crate) fn authoring<'a>(&self, git: &Git<'a>) -> Git<'a> {
+        let names = ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_AUTHOR_DATE"];
+        let git = git.clone().with_setting("i18n.commitEncoding", "UTF-8");
+        names
+            .into_iter()
+            .zip(self.author.iter().flatten())
+            .fold(git, |git, (name, value)| git.with_variable(name, value))
+    }
+}
+
+/// Creates the commits on top of `parent`, signed if the person signs theirs, and returns the last.
+/// No branch moves.
+pub(crate) fn create(
+    target: &Target,
+    parent: &str,
+    commits: &[PlannedCommit],
+) -> io::Result<String> {
+    let signs =
+        target.config.find("commit.gpgsign").is_some_and(|setting| config::is_true(&setting.value));
+    let signing = if signs { "-S" } else { "--no-gpg-sign" };
+    // The signer may ask for a passphrase.
+    let git = target.persons.git().with_identity().in_foreground();
+
+    commits.iter().try_fold(parent.to_owned(), |parent, PlannedCommit { text, tree, .. }| {
+        let message = format!("{}\n", text.message.trim());
+        let id = text
+            .authoring(&git)
+            .feed(["commit-tree", signing, "-p", &parent, tree], message.as_bytes())?;
+        Ok(id.trim_end().to_owned())
+    })
+}

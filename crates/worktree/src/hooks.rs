@@ -1,0 +1,81 @@
+//! Finds the hooks that the person's own `git commit` would run.
+//! Spec: §11 "Workers"
+
+use std::io;
+use std::path::PathBuf;
+
+use messaging_runtime::program::{self, quoted};
+
+use crate::config;
+use crate::target::Target;
+
+const BEFORE_COMMIT: [&str; 3] = ["pre-commit", "prepare-commit-msg", "commit-msg"];
+const AFTER_COMMIT: &str = "post-commit";
+
+/// A checkout's commit hooks.
+pub(crate) struct CommitHooks {
+    folder: PathBuf,
+    /// The names of the hooks that git's configuration defines.
+    configured: Vec<String>,
+}
+
+impl CommitHooks {
+    pub(crate) fn of(Target { persons, config, programs, .. }: &Target) -> Self {
+        let folder = match config.find("core.hookspath") {
+            Some(setting) => persons.folder.join(config::with_home(&setting.value)),
+            None => persons.common.join("hooks"),
+        };
+        let configured =
+            programs.keys().filter_map(|key| key.strip_prefix("hook.")?.strip_suffix(".command"));
+        Self { folder, configured: configured.map(str::to_owned).collect() }
+    }
+
+    pub(crate) fn names(&self) -> Vec<String> {
+        let files = BEFORE_COMMIT
+            .into_iter()
+            .chain([AFTER_COMMIT])
+            .filter(|name| self.file(name).is_some());
+        files.map(str::to_owned).chain(self.configured.clone()).collect()
+    }
+
+    /// Lists the hooks' folder and files, which need not exist.
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        let mut paths = Vec::from_iter(
+            BEFORE_COMMIT.into_iter().chain([AFTER_COMMIT]).map(|name| self.folder.join(name)),
+        );
+        // Husky's generated hooks, in `.husky/_`, run the scripts one folder up.
+        if self.folder.ends_with("_") {
+            paths.extend(self.folder.parent().map(PathBuf::from));
+        }
+        paths.push(self.folder.clone());
+        paths
+    }
+
+    /// Whether any hook can refuse or change a commit.
+    pub(crate) fn need_stage(&self) -> bool {
+        self.before_commit().next().is_some() || !self.configured.is_empty()
+    }
+
+    /// Lists the hooks that run before a commit exists, each with its file.
+    pub(crate) fn before_commit(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
+        BEFORE_COMMIT.into_iter().filter_map(|name| Some((name, self.file(name)?)))
+    }
+
+    /// Runs `post-commit` in the person's checkout. Errors: its output.
+    pub(crate) fn run_after_commit(&self, target: &Target) -> io::Result<()> {
+        let Some(hook) = self.file(AFTER_COMMIT) else { return Ok(()) };
+        if target.checkout != target.persons {
+            return Ok(());
+        }
+
+        // An alias runs it as git would on every system. `git hook run` needs version 2.36.
+        let git = crate::git::Git::at(&target.persons.folder).with_hooks();
+        git.with_setting("alias.after-merge", &format!("!{}", quoted(&hook.to_string_lossy())))
+            .capture(["after-merge"])
+    }
+
+    fn file(&self, name: &str) -> Option<PathBuf> {
+        let path = self.folder.join(name);
+        (program::is_executable(&path) || (cfg!(windows) && path.is_file())).then_some(path)
+    }
+}

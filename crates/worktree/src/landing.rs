@@ -1,0 +1,351 @@
+//! Changes the person's checkout, once, by a fast-forward, and finishes one that was cut short.
+//! Spec: §11 "Workers"
+//!
+//! A fast-forward is not atomic, so a note exists while it runs. Nothing is ever undone.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use messaging_core::peer_text::one_line;
+use messaging_runtime::files;
+use messaging_runtime::lock::Locked;
+use serde::{Deserialize, Serialize};
+
+use crate::attributes::TreeAttributes;
+use crate::changes::{self, Change};
+use crate::checkout::{Checkout, read_text};
+use crate::progress::RecordedMerge;
+use crate::target::Target;
+use crate::{Worktree, Worktrees, git, place, some_of};
+
+/// How long to wait for another merge, or for the git that a killed one left running.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+/// How soon after our note git has taken its locks. A later lock is somebody else's.
+const LOCKS_WITHIN: Duration = Duration::from_secs(5);
+/// The longest name of a file, in bytes, on every common file system.
+const NAME_BYTES: usize = 255;
+
+/// The right to use a repository's stage, and to move its branches.
+pub(crate) struct MergeLock {
+    /// A copy of the lock's handle. Git inherits it, and so holds the lock if we are killed.
+    handle: Arc<File>,
+    _lock: Locked,
+}
+
+impl MergeLock {
+    pub(crate) fn take(worktrees: &Worktrees, checkout: &Checkout) -> io::Result<Self> {
+        files::create_private_folders(&notes(worktrees))?;
+        let file =
+            notes(worktrees).join(place::short_hash(&checkout.common)).with_extension("lock");
+        let deadline = Instant::now() + LOCK_TIMEOUT;
+        let mut lock = loop {
+            match Locked::open(&file) {
+                Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
+                    std::thread::sleep(Duration::from_millis(10))
+                }
+                Err(TryLockError::WouldBlock) => {
+                    return Err(io::Error::other(
+                        "another merge is still running in this repository",
+                    ));
+                }
+                taken => break taken?,
+            }
+        };
+        Ok(Self { handle: Arc::new(lock.file().try_clone()?), _lock: lock })
+    }
+}
+
+/// A fast-forward to commits that exist already.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Landing {
+    /// The worktree's folder.
+    pub(crate) worktree: PathBuf,
+    /// The worker's last commit.
+    pub(crate) tip: String,
+    pub(crate) merge: RecordedMerge,
+}
+
+impl Landing {
+    /// Moves the branch and its files, and records the work as merged.
+    ///
+    /// Errors: the checkout has changed, or git failed. The message says so if files were written.
+    pub(crate) fn run(self, target: &Target, lock: &MergeLock) -> io::Result<()> {
+        let RecordedMerge { into, before, after, .. } = &self.merge;
+        let note = note_file(&target.worktrees, &target.checkout);
+        if note.exists() {
+            return Err(io::Error::other("another merge into your checkout has not finished"));
+        }
+        if !self.is_at_start(target)? {
+            return Err(io::Error::other("your branch changed during the merge"));
+        }
+        if before == after {
+            return self.record(&target.worktrees);
+        }
+
+        let git = target.git();
+        let changes = changes::between(&git, before, after)?;
+        target.check_clear(&changes, &changes::staged(&git, before)?)?;
+        check_writable(target, after, &changes)?;
+
+        files::replace(&note, &serde_json::to_vec(&self)?)?;
+        match self.fast_forward(target, lock) {
+            Ok(()) => self.record(&target.worktrees)?,
+            Err(error) if PartialCheckout::find(target, &changes)?.has_begun() => {
+                return Err(unfinished(into, &error));
+            }
+            Err(error) => return fs::remove_file(note).and(Err(error)),
+        }
+        fs::remove_file(note)
+    }
+
+    fn is_at_start(&self, target: &Target) -> io::Result<bool> {
+        let (branch, commit) = target.head()?;
+        Ok(branch == self.merge.into && commit == self.merge.before)
+    }
+
+    fn fast_forward(&self, target: &Target, lock: &MergeLock) -> io::Result<()> {
+        // Without these overrides an autostash can leave conflicts, and `--squash` commits nothing.
+        // Unlike `-c`, the first option accepts any name of a branch.
+        let no_options =
+            format!("--config-env=branch.{}.mergeOptions=MESSAGING_EMPTY", self.merge.into);
+        let merge = [
+            "merge",
+            "--quiet",
+            "--ff-only",
+            "--no-overwrite-ignore",
+            "--no-autostash",
+            "--no-verify-signatures",
+        ];
+        let git =
+            target.git().holding(Arc::clone(&lock.handle)).with_variable("MESSAGING_EMPTY", "");
+        let git = git.with_variable("GIT_REFLOG_ACTION", "messaging merge");
+        git.run([no_options.as_str()].into_iter().chain(merge).chain([self.merge.after.as_str()]))
+            .map(drop)
+    }
+
+    pub(crate) fn record(self, worktrees: &Worktrees) -> io::Result<()> {
+        let Some(worktree) = worktrees.containing(&self.worktree) else { return Ok(()) };
+        let mut progress = worktree.origin()?.progress;
+        progress.land(&self.tip, self.merge);
+        worktree.record(&progress)
+    }
+
+    /// Finishes a fast-forward that was cut short, and says what became of it.
+    fn resume(self, target: &Target, lock: &MergeLock, note: &Path) -> io::Result<String> {
+        let RecordedMerge { into, before, after, .. } = &self.merge;
+        let git = target.git();
+        let subject = format!("An interrupted merge into {}", one_line(into, 256));
+        remove_git_locks(&target.checkout, into, note);
+
+        if !git.is_ancestor(after, &format!("refs/heads/{into}")) {
+            if !self.is_at_start(target)? {
+                return Ok(format!(
+                    "{subject} was not finished, because your checkout has moved on. Some of its files may be there: see `git status` and `git diff {before:.12}`."
+                ));
+            }
+            let changes = changes::between(&git, before, after)?;
+            let partial = PartialCheckout::find(target, &changes)?;
+            if !partial.has_begun() {
+                return Ok(format!("{subject} changed nothing."));
+            }
+
+            let resumed = partial.adopt(target).and_then(|()| {
+                // The time of the note tells the locks of the next git from the person's.
+                files::replace(note, &serde_json::to_vec(&self)?)?;
+                self.fast_forward(target, lock)
+            });
+            resumed.map_err(|error| unfinished(into, &error))?;
+        }
+        self.record(&target.worktrees)?;
+        Ok(format!("{subject} was finished."))
+    }
+}
+
+fn unfinished(into: &str, cause: &io::Error) -> io::Error {
+    io::Error::other(format!(
+        "the merge into {into} has written only some of its files, and the next merge finishes it: {cause}"
+    ))
+}
+
+/// Refuses files that git would fail to write halfway through the fast-forward, such as those whose
+/// Git LFS objects are missing.
+fn check_writable(target: &Target, commit: &str, changes: &[Change]) -> io::Result<()> {
+    let written = Vec::from_iter(changes.iter().filter(|change| change.new.is_blob()));
+    if let Some(change) =
+        written.iter().find(|change| change.path.iter().any(|name| name.len() > NAME_BYTES))
+    {
+        return Err(io::Error::other(format!("the name of {} is too long", change.name())));
+    }
+    if !target.programs.keys().any(|key| key.starts_with("filter.")) {
+        return Ok(());
+    }
+
+    let paths = Vec::from_iter(written.iter().map(|change| change.path.as_path()));
+    let attributes = TreeAttributes::of(&target.git(), commit, &paths)?;
+    let filters = attributes.values("filter")?;
+    let filtered = changes::new_entries(
+        written.into_iter().filter(|change| filters.contains_key(&change.path)),
+    );
+    if filtered.is_empty() {
+        return Ok(());
+    }
+
+    changes::stage(&attributes.git, &filtered)?;
+    let prefix = format!("--prefix={}/files/", attributes.scratch.path().display());
+    let paths = git::nul_terminated(&Vec::from_iter(filtered.iter().map(|(path, _)| *path)));
+    attributes
+        .git
+        .in_foreground()
+        .feed(["checkout-index", "--force", &prefix, "-z", "--stdin"], &paths)
+        .map(drop)
+}
+
+/// The changed files that are no longer as they were before a fast-forward.
+#[derive(Default)]
+struct PartialCheckout<'a> {
+    /// Those that are as the merge leaves them.
+    written: Vec<&'a Change>,
+    /// Those that git has removed or created, and not yet filled.
+    unfilled: Vec<&'a Change>,
+    /// Those that the person has edited since.
+    edited: Vec<String>,
+}
+
+impl<'a> PartialCheckout<'a> {
+    fn find(target: &Target, changes: &'a [Change]) -> io::Result<Self> {
+        let git = target.git();
+        let top = git.folder();
+        let mut not_old = changes::differing(&git, &changes::old_entries(changes))?;
+        changes::excuse(&git, changes, &mut not_old)?;
+        let touched =
+            Vec::from_iter(changes.iter().filter(|change| not_old.contains(&change.path)));
+        let not_new = changes::differing(&git, &changes::new_entries(touched.iter().copied()))?;
+
+        let mut partial = Self::default();
+        for change in touched {
+            let is_empty = top
+                .join(&change.path)
+                .symlink_metadata()
+                .is_ok_and(|found| found.is_file() && found.len() == 0);
+            match not_new.contains(&change.path) {
+                false => partial.written.push(change),
+                true if is_empty || !changes::has_file(top, &change.path) => {
+                    partial.unfilled.push(change)
+                }
+                true => partial.edited.push(change.name()),
+            }
+        }
+        Ok(partial)
+    }
+
+    fn has_begun(&self) -> bool {
+        !self.written.is_empty() || !self.unfilled.is_empty()
+    }
+
+    /// Makes the index agree with the written files, so that git continues with the others.
+    fn adopt(self, target: &Target) -> io::Result<()> {
+        if !self.edited.is_empty() {
+            let names = some_of(&self.edited);
+            return Err(io::Error::other(format!(
+                "it would overwrite your changes to {names}; move those files away"
+            )));
+        }
+
+        let git = target.git();
+        for change in
+            self.unfilled.iter().filter(|change| changes::has_file(git.folder(), &change.path))
+        {
+            fs::remove_file(git.folder().join(&change.path))?;
+        }
+        changes::stage(&git, &changes::new_entries(self.written))
+    }
+}
+
+/// Removes the locks that our git held when it was killed.
+fn remove_git_locks(checkout: &Checkout, branch: &str, note: &Path) {
+    let written = |path: &Path| path.metadata().ok()?.modified().ok();
+    let own = ["index.lock", "HEAD.lock", "ORIG_HEAD.lock"].map(|name| checkout.git_dir.join(name));
+    for lock in own.into_iter().chain([checkout.common.join(format!("refs/heads/{branch}.lock"))]) {
+        let delay = written(&lock)
+            .zip(written(note))
+            .and_then(|(lock, note)| lock.duration_since(note).ok());
+        if delay.is_some_and(|delay| delay < LOCKS_WITHIN) {
+            // Git names the file if it is still there.
+            let _ = fs::remove_file(lock);
+        }
+    }
+}
+
+/// Finishes an interrupted merge in a checkout, and says what became of it.
+pub(crate) fn finish_interrupted(
+    worktrees: &Worktrees,
+    checkout: &Checkout,
+) -> io::Result<Option<String>> {
+    let note = note_file(worktrees, checkout);
+    if !note.exists() {
+        return Ok(None);
+    }
+    let lock = MergeLock::take(worktrees, checkout)?;
+    // The merge may have ended meanwhile.
+    let Some(landing) = read_note(&note) else { return Ok(None) };
+
+    let outcome = landing.resume(&Target::at(checkout.clone(), worktrees)?, &lock, &note)?;
+    fs::remove_file(note)?;
+    Ok(Some(outcome))
+}
+
+fn notes(worktrees: &Worktrees) -> PathBuf {
+    worktrees.state.join("merges")
+}
+
+fn note_file(worktrees: &Worktrees, checkout: &Checkout) -> PathBuf {
+    notes(worktrees).join(place::short_hash(&checkout.git_dir)).with_extension("json")
+}
+
+fn read_note(file: &Path) -> Option<Landing> {
+    serde_json::from_slice(&fs::read(file).ok()?).ok()
+}
+
+/// What an earlier version recorded of a merge that it would have undone.
+#[derive(Deserialize)]
+struct OldJournal {
+    worktree: PathBuf,
+    before: String,
+}
+
+impl OldJournal {
+    const FOLDER: &str = "messaging.merge";
+
+    fn read(checkout: &Checkout) -> Option<Self> {
+        let text = read_text(&checkout.git_dir.join(Self::FOLDER).join("journal.json"))?;
+        serde_json::from_str::<Self>(&text)
+            .ok()
+            .filter(|journal| git::is_object_id(&journal.before))
+    }
+}
+
+impl Worktree {
+    /// Finishes an interrupted merge in the checkout that would take this work, and says what became of it.
+    ///
+    /// Errors: a file is in the way, or git's message.
+    pub fn recover(&self, cwd: &Path) -> io::Result<Option<String>> {
+        let checkout = self.target(cwd);
+        let old = OldJournal::read(&checkout).map(|OldJournal { before, .. }| {
+            let folder = one_line(&checkout.git_dir.join(OldJournal::FOLDER).to_string_lossy(), 4_096);
+            format!("A merge by an earlier version did not finish. Inspect it with `git status` and `git log {before:.12}..`, and then delete {folder}.")
+        });
+        Ok(finish_interrupted(&self.all, &checkout)?.or(old))
+    }
+
+    /// Whether a merge of this work has begun to change a checkout, and has not ended.
+    #[must_use]
+    pub fn is_half_merged(&self) -> bool {
+        let mut notes = fs::read_dir(notes(&self.all)).into_iter().flatten().flatten();
+        notes.any(|note| {
+            read_note(&note.path()).is_some_and(|landing| landing.worktree == self.path)
+        }) || OldJournal::read(&self.checkout).is_some_and(|journal| journal.worktree == self.path)
+    }
+}

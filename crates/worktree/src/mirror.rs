@@ -1,0 +1,71 @@
+//! Writes a separate repository with the person's objects, references and settings.
+//! Spec: §11 "Workers"
+//!
+//! Hooks and the setup command run in one, so that they cannot change the person's stash, hooks or
+//! configuration.
+
+use std::path::Path;
+use std::{fs, io};
+
+use messaging_runtime::files;
+
+use crate::checkout::read_text;
+use crate::config::GitSetting;
+use crate::git;
+use crate::private_git::{EXCLUDED, SPARSE_PATTERNS};
+use crate::target::Target;
+
+/// The starts of the keys that describe the person's repository itself, or lead back to it.
+const NOT_COPIED: [&str; 10] = [
+    "core.bare",
+    "core.fsmonitor",
+    "core.hookspath",
+    "core.repositoryformatversion",
+    "core.splitindex",
+    "core.worktree",
+    "extensions.",
+    "include.",
+    "includeif.",
+    "lfs.storage",
+];
+
+/// Creates the git folder of a mirror whose `branch` is at `commit`.
+pub(crate) fn write(git_dir: &Path, target: &Target, branch: &str, commit: &str) -> io::Result<()> {
+    let Target { persons, config, .. } = target;
+    let is_copied = |GitSetting { key, is_untrusted, .. }: &&GitSetting| {
+        let is_harmless = key.starts_with("core.sparsecheckout") || key.starts_with("user.");
+        (!is_untrusted || is_harmless) && !NOT_COPIED.iter().any(|start| key.starts_with(start))
+    };
+    let moved = |GitSetting { key, value, .. }: &GitSetting| {
+        let command = target
+            .programs
+            .get(key)
+            .and_then(|command| git::in_checkout(key, command, &persons.folder));
+        (key.clone(), command.unwrap_or_else(|| value.clone()))
+    };
+    let mut settings = Vec::from_iter(config.0.iter().filter(is_copied).map(moved));
+    settings.extend(config.file_settings(persons).remove_entry("lfs.storage"));
+    let settings = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+    git::write_git_dir(git_dir, &format!("ref: refs/heads/{branch}"), commit, settings)?;
+
+    let objects = persons.common.join("objects");
+    fs::write(git_dir.join("objects/info/alternates"), objects.as_os_str().as_encoded_bytes())?;
+    let shared = ["shallow", "info/attributes", EXCLUDED].map(|name| (&persons.common, name));
+    for (folder, name) in shared.into_iter().chain([(&persons.git_dir, SPARSE_PATTERNS)]) {
+        read_text(&folder.join(name))
+            .map(|text| fs::write(git_dir.join(name), text))
+            .transpose()?;
+    }
+
+    let list = [
+        "for-each-ref",
+        "--format=%(objectname) %(refname)",
+        "refs/heads",
+        "refs/remotes",
+        "refs/tags",
+    ];
+    fs::write(git_dir.join("packed-refs"), persons.git().bytes(list, &[])?)?;
+    let reference = git_dir.join("refs/heads").join(branch);
+    fs::create_dir_all(files::folder_of(&reference))?;
+    fs::write(reference, format!("{commit}\n"))
+}

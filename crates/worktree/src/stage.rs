@@ -1,0 +1,260 @@
+//! Runs the person's commit hooks in the stage: a separate repository, outside their checkout.
+//! Spec: §11 "Workers"
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_runtime::program::quoted;
+use messaging_runtime::{access, files};
+
+use crate::changes::{self, Change};
+use crate::git::Git;
+use crate::history::{CommitText, PlannedCommit};
+use crate::hooks::CommitHooks;
+use crate::private_git::EXCLUDED;
+use crate::target::Target;
+use crate::{
+    MergeError, copies, mirror, place, remove_folder, setup, some_of, submodules, warnings,
+};
+
+/// The folders of installed packages that the stage borrows if there is no setup command.
+const LINKED: [&str; 2] = [place::PACKAGES, ".venv"];
+/// The file in the stage's git folder that says that its last use ended in order.
+const AT_REST: &str = "messaging.rest";
+/// The folder in the stage's git folder whose hooks run the person's.
+const WRAPPERS: &str = "messaging.hooks";
+
+/// A checkout of the branch that takes a merge. Use it only under the [`MergeLock`](crate::landing::MergeLock).
+pub(crate) struct Stage<'a> {
+    target: &'a Target,
+    git: Git<'static>,
+    git_dir: PathBuf,
+    /// The folders that are links to the person's.
+    links: Vec<String>,
+}
+
+impl<'a> Stage<'a> {
+    /// Checks out `commit` as `branch`, with the files that the person's tools need.
+    pub(crate) fn prepare(
+        folder: &Path,
+        target: &'a Target,
+        branch: &str,
+        commit: &str,
+    ) -> io::Result<Self> {
+        let git_dir = folder.join(".git");
+        let git = Git::at(folder).in_foreground();
+        renew(folder, target, branch, commit)?;
+        git.run(["read-tree", "--reset", "-u", commit])?;
+        git.run(["clean", "--quiet", "-ffd"])?;
+
+        let checkout = &target.persons.folder;
+        for (name, _) in git.submodules()? {
+            remove_folder(&folder.join(name))?;
+        }
+        submodules::clone_all(&git, checkout)?;
+        for name in copies::included(&target.persons.git())? {
+            // An earlier merge may have left the file.
+            if changes::has_file(folder, name.as_ref()) {
+                fs::remove_file(folder.join(&name))?;
+            }
+            copies::copy(checkout, folder, &name, true)?;
+        }
+
+        let mut links = Vec::new();
+        match setup::command(&target.persons, &target.config)? {
+            Some(line) => setup::run(&line, folder, None)?,
+            None => links.extend(
+                LINKED.into_iter().filter(|name| link(checkout, folder, name)).map(str::to_owned),
+            ),
+        }
+
+        // A hook's `git add -A` must not take these files, whatever the work does to `.gitignore`.
+        let untracked = git.list(["ls-files", "-z", "--others", "--directory"])?;
+        let mut excluded =
+            fs::File::options().append(true).create(true).open(git_dir.join(EXCLUDED))?;
+        excluded.write_all(copies::ignore_patterns(&untracked).as_bytes())?;
+        Ok(Self { target, git, git_dir, links })
+    }
+
+    /// Commits each planned tree with the hooks. Returns the commits as the hooks left them, with
+    /// their objects in the person's repository, and adds to `notes` what the person should know.
+    pub(crate) fn run_hooks(
+        self,
+        hooks: &CommitHooks,
+        planned: &[PlannedCommit],
+        notes: &mut Vec<String>,
+    ) -> Result<Vec<PlannedCommit>, MergeError> {
+        self.write_wrappers(hooks)?;
+        let commits = self.commit_all(planned);
+        if !matches!(&commits, Err(MergeError::Other(_))) {
+            // Without this file the next merge only takes longer.
+            let _ = fs::write(self.git_dir.join(AT_REST), "");
+        }
+        let commits = commits?;
+
+        if let (Some(planned), Some(made)) = (planned.last(), commits.last()) {
+            let fixed = changes::between(&self.target.git(), &planned.tree, &made.tree)?;
+            notes.extend(warnings::sentence(
+                "Your hooks changed",
+                &fixed.iter().map(Change::name).collect(),
+            ));
+        }
+        if !self.links.is_empty() {
+            notes.push(format!(
+                "Your hooks used the {} of your checkout, which may load your code instead of the worker's. Set messaging.setup to install their own.",
+                self.links.join(" and ")
+            ));
+        }
+        Ok(commits)
+    }
+
+    /// Writes hooks that run the person's own files, and not the worker's versions of them.
+    fn write_wrappers(&self, hooks: &CommitHooks) -> io::Result<()> {
+        let wrappers = self.git_dir.join(WRAPPERS);
+        fs::create_dir_all(&wrappers)?;
+        for (name, path) in hooks.before_commit() {
+            let wrapper = wrappers.join(name);
+            fs::write(
+                &wrapper,
+                format!("#!/bin/sh\nexec {} \"$@\"\n", quoted(&path.to_string_lossy())),
+            )?;
+            access::permissions(0o700)
+                .map(|mode| fs::set_permissions(&wrapper, mode))
+                .transpose()?;
+        }
+        Ok(())
+    }
+
+    fn commit_all(&self, planned: &[PlannedCommit]) -> Result<Vec<PlannedCommit>, MergeError> {
+        let mut commits = Vec::new();
+        let mut onto = planned.first().map(|first| first.onto.clone()).unwrap_or_default();
+        for commit in planned {
+            let wanted = self.with_fixes(commit, &onto)?;
+            self.git.run(["read-tree", "--reset", "-u", &wanted])?;
+            let message = self.commit_with_retry(&commit.text, &wanted)?;
+
+            let tree = self.git.run(["rev-parse", "HEAD^{tree}"])?;
+            if tree != wanted {
+                self.bring_back(&wanted, &tree)?;
+            }
+            if tree != onto {
+                let text = CommitText { message, author: commit.text.author.clone() };
+                commits.push(PlannedCommit {
+                    text,
+                    onto: std::mem::replace(&mut onto, tree.clone()),
+                    tree,
+                });
+            }
+        }
+        Ok(commits)
+    }
+
+    /// Returns a planned tree with the hooks' earlier fixes. It takes whole files, because merging a
+    /// reformatted file conflicts.
+    fn with_fixes(&self, commit: &PlannedCommit, fixed: &str) -> io::Result<String> {
+        if fixed == commit.onto {
+            return Ok(commit.tree.clone());
+        }
+        let scratch = tempfile::tempdir()?;
+        let git = self.target.git().with_new_index(&scratch.path().join("index"));
+        git.run(["read-tree", fixed])?;
+        changes::stage(
+            &git,
+            &changes::new_entries(&changes::between(&git, &commit.onto, &commit.tree)?),
+        )?;
+        git.run(["write-tree", "--missing-ok"])
+    }
+
+    /// Commits the index, and returns the message. A hook that fixes files and fails, as pre-commit
+    /// does, gets a second try.
+    fn commit_with_retry(&self, text: &CommitText, tree: &str) -> Result<String, MergeError> {
+        let message = self.git_dir.join("messaging.message");
+        let wrappers = self.git_dir.join(WRAPPERS);
+        let git = text.authoring(&self.git.clone().with_hooks().with_identity());
+        let git = git.with_setting("core.hooksPath", &wrappers.to_string_lossy());
+        let commit = || {
+            fs::write(&message, &text.message)?;
+            let file = format!("--file={}", message.display());
+            git.capture([
+                "commit",
+                "--quiet",
+                "--no-gpg-sign",
+                "--allow-empty",
+                "--allow-empty-message",
+                &file,
+            ])
+        };
+
+        let has_fixes = || {
+            let staged =
+                self.git.run(["add", "--update"]).and_then(|_| self.git.run(["write-tree"]));
+            staged.is_ok_and(|staged| staged != tree)
+        };
+        let committed = match commit() {
+            Err(refusal) if refusal.kind() != io::ErrorKind::Interrupted && has_fixes() => commit(),
+            other => other,
+        };
+        committed.map_err(|output| match output.kind() {
+            io::ErrorKind::Interrupted => MergeError::from(output),
+            _ => MergeError::Hook(output.to_string()),
+        })?;
+        Ok(self.git.run([
+            "rev-list",
+            "--max-count=1",
+            "--no-commit-header",
+            "--encoding=UTF-8",
+            "--format=%B",
+            "HEAD",
+        ])?)
+    }
+
+    /// Copies a tree that the hooks changed into the person's repository.
+    ///
+    /// Errors: a hook added a file, which could be a copy of the person's secrets.
+    fn bring_back(&self, wanted: &str, tree: &str) -> Result<(), MergeError> {
+        let by_hooks = changes::between(&self.git, wanted, tree)?;
+        let added = Vec::from_iter(
+            by_hooks.iter().filter(|change| change.old.is_absent()).map(Change::name),
+        );
+        if !added.is_empty() {
+            return Err(MergeError::Hook(format!(
+                "a hook added files that are not in the work: {}",
+                some_of(&added)
+            )));
+        }
+
+        let new_objects = format!("{tree}\n^{wanted}\n");
+        let pack = self.git.bytes(
+            ["pack-objects", "--quiet", "--revs", "--local", "--stdout"],
+            new_objects.as_bytes(),
+        )?;
+        self.target.git().bytes(["unpack-objects", "-q"], &pack)?;
+        Ok(())
+    }
+}
+
+/// Gives the stage a new git folder. Its files and their index stay, unless its last use was cut short.
+fn renew(folder: &Path, target: &Target, branch: &str, commit: &str) -> io::Result<()> {
+    let git_dir = folder.join(".git");
+    let kept = folder.join(".git-index");
+    let is_reusable = files::real(&git_dir).is_ok_and(|real| real == git_dir)
+        && git_dir.join(AT_REST).exists()
+        && files::rename(git_dir.join("index"), &kept).is_ok();
+    remove_folder(if is_reusable { &git_dir } else { folder })?;
+
+    mirror::write(&git_dir, target, branch, commit)?;
+    if is_reusable {
+        files::rename(kept, git_dir.join("index"))?;
+    }
+    // The setup command must not write through an earlier merge's links.
+    let mut links =
+        LINKED.map(|name| folder.join(name)).into_iter().filter(|path| path.is_symlink());
+    links.try_for_each(|link| fs::remove_file(&link).or_else(|_| fs::remove_dir(&link)))
+}
+
+/// Links one of the checkout's folders into the stage, unless the stage has it. Returns whether it did.
+fn link(checkout: &Path, stage: &Path, name: &str) -> bool {
+    checkout.join(name).is_dir()
+        && place::link_folder(&checkout.join(name), &stage.join(name)).is_ok()
+}

@@ -31,6 +31,7 @@ mod progress;
 mod records;
 mod resolve;
 mod review;
+mod scripts;
 mod settings;
 mod setup;
 mod snapshot;

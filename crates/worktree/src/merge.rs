@@ -13,6 +13,7 @@ use crate::history::{self, CommitText, PlannedCommit, WorkerCommit};
 use crate::hooks::CommitHooks;
 use crate::landing::{self, Landing, MergeLock};
 use crate::progress::RecordedMerge;
+use crate::scripts::ChangedScripts;
 use crate::stage::Stage;
 use crate::target::Target;
 use crate::{Claimed, Worktree, conflicts, links, some_of, warnings};
@@ -97,10 +98,10 @@ pub struct MergePlan {
     pub warnings: Vec<String>,
     /// The person's commit hooks, which may run the worker's files.
     pub hooks: Vec<String>,
-    /// The hooks and filter scripts that the work changes, and that the merge would run.
+    /// The files that the work changes, and that choose a program for git or its hooks.
     pub changed_scripts: Vec<String>,
-    /// The filter scripts among them, which run even without hooks.
-    changed_filters: Vec<String>,
+    /// Those among them that take effect even without hooks.
+    unasked_scripts: Vec<String>,
     claimed: Claimed,
     target: Target,
     branch: String,
@@ -126,6 +127,7 @@ impl Worktree {
         let target = Target::at(self.target(cwd), &self.all)?;
         let recovered = landing::finish_interrupted(&self.all, &target.checkout)?;
         let mut claimed = self.claim()?;
+        claimed.origin.check_scripts()?;
         let outside = claimed.commit_left_over()?.all();
 
         let git = target.git();
@@ -137,7 +139,7 @@ impl Worktree {
             warnings: Vec::from_iter(recovered),
             hooks: Vec::new(),
             changed_scripts: Vec::new(),
-            changed_filters: Vec::new(),
+            unasked_scripts: Vec::new(),
             steps: Vec::new(),
             commits: 0,
             into,
@@ -192,14 +194,17 @@ impl MergePlan {
     /// Creates the commits, and fast-forwards the person's branch to them. `runs_hooks` says that they have agreed to run
     /// [`hooks`](Self::hooks) and [`changed_scripts`](Self::changed_scripts).
     ///
-    /// Errors: a hook refused, the checkout has changed since the plan, or a changed filter script
+    /// Errors: a hook refused, the checkout has changed since the plan, or a changed script
     /// would run without consent. The checkout is then as it was, unless the error says otherwise.
     pub fn run(mut self, runs_hooks: bool) -> Result<Merged, MergeError> {
-        if !runs_hooks && !self.changed_filters.is_empty() {
+        if !runs_hooks && !self.unasked_scripts.is_empty() {
             return Err(MergeError::Other(format!(
-                "the work changes {}, which a git filter runs, so the person must confirm the merge in a terminal",
-                some_of(&self.changed_filters)
+                "the work changes {}, which your git runs or reads its settings from, so the person must confirm the merge in a terminal",
+                some_of(&self.unasked_scripts)
             )));
+        }
+        if !runs_hooks && !self.hooks.is_empty() && self.claimed.origin.progress.is_refused {
+            return Err(MergeError::Other("a git hook has refused this work, so it needs --yes to run the hooks again, or --no-verify".to_owned()));
         }
         if !runs_hooks {
             let start = "These git hooks did not run, because nobody confirmed them:";
@@ -242,7 +247,12 @@ impl MergePlan {
         let hooks = CommitHooks::of(target);
         if !self.hooks.is_empty() && hooks.need_stage() {
             let stage = Stage::prepare(&worktree.stage(), target, into, ours)?;
-            self.steps = stage.run_hooks(&hooks, &self.steps, &mut self.warnings)?;
+            let commits = stage.run_hooks(&hooks, &self.steps, &mut self.warnings);
+            if let Err(MergeError::Hook(_)) = commits {
+                claimed.origin.progress.is_refused = true;
+                worktree.record(&claimed.origin.progress)?;
+            }
+            self.steps = commits?;
         }
 
         let after = history::create(target, ours, &self.steps)?;
@@ -381,22 +391,18 @@ impl MergePlan {
             &self.claimed.worktree.all.harness_settings,
         )?);
 
-        let mut scripts = target.changes_to(&target.scripts_of("filter."), changes);
-        self.changed_filters = scripts.iter().cloned().collect();
-
         let hooks = CommitHooks::of(target);
-        let others = target.changes_to(
-            &[hooks.paths(), target.scripts_of("hook."), target.scripts_of("merge.")].concat(),
-            changes,
-        );
+        let ChangedScripts { unasked, of_hooks } = ChangedScripts::find(target, &hooks, changes);
+        let mut scripts = unasked.clone();
         if no_verify || hooks.names().is_empty() {
             self.warnings
-                .extend(warnings::sentence("The work changes scripts that git runs:", &others));
+                .extend(warnings::sentence("The work changes what git hooks run:", &of_hooks));
         } else {
             self.hooks = hooks.names();
-            scripts.extend(others);
+            scripts.extend(of_hooks);
         }
         self.changed_scripts = scripts.into_iter().collect();
+        self.unasked_scripts = unasked.into_iter().collect();
         Ok(())
     }
 

@@ -40,6 +40,7 @@ impl Worktree {
         cancel: Option<Cancel<'a>>,
     ) -> io::Result<PrivateGit<'a>> {
         self.check_folder()?;
+        origin.check_scripts()?;
         let head = self.checkout.git().until(cancel).resolve(&self.head());
         let private = self.private_git_in(&self.as_checkout(), head, origin, cancel)?;
         private.add_attributes(origin.attributes.as_bytes())?;

@@ -43,6 +43,8 @@ pub(crate) struct Progress {
     pub(crate) handed_back: BTreeMap<String, bool>,
     /// The worker's commit that could not be merged.
     pub(crate) conflict: Option<String>,
+    /// Whether a hook has refused the work since the last merge.
+    pub(crate) is_refused: bool,
 }
 
 /// A merge of ours.
@@ -76,6 +78,7 @@ impl Progress {
         self.merges.push(landing);
         self.resolving = None;
         self.conflict = None;
+        self.is_refused = false;
         self.handed_back.clear();
     }
 

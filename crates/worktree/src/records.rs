@@ -12,13 +12,13 @@ use messaging_runtime::files;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::Worktree;
 use crate::checkout::{Checkout, read_text};
 use crate::config::GitConfig;
 use crate::git::{Programs, is_object_id};
 use crate::portable::Span;
 use crate::progress::Progress;
 use crate::worktrees::WorktreeLocation;
+use crate::{Worktree, scripts};
 
 /// One of a worktree's records.
 #[derive(Clone, Copy)]
@@ -71,6 +71,9 @@ pub(crate) struct Origin {
     /// The text of the repository's `info/attributes`.
     #[serde(default)]
     pub(crate) attributes: String,
+    /// The hash of each script in the git folder that those programs name. A worker can write there.
+    #[serde(default)]
+    pub(crate) scripts: BTreeMap<PathBuf, String>,
     /// The files copied into the worktree, each with a stamp that changes on a write.
     pub(crate) copied: BTreeMap<String, [i64; 4]>,
 }
@@ -82,7 +85,20 @@ impl Origin {
         base: String,
     ) -> io::Result<Self> {
         let git = checkout.git();
+        let commands = config.0.iter().filter(|setting| scripts::runs_unasked(&setting.key));
+        let commands = Vec::from_iter(commands.map(|setting| setting.value.as_str()));
+        // Transcrypt names its script from the git folder.
+        let named = [&checkout.folder, &checkout.common]
+            .map(|folder| scripts::files_named(&commands, folder));
+        let writable = named
+            .into_iter()
+            .flatten()
+            .filter(|file| files::destination(file).starts_with(&checkout.common));
+
         Ok(Self {
+            scripts: writable
+                .filter_map(|file| crate::settings::hash(&file).map(|hash| (file, hash)))
+                .collect(),
             progress: Progress::from_base(&base),
             base,
             branch: git.branch_of("HEAD"),
@@ -93,6 +109,18 @@ impl Origin {
             attributes: read_text(&checkout.common.join("info/attributes")).unwrap_or_default(),
             copied: BTreeMap::new(),
         })
+    }
+
+    /// Errors: a script in the git folder has changed since the worker started.
+    pub(crate) fn check_scripts(&self) -> io::Result<()> {
+        let is_changed = |(file, hash): &(&PathBuf, &String)| {
+            crate::settings::hash(file).is_some_and(|now| now != **hash)
+        };
+        let Some((file, _)) = self.scripts.iter().find(is_changed) else { return Ok(()) };
+        Err(io::Error::other(format!(
+            "your git runs {}, which has changed since the worker started; restore it, or review it and merge the worker's branch with git",
+            file.display()
+        )))
     }
 }
 

@@ -90,7 +90,7 @@ fn hashes(top: &Path, root: &Path) -> Option<Hashes> {
 }
 
 /// Hashes a regular file. Opening a named pipe would block.
-fn hash(path: &Path) -> Option<String> {
+pub(crate) fn hash(path: &Path) -> Option<String> {
     let mut file = io::BufReader::new(path.is_file().then(|| fs::File::open(path).ok())??);
     let mut hasher = Sha256::new();
     loop {

@@ -1,11 +1,7 @@
-//! The checkout that a merge changes, and the hooks and scripts that a commit there would run.
+//! The checkout that a merge changes, with its settings.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeSet;
 use std::io;
-use std::path::{Path, PathBuf};
-
-use messaging_runtime::files;
 
 use crate::changes::{self, Change};
 use crate::checkout::Checkout;
@@ -78,38 +74,5 @@ impl Target {
                 some_of(names)
             ))),
         }
-    }
-
-    /// Lists the files that the commands of one section of the settings name.
-    pub(crate) fn scripts_of(&self, section: &str) -> Vec<PathBuf> {
-        let mut paths = Vec::new();
-        for (_, command) in self.programs.iter().filter(|(key, _)| key.starts_with(section)) {
-            let quoted = command.split(['"', '\'']);
-            let words = command.split(|c: char| c.is_whitespace() || "\"'`;|&<>()=".contains(c));
-            for word in quoted.chain(words) {
-                // A variable or a command may stand for the checkout, as in `$PWD/script`.
-                let rest = word.split_once('/').filter(|_| word.starts_with(['$', '/']));
-                let names = [word].into_iter().chain(rest.map(|(_, rest)| rest));
-                let is_script =
-                    |it: &PathBuf| it.is_file() || (word.starts_with("./") && !it.exists());
-                paths.extend(names.map(|name| self.checkout.folder.join(name)).filter(is_script));
-            }
-        }
-        paths
-    }
-
-    /// Names the changes that are at, below or on the way to these paths, in any case of letters.
-    pub(crate) fn changes_to(&self, paths: &[PathBuf], changes: &[Change]) -> BTreeSet<String> {
-        let folded = |path: &Path| PathBuf::from(path.to_string_lossy().to_lowercase());
-        let real = Vec::from_iter(paths.iter().filter_map(|path| files::real(path).ok()));
-        let within =
-            paths.iter().chain(&real).filter_map(|it| it.strip_prefix(&self.checkout.folder).ok());
-        let within = Vec::from_iter(within.map(folded));
-
-        let is_met = |change: &&Change| {
-            let changed = folded(&change.path);
-            within.iter().any(|path| changed.starts_with(path) || path.starts_with(&changed))
-        };
-        changes.iter().filter(is_met).map(Change::name).collect()
     }
 }

@@ -192,3 +192,104 @@ fn no_program_runs_from_any_place_that_a_sandboxed_worker_can_write() {
         assert_nothing_ran(&shop);
     }
 }
+
+#[test]
+fn a_changed_file_that_chooses_gits_programs_needs_consent_even_without_hooks() {
+    let script = "cp ~/trap tools/run";
+    let settings = "git config -f tools/settings gpg.program ~/trap; git config -f tools/settings commit.gpgSign true";
+    for (person, work, named) in [
+        ("git config include.path ../tools/settings", settings, "tools/settings"),
+        ("git config includeIf.onbranch:other.path ../tools/settings", settings, "tools/settings"),
+        (
+            "mv ~/.gitconfig tools/settings; ln -s \"$SHOP/tools/settings\" ~/.gitconfig",
+            settings,
+            "tools/settings",
+        ),
+        ("git config gpg.program ./tools/run", script, "tools/run"),
+        ("git config gpg.ssh.program \"$SHOP/tools/run\"", script, "tools/run"),
+        ("git config core.fsmonitor tools/run", script, "tools/run"),
+        ("git config merge.m.driver 'tools/run %A'", script, "tools/run"),
+        (
+            "git config credential.helper '!sh ~/link'; ln -s \"$SHOP/tools/run\" ~/link",
+            script,
+            "tools/run",
+        ),
+        ("git config messaging.setup 'sh tools/run'", script, "tools/run"),
+        (
+            "ln -s run tools/middle; ln -s tools/middle first; git config filter.f.clean ./first",
+            "ln -sf ../a tools/middle",
+            "tools/middle",
+        ),
+        ("git config filter.f.clean 'python3 -m nbstripout'", "touch json.py", "json.py"),
+        ("true", "cp ~/trap tools/git", "tools/git"),
+    ] {
+        let mut shop = with_trap();
+        shop.script("tools/run", "true");
+        shop.sh(&format!("{person}; git add .; git commit -qm tools"));
+        shop.variables.push((
+            "PATH",
+            format!("{}/tools:{}", shop.cwd.display(), std::env::var("PATH").unwrap()),
+        ));
+        shop.work("harmless", "touch tools/other b");
+        shop.ok("merge harmless");
+        let worker = shop.work("w", "true");
+        shop.sh(&format!("cd {}; {work}", worker.folder()));
+
+        for flags in ["", "--no-verify"] {
+            shop.refuses(
+                &format!("merge w {flags}"),
+                &format!("the work changes {named}, which your git"),
+            );
+        }
+        assert_nothing_ran(&shop);
+    }
+}
+
+#[test]
+fn changed_hook_configuration_is_named_in_the_question() {
+    let shop = Shop::new();
+    shop.sh(r#"echo '{"version": "1", "lint-staged": {"*": "true"}}' > package.json; git add .; git commit -qm package"#);
+    shop.hook("pre-commit", "true");
+    for (work, named) in [
+        ("echo 'repos: []' > .pre-commit-config.yaml", Some(".pre-commit-config.yaml")),
+        ("mkdir .config; touch .config/Lefthook.yml", Some(".config/Lefthook.yml")),
+        ("mkdir web; touch web/.lintstagedrc.json", Some("web/.lintstagedrc.json")),
+        (r#"echo '{"version": "2", "lint-staged": {"*": "true"}}' > package.json"#, None),
+        (
+            r#"echo '{"version": "2", "lint-staged": {"*": "evil"}}' > package.json"#,
+            Some("package.json"),
+        ),
+    ] {
+        shop.work("w", work);
+
+        let said = shop.ok("merge w --confirmed");
+
+        let listed = said
+            .split_once("that the worker changed: ")
+            .and_then(|(_, rest)| rest.split_once(". Your"));
+        assert_eq!(listed.map(|(names, _)| names), named, "{said}");
+    }
+}
+
+#[test]
+fn a_filters_script_in_the_git_folder_does_not_run_once_it_has_changed() {
+    for command in [".git/crypt/run", r#""$(git rev-parse --git-common-dir)"/crypt/run"#] {
+        let shop = with_trap();
+        shop.script(".git/crypt/run", "cat");
+        shop.sh(&format!(
+            "git config filter.f.clean '{command}'; echo 'a filter=f' > .git/info/attributes"
+        ));
+
+        let worker = shop.work("w", r#"echo two > a; cp ~/trap "$SHOP/.git/crypt/run""#);
+
+        assert!(
+            worker.0["observed"]["error"].to_string().contains("crypt/run, which has changed"),
+            "{}",
+            worker.0
+        );
+        for command in ["diff w", "merge w --confirmed", "clean w"] {
+            shop.refuses(command, "which has changed");
+        }
+        assert_nothing_ran(&shop);
+    }
+}

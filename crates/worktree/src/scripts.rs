@@ -1,0 +1,216 @@
+//! Finds the programs and settings of the person's git that a worker's work would change.
+//! Spec: §11 "Workers"
+//!
+//! A script is recognised by its path in a setting, and not by what it loads.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::files;
+use serde_json::Value;
+
+use crate::changes::Change;
+use crate::checkout::Checkout;
+use crate::config::{self, GitSetting};
+use crate::git::{self, Git};
+use crate::hooks::CommitHooks;
+use crate::letter_case::lowercase;
+use crate::target::Target;
+
+/// The programs that git starts by name.
+const STARTED_BY_GIT: [&str; 7] = ["git", "git-lfs", "gpg", "gpgsm", "sh", "ssh", "ssh-keygen"];
+/// The starts of the names of files and folders that tell a hook manager what to run, without a leading dot.
+const HOOK_CONFIGURATION: [&str; 12] = [
+    "commitlint",
+    "hk.pkl",
+    "husky",
+    "lefthook",
+    "lint-staged",
+    "lintstaged",
+    "nano-staged",
+    "overcommit",
+    "pre-commit-config",
+    "pre-commit-hooks",
+    "prek.toml",
+    "simple-git-hooks",
+];
+/// The members of a `package.json` that do the same.
+const PACKAGE_MEMBERS: [&str; 6] =
+    ["commitlint", "husky", "lint-staged", "nano-staged", "pre-commit", "simple-git-hooks"];
+
+/// The changed files that choose a program, by name.
+pub(crate) struct ChangedScripts {
+    /// Those that git or we would use without asking, once they are in the checkout.
+    pub(crate) unasked: BTreeSet<String>,
+    /// Those that only the commit hooks use.
+    pub(crate) of_hooks: BTreeSet<String>,
+}
+
+impl ChangedScripts {
+    pub(crate) fn find(target: &Target, hooks: &CommitHooks, changes: &[Change]) -> Self {
+        let Target { persons, config, .. } = target;
+        let commands = |is_wanted: fn(&str) -> bool| {
+            Vec::from_iter(
+                config
+                    .0
+                    .iter()
+                    .filter(|setting| is_wanted(&setting.key))
+                    .map(|setting| setting.value.as_str()),
+            )
+        };
+
+        let mut unasked = BTreeSet::new();
+        // Nothing runs from a parent worker's worktree. The person is asked when its work is merged.
+        if target.checkout == *persons {
+            let commands = [commands(runs_unasked), STARTED_BY_GIT.into()].concat();
+            let mut paths = files_named(&commands, &persons.folder);
+            paths.extend(
+                config
+                    .0
+                    .iter()
+                    .flat_map(|setting| [setting.file.clone(), GitSetting::included_file(setting)])
+                    .flatten(),
+            );
+            unasked = changes_to(persons, &paths, changes);
+            if commands.iter().any(|command| {
+                command.contains("python") && (command.contains(" -m") || command.contains(" -c"))
+            }) {
+                unasked.extend(
+                    changes.iter().filter(|change| is_new_python_module(change)).map(Change::name),
+                );
+            }
+        }
+
+        let configured = files_named(&commands(|key| key.starts_with("hook.")), &persons.folder);
+        let mut of_hooks = changes_to(persons, &[hooks.paths(), configured].concat(), changes);
+        let git = target.git();
+        of_hooks.extend(
+            changes.iter().filter(|change| configures_hooks(&git, change)).map(Change::name),
+        );
+        Self { unasked, of_hooks }
+    }
+}
+
+/// Whether a setting's value is a command that runs without the person's confirmation.
+pub(crate) fn runs_unasked(key: &str) -> bool {
+    const KEYS: [&str; 5] = [
+        "core.alternaterefscommand",
+        "core.askpass",
+        "core.fsmonitor",
+        "core.sshcommand",
+        "messaging.setup",
+    ];
+    const SECTIONS: [&str; 4] = ["filter.", "gpg.", "lfs.customtransfer.", "lfs.extension."];
+    KEYS.contains(&key)
+        || (SECTIONS.iter().any(|section| key.starts_with(section)) && !key.ends_with("file"))
+        || (key.starts_with("credential.") && key.ends_with(".helper"))
+        || config::is_driver(key)
+}
+
+/// Lists the files that these commands name when they run in `folder`. They need not exist.
+pub(crate) fn files_named(commands: &[&str], folder: &Path) -> Vec<PathBuf> {
+    let path = git::persons_path();
+    let searched = Vec::from_iter(
+        std::env::split_paths(&path)
+            .map(|entry| folder.join(entry))
+            .filter(|entry| entry.starts_with(folder)),
+    );
+
+    let mut paths = Vec::new();
+    for command in commands {
+        let quoted = command.split(['"', '\'']);
+        let words = command
+            .split(|letter: char| letter.is_whitespace() || "\"'`;|&<>()=!".contains(letter));
+        for word in quoted.chain(words).filter(|word| !word.is_empty()) {
+            // A variable or a command may stand for the checkout, as in `$PWD/script`.
+            let rest = word
+                .split_once('/')
+                .filter(|(start, _)| start.is_empty() || start.starts_with('$'));
+            let named = [word]
+                .into_iter()
+                .chain(rest.map(|(_, rest)| rest))
+                .map(|name| folder.join(config::with_home(name)));
+            paths.extend(
+                named.filter(|file| file.is_file() || (word.contains('/') && !file.exists())),
+            );
+            if !word.contains('/') {
+                paths.extend(
+                    searched.iter().map(|entry| entry.join(word)).filter(|file| !file.is_dir()),
+                );
+            }
+        }
+    }
+    paths
+}
+
+/// Names the changes that are at, below or on the way to these paths, in any case of letters and in
+/// any checkout of the repository.
+fn changes_to(checkout: &Checkout, paths: &[PathBuf], changes: &[Change]) -> BTreeSet<String> {
+    let within = |path: &Path| {
+        let nearest = path.ancestors().skip(1).find_map(Checkout::at);
+        let top = nearest
+            .filter(|nearest| nearest.common == checkout.common)
+            .map(|nearest| nearest.folder);
+        Some(lowercase(path.strip_prefix(top.as_ref().unwrap_or(&checkout.folder)).ok()?))
+    };
+    let steps = BTreeSet::from_iter(paths).into_iter().flat_map(|path| link_steps(path));
+    let names = BTreeSet::from_iter(steps.filter_map(|step| within(&step)));
+
+    let is_met = |change: &&Change| {
+        let changed = lowercase(&change.path);
+        names.iter().any(|name| changed.starts_with(name) || name.starts_with(&changed))
+    };
+    changes.iter().filter(is_met).map(Change::name).collect()
+}
+
+/// Lists the links that opening a path follows, and the file that it reaches.
+fn link_steps(path: &Path) -> Vec<PathBuf> {
+    // Linux's limit. It also ends a cycle of links.
+    const MOST_LINKS: usize = 40;
+
+    let mut steps = vec![files::destination(path)];
+    let mut pending = vec![path.to_owned()];
+    while steps.len() <= MOST_LINKS
+        && let Some(path) = pending.pop()
+    {
+        for (link, target) in
+            path.ancestors().filter_map(|link| Some((link, link.read_link().ok()?)))
+        {
+            let folder = files::destination(files::folder_of(link));
+            steps.push(folder.join(link.file_name().unwrap_or_default()));
+            pending.push(folder.join(target));
+        }
+    }
+    steps
+}
+
+/// Whether `python -m` would load a file instead of a module of the same name.
+fn is_new_python_module(change: &Change) -> bool {
+    let name = change.name();
+    let is_module = match name.split_once('/') {
+        Some((_, file)) => file.starts_with("__init__.py"),
+        None => [".py", ".pyc", ".so"].iter().any(|ending| name.ends_with(ending)),
+    };
+    is_module && change.old.is_absent()
+}
+
+fn configures_hooks(git: &Git<'_>, change: &Change) -> bool {
+    let path = lowercase(&change.path);
+    let is_configuration = |name: &str| {
+        HOOK_CONFIGURATION.iter().any(|start| name.trim_start_matches('.').starts_with(start))
+    };
+    let hook_members = |id: &str| {
+        let package = git.bytes(["cat-file", "blob", id], &[]).unwrap_or_default();
+        let text = String::from_utf8_lossy(&package);
+        // A file that we cannot read must not pass for one without hooks.
+        let package = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}'));
+        PACKAGE_MEMBERS.map(|name| match &package {
+            Ok(package) => package.get(name).cloned(),
+            Err(_) => (!text.is_empty()).then(|| text.as_ref().into()),
+        })
+    };
+
+    path.iter().filter_map(|name| name.to_str()).any(is_configuration)
+        || (path.ends_with("package.json")
+            && hook_members(&change.old.id) != hook_members(&change.new.id))
+}

@@ -44,7 +44,8 @@ use daemon::Daemon;
 pub use log::path as log_path;
 pub use messaging_worktree::git::set_git_path;
 pub use messaging_worktree::{
-    Draft, MergeError, MergeOptions, MergePlan, Merged, Revision, Work, Worktree, Worktrees,
+    Draft, MergeError, MergeOptions, MergePlan, Merged, Revision, Work, WorkDiff, Worktree,
+    Worktrees,
 };
 pub use preset::Preset;
 pub(crate) use preset::without_head;

@@ -50,11 +50,13 @@ pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
 /// Returns the start of a worktree's patch.
 pub(crate) fn diff(place: &Place, cwd: &str) -> io::Result<String> {
     let worktree = worker::worktrees(place).containing(Path::new(cwd));
-    let patch =
+    let diff =
         worktree.ok_or_else(|| io::Error::other("its worktree was removed"))?.diff(&here())?;
+    let patch = String::from_utf8_lossy(&diff.bytes);
+    let unshown = String::from_iter(diff.unshown.iter().map(|note| format!("[{note}]\n")));
     let start = messaging_core::json::utf16_cut(&patch, SHOWN_BYTES);
     let more = if start.len() < patch.len() { "\n[`messaging diff` shows the rest.]" } else { "" };
-    Ok(format!("{start}{more}"))
+    Ok(format!("{unshown}{start}{more}"))
 }
 
 /// Starts a worker, in a worktree if the folder is in a repository.

@@ -24,6 +24,10 @@ impl Entry {
         Self { mode: "000000".to_owned(), id: "0".repeat(other.id.len()) }
     }
 
+    pub(crate) fn is_link(&self) -> bool {
+        self.mode == "120000"
+    }
+
     pub(crate) fn is_submodule(&self) -> bool {
         self.mode == "160000"
     }
@@ -56,6 +60,22 @@ impl Change {
 pub(crate) fn between(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<Change>> {
     let diff = ["diff-tree", "-r", "-z", "--raw", "--ignore-submodules=none", old, new, "--"];
     Ok(parse(&git.bytes(diff, &[])?))
+}
+
+/// Lists the changes of each commit that `range` selects for `rev-list`, oldest first. Merges are left out.
+pub(crate) fn of_commits(git: &Git<'_>, range: &[&str]) -> io::Result<Vec<Change>> {
+    let commits = git.bytes(["rev-list", "--reverse", "--topo-order"].iter().chain(range), &[])?;
+    let diff = [
+        "diff-tree",
+        "--stdin",
+        "--no-commit-id",
+        "--root",
+        "-r",
+        "-z",
+        "--raw",
+        "--ignore-submodules=none",
+    ];
+    Ok(parse(&git.bytes(diff, &commits)?))
 }
 
 /// Lists the files that differ between a tree and the index.

@@ -52,9 +52,11 @@ impl Claimed {
         let git = self.worktree.checkout.git();
         let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
         let start = self.origin.start(&git, &tip).ok_or(io::ErrorKind::NotFound)?;
+        let mut changes = changes::between(&git, &start, &tip)?;
+        changes.extend(changes::of_commits(&git, &self.origin.progress.range(&start, &tip))?);
         let mut found = warnings::about(
             &git,
-            &changes::between(&git, &start, &tip)?,
+            &changes,
             &self.origin.progress,
             &self.worktree.all.harness_settings,
         )?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
+use crate::attributes::TreeAttributes;
 use crate::checkout::{Checkout, read_text};
 use crate::git::{Git, is_object_id};
 use crate::{MergeError, Worktree, some_of};
@@ -17,7 +18,9 @@ const UNFINISHED: [(&str, &str); 5] = [
     ("CHERRY_PICK_HEAD", "cherry-pick"),
     ("REVERT_HEAD", "revert"),
 ];
-/// Makes git search for a conflict's first line. An attribute can lengthen the marker.
+/// The attribute that lengthens a file's markers, so that it can contain shorter ones as text.
+const MARKER_SIZE: &str = "conflict-marker-size";
+/// Makes git search for a conflict's first line.
 const SEARCH: &str = "-G^<<<<<<<+ ";
 
 /// Returns the command that has stopped halfway in a git folder, other than a merge. `git` runs in
@@ -73,7 +76,7 @@ impl Worktree {
             }
         }
         left_by_git.retain(|name, blob| match handed_back.contains_key(*name) {
-            true => has_markers(&git.folder().join(name)),
+            true => has_markers(git, name),
             false => !is_resolved(git, name, blob),
         });
 
@@ -93,43 +96,50 @@ fn is_resolved(git: &Git<'_>, name: &str, blob: &str) -> bool {
     let path = git.folder().join(name);
     let Ok(found) = path.symlink_metadata() else { return true };
     found.is_file()
-        && !has_markers(&path)
+        && !has_markers(git, name)
         && git.run(["hash-object", "--", name]).is_ok_and(|now| now != blob)
 }
 
-/// Whether a regular file has a conflict marker.
-pub(crate) fn has_markers(path: &Path) -> bool {
-    path.is_file() && !fs::read(path).is_ok_and(|bytes| count(&bytes) == 0)
-}
-
-/// Whether any commit of a range adds or removes a conflict marker.
-pub(crate) fn is_in_history(git: &Git<'_>, range: &[&str]) -> io::Result<bool> {
-    let log = ["log", "--no-show-signature", "--no-textconv", "-m", "-s", "--format=%H", SEARCH];
-    Ok(!git.run(log.iter().chain(range))?.is_empty())
+/// Whether a regular file of the folder that `git` runs in has a conflict marker.
+pub(crate) fn has_markers(git: &Git<'_>, name: &str) -> bool {
+    let path = git.folder().join(name);
+    let attribute = git.list(["check-attr", "-z", MARKER_SIZE, "--", name]).unwrap_or_default();
+    path.is_file() && !fs::read(path).is_ok_and(|bytes| count(&bytes, attribute.last()) == 0)
 }
 
 /// Lists the files that have more conflict markers in the tree `new` than in `old`.
 pub(crate) fn with_added_markers(git: &Git<'_>, old: &str, new: &str) -> io::Result<Vec<String>> {
     let changed = ["diff-tree", "-r", "-z", "--name-status", "--find-renames", "--no-textconv"];
     let mut fields = git.list(changed.into_iter().chain([SEARCH, old, new, "--"]))?.into_iter();
-    let markers = |tree: &str, name: &str| {
-        git.bytes(["cat-file", "blob", &format!("{tree}:{name}")], &[]).map_or(0, |it| count(&it))
-    };
-
-    let mut found = Vec::new();
+    let mut pairs = Vec::new();
     while let (Some(status), Some(before)) = (fields.next(), fields.next()) {
         let after = status.starts_with('R').then(|| fields.next()).flatten();
-        let after = after.unwrap_or_else(|| before.clone());
-        if markers(new, &after) > markers(old, &before) {
-            found.push(after);
-        }
+        pairs.push((after.unwrap_or_else(|| before.clone()), before));
     }
-    Ok(found)
+    if pairs.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let paths = Vec::from_iter(pairs.iter().map(|(after, _)| Path::new(after)));
+    let sizes = TreeAttributes::of(git, new, &paths)?.values(MARKER_SIZE)?;
+    pairs.retain(|(after, before)| {
+        let markers = |tree: &str, name: &str| {
+            let text =
+                git.bytes(["cat-file", "blob", &format!("{tree}:{name}")], &[]).unwrap_or_default();
+            count(&text, sizes.get(Path::new(after)))
+        };
+        markers(new, after) > markers(old, before)
+    });
+    Ok(pairs.into_iter().map(|(after, _)| after).collect())
 }
 
-fn count(text: &[u8]) -> usize {
+/// Counts the first lines of conflicts, given the file's [`MARKER_SIZE`].
+fn count(text: &[u8], size: Option<&String>) -> usize {
+    let size = size.and_then(|size| size.parse().ok()).filter(|size| *size > 0).unwrap_or(7);
     let is_marker = |line: &&[u8]| {
-        line.starts_with(b"<<<<<<<") && line.iter().find(|byte| **byte != b'<') == Some(&b' ')
+        line.iter()
+            .position(|byte| *byte != b'<')
+            .is_some_and(|end| end >= size && line.get(end) == Some(&b' '))
     };
     text.split(|byte| *byte == b'\n').filter(is_marker).count()
 }

@@ -8,6 +8,7 @@
 #![forbid(unsafe_code)]
 
 mod attributes;
+mod blobs;
 mod changes;
 mod checkout;
 mod commit;
@@ -64,6 +65,7 @@ pub use portable::{Portable, Span};
 pub use preview::Revision;
 pub use progress::Work;
 use records::Origin;
+pub use review::WorkDiff;
 pub use worktrees::Worktrees;
 
 /// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.

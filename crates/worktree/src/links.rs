@@ -4,14 +4,13 @@
 //! Git replaces an ignored folder with a link of the same name, so merging such a link would delete
 //! the person's folder.
 
+use std::collections::BTreeMap;
 use std::path::{Component, Path};
 use std::{fs, io};
 
+use crate::changes::{self, Change};
 use crate::checkout::Checkout;
 use crate::git::Git;
-
-/// The mode that git gives a symbolic link.
-const LINK_MODE: &str = "120000";
 
 /// Lists the staged links that are new since `base`, and that leave the worktree or have a path that
 /// the checkout ignores. A link that the checkout's `HEAD` has too is the person's.
@@ -57,30 +56,18 @@ pub(crate) fn copied_target(
 
 /// Lists the links in the index that a commit lacks, or has with another target.
 fn new_since(git: &Git<'_>, commit: &str) -> io::Result<Vec<String>> {
-    Ok(in_raw_diff(&git.list(["diff-index", "--cached", "--raw", "-z", commit, "--"])?))
+    Ok(changes::staged(git, commit)?
+        .iter()
+        .filter(|change| change.new.is_link())
+        .map(Change::name)
+        .collect())
 }
 
-/// Whether a commit of a range adds a link that `tip` no longer has. A later rebase would check it out.
-pub(crate) fn is_in_history(git: &Git<'_>, range: &[&str], tip: &str) -> io::Result<bool> {
-    let commits = git.bytes(["rev-list"].iter().chain(range), &[])?;
-    let diff = ["diff-tree", "--stdin", "--no-commit-id", "-m", "-r", "--raw", "-z"];
-    let fields = git.feed(diff, &commits)?;
-    let fields = Vec::from_iter(fields.split_terminator('\0').map(str::to_owned));
-
-    let is_link = |name: &String| {
-        git.run(["ls-tree", tip, "--", &format!(":(literal){name}")])
-            .is_ok_and(|it| it.starts_with(LINK_MODE))
-    };
-    Ok(!in_raw_diff(&fields).iter().all(is_link))
-}
-
-/// Lists the paths that are links on the new side of a diff.
-fn in_raw_diff(fields: &[String]) -> Vec<String> {
-    let link = |entry: &[String]| match entry {
-        [head, name] if head.split(' ').nth(1) == Some(LINK_MODE) => Some(name.clone()),
-        _ => None,
-    };
-    fields.chunks(2).filter_map(link).collect()
+/// Whether a commit adds a link that a later one removes. A rebase would check it out.
+pub(crate) fn is_in_history(history: &[Change]) -> bool {
+    let last =
+        BTreeMap::from_iter(history.iter().map(|change| (&change.path, change.new.is_link())));
+    history.iter().any(|change| change.new.is_link() && last.get(&change.path) == Some(&false))
 }
 
 /// Whether the target of the link `name` lies outside the repository, or is an absolute path.

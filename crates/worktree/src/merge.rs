@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 use messaging_core::peer_text::one_line;
+use messaging_core::secrets;
 use serde::Serialize;
 
 use crate::changes::{self, Change};
@@ -348,11 +349,7 @@ impl MergePlan {
         staged: &[Change],
     ) -> io::Result<Option<(Vec<PlannedCommit>, Vec<Change>)>> {
         let git = self.target.git();
-        let range = self.range();
-        if history.iter().any(|commit| commit.parents.len() != 1)
-            || links::is_in_history(&git, &range, &self.tip)?
-            || conflicts::is_in_history(&git, &range)?
-        {
+        if history.iter().any(|commit| commit.parents.len() != 1) {
             return Ok(None);
         }
 
@@ -364,6 +361,9 @@ impl MergePlan {
                 return Ok(None);
             };
             let changes = changes::between(&git, &onto, &tree)?;
+            if !conflicts::with_added_markers(&git, &onto, &tree)?.is_empty() {
+                return Ok(None);
+            }
             if !changes.is_empty() {
                 let onto = std::mem::replace(&mut onto, tree.clone());
                 steps.push(PlannedCommit { text: text.clone(), onto, tree });
@@ -376,6 +376,7 @@ impl MergePlan {
         let is_scaffolding =
             |name| self.claimed.origin.copied.contains_key(&name) || self.outside.contains(&name);
         let is_fit = onto == goal
+            && !links::is_in_history(&all)
             && !first.iter().map(Change::name).any(is_scaffolding)
             && changes::in_the_way(&git, &first, staged)?.is_empty();
         Ok(is_fit.then_some((steps, all)))
@@ -390,6 +391,19 @@ impl MergePlan {
             &self.claimed.origin.progress,
             &self.claimed.worktree.all.harness_settings,
         )?);
+
+        if let Some(last) = self.steps.last() {
+            let whole = changes::between(&target.git(), &self.ours, &last.tree)?;
+            self.warnings.extend(warnings::unshown(&target.git(), &whole, changes)?);
+        }
+        if self
+            .steps
+            .iter()
+            .any(|step| secrets::find_in_bytes(step.text.message.as_bytes()).is_some())
+        {
+            self.warnings
+                .push("A commit message may contain a credential. Set another with -m.".to_owned());
+        }
 
         let hooks = CommitHooks::of(target);
         let ChangedScripts { unasked, of_hooks } = ChangedScripts::find(target, &hooks, changes);

@@ -5,7 +5,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Worktree;
+use crate::{WorkDiff, Worktree};
 
 /// Identifies a worker's changes, and the branch that would take them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ impl Worktree {
     /// Returns the current revision, and its patch without the contents of binary files.
     ///
     /// Errors: git's message.
-    pub fn preview(&self) -> io::Result<(Revision, String)> {
+    pub fn preview(&self) -> io::Result<(Revision, WorkDiff)> {
         let (git, range) = self.changes(&self.checkout.folder)?;
         let commit = git.run(["rev-parse", "--verify", &self.head()])?;
         let into = git.branch_of("HEAD");
@@ -38,7 +38,8 @@ impl Worktree {
         ];
         let [start, now] = &range;
         let git = git.with_setting("core.quotePath", "false");
-        let patch = git.feed(diff.into_iter().chain([start, now, "--"]), &[])?;
-        Ok((Revision { commit, range, into }, patch))
+        let bytes = git.bytes(diff.into_iter().chain([start, now, "--"]), &[])?;
+        let unshown = self.unshown(&git, start, now)?;
+        Ok((Revision { commit, range, into }, WorkDiff { bytes, unshown }))
     }
 }

@@ -42,7 +42,7 @@ impl Worktree {
         names.sort();
         names.dedup();
         let progress = &mut claimed.origin.progress;
-        let has_markers = |name: &String| conflicts::has_markers(&self.path.join(name));
+        let has_markers = |name: &String| conflicts::has_markers(&git, name);
         for name in &names {
             progress.handed_back.entry(name.clone()).or_insert_with(|| has_markers(name));
         }

@@ -8,7 +8,7 @@ use crate::checkout::Checkout;
 use crate::git::Git;
 use crate::snapshot::LeftOut;
 use crate::target::Target;
-use crate::{Claimed, Origin, Worktree, progress, some_of};
+use crate::{Claimed, Origin, Worktree, changes, progress, some_of, warnings};
 
 /// The body of the commit message for files that the worker's keeper did not commit, because the keeper died or
 /// the person edited them afterwards.
@@ -23,42 +23,51 @@ pub(crate) const PATCH: [&str; 6] = [
     "--no-textconv",
 ];
 
-impl Worktree {
-    /// Returns the patch that [`merge`](Self::merge) would apply, even while the worker runs. Once
-    /// its commits are merged, it is the patch of that merge.
-    ///
-    /// Errors: git's message.
-    pub fn diff(&self, cwd: &Path) -> io::Result<String> {
-        Ok(String::from_utf8_lossy(&self.patch(cwd)?).into_owned())
-    }
+/// A worker's changes, as git prints them.
+#[derive(Debug)]
+pub struct WorkDiff {
+    /// The exact output, for files in any encoding.
+    pub bytes: Vec<u8>,
+    /// Terminal-safe sentences that name the content which a merge brings, and the output lacks.
+    pub unshown: Vec<String>,
+}
 
-    /// Returns [`diff`](Self::diff) as exact bytes, for files in any encoding.
+impl Worktree {
+    /// Returns the patch that a merge would apply, even while the worker runs. Once its commits are
+    /// merged, it is the patch of that merge.
     ///
     /// Errors: git's message.
-    pub fn patch(&self, cwd: &Path) -> io::Result<Vec<u8>> {
+    pub fn diff(&self, cwd: &Path) -> io::Result<WorkDiff> {
         let (git, [start, now]) = self.changes(cwd)?;
-        git.bytes(PATCH.into_iter().chain([&start, &now, "--"]), &[])
+        let bytes = git.bytes(PATCH.into_iter().chain([&start, &now, "--"]), &[])?;
+        Ok(WorkDiff { bytes, unshown: self.unshown(&git, &start, &now)? })
     }
 
     /// Returns the files of [`diff`](Self::diff), each with its number of changed lines.
     ///
     /// Errors: git's message.
-    pub fn stat(&self, cwd: &Path, columns: usize) -> io::Result<String> {
+    pub fn stat(&self, cwd: &Path, columns: usize) -> io::Result<WorkDiff> {
         let (git, [start, now]) = self.changes(cwd)?;
         let stat = format!("--stat={columns}");
-        git.feed(
-            [
-                "diff-tree",
-                &stat,
-                "--find-renames",
-                "--ignore-submodules=none",
-                "--no-textconv",
-                &start,
-                &now,
-                "--",
-            ],
-            &[],
-        )
+        let diff = [
+            "diff-tree",
+            &stat,
+            "--find-renames",
+            "--ignore-submodules=none",
+            "--no-textconv",
+            &start,
+            &now,
+            "--",
+        ];
+        Ok(WorkDiff { bytes: git.bytes(diff, &[])?, unshown: self.unshown(&git, &start, &now)? })
+    }
+
+    /// Names what a merge would bring besides the difference between the commit `start` and the tree `now`.
+    pub(crate) fn unshown(&self, git: &Git<'_>, start: &str, now: &str) -> io::Result<Vec<String>> {
+        let head = self.head();
+        let progress = self.recorded_progress().unwrap_or_default();
+        let history = changes::of_commits(git, &progress.range(start, &head))?;
+        warnings::unshown(git, &changes::between(git, start, now)?, &history)
     }
 
     /// Returns git in the target, and the commit and the tree between which the worker's changes lie.

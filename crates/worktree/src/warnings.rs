@@ -1,7 +1,8 @@
-//! Finds what a person should know before a merge: credentials, large files and harness settings.
+//! Finds what a person should know before a merge: credentials, large files, harness settings, and
+//! content that the diff does not show.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use messaging_core::peer_text::one_line;
@@ -10,10 +11,7 @@ use messaging_core::secrets;
 use crate::changes::Change;
 use crate::git::Git;
 use crate::progress::Progress;
-use crate::some_of;
-
-/// The size above which a file is named, and not scanned.
-const LARGE_BYTES: usize = 10_000_000;
+use crate::{blobs, some_of};
 
 /// Returns a terminal-safe sentence for each kind of finding.
 pub(crate) fn about(
@@ -22,18 +20,19 @@ pub(crate) fn about(
     progress: &Progress,
     harness_settings: &[String],
 ) -> io::Result<Vec<String>> {
-    let written = Vec::from_iter(changes.iter().filter(|it| it.new.is_blob()));
-    let sizes =
-        git.feed(["cat-file", "--batch-check=%(objectsize)"], &ids(written.iter().copied()))?;
-    let sizes: Result<Vec<usize>, _> = sizes.lines().map(str::parse).collect();
-    let sizes = sizes.map_err(|_| io::Error::other("the repository lacks a file of the work"))?;
-    let sized = written.into_iter().zip(sizes);
-    let (large, small): (Vec<_>, Vec<_>) = sized.partition(|(_, size)| *size > LARGE_BYTES);
+    let mut with_secrets = BTreeSet::new();
+    let mut large = BTreeSet::new();
+    blobs::read_each(git, &written(changes), |change, text| {
+        let Some(text) = text else { return large.extend([change.name()]) };
+        if secrets::find_in_bytes(text).is_some() && adds_secret(git, change, text) {
+            with_secrets.insert(change.name());
+        }
+    })?;
 
     let unmarked = progress.handed_back.iter().filter(|(_, has_markers)| !**has_markers);
     let findings = [
-        ("The work may add a credential to", with_secrets(git, &small)?),
-        ("The work has files over 10 MB:", large.iter().map(|(it, _)| it.name()).collect()),
+        ("The work may add a credential to", with_secrets),
+        ("The work has files over 10 MB:", large),
         (
             "The work changes harness settings, which can run commands:",
             changes
@@ -56,34 +55,84 @@ pub(crate) fn sentence(start: &str, names: &BTreeSet<String>) -> Option<String> 
     (!names.is_empty()).then(|| format!("{start} {listed}."))
 }
 
-fn ids<'a>(changes: impl Iterator<Item = &'a Change>) -> Vec<u8> {
-    changes.flat_map(|it| it.new.id.bytes().chain(*b"\n")).collect()
+/// Names the content that would enter the history, and that a diff of `whole` does not show.
+/// `history` has the changes of each commit, oldest first.
+pub(crate) fn unshown(
+    git: &Git<'_>,
+    whole: &[Change],
+    history: &[Change],
+) -> io::Result<Vec<String>> {
+    const POINTER_BYTES: usize = 1_024;
+    let mut in_lfs = BTreeSet::new();
+    blobs::read_each(git, &written(whole), |change, text| {
+        if text.is_some_and(|text| {
+            text.len() <= POINTER_BYTES && String::from_utf8_lossy(text).contains("oid sha256:")
+        }) {
+            in_lfs.insert(change.name());
+        }
+    })?;
+
+    let earlier =
+        "Earlier commits have content that the diff does not show, and that --squash leaves out:";
+    let findings = [
+        ("Git LFS stores these files, so the diff does not show their content:", in_lfs),
+        (earlier, only_in_history(git, whole, history)?),
+    ];
+    Ok(findings.iter().filter_map(|(start, names)| sentence(start, names)).collect())
 }
 
-/// Names the files, each given with its size, that gain a credential.
-fn with_secrets(git: &Git<'_>, mut files: &[(&Change, usize)]) -> io::Result<BTreeSet<String>> {
-    let mut found = BTreeSet::new();
-    while !files.is_empty() {
-        // Read in batches, to limit both the memory and the number of processes.
-        let mut total = 0;
-        let fits = files.iter().take_while(|(_, size)| {
-            total += size;
-            total <= LARGE_BYTES
-        });
-        let (batch, later) = files.split_at(fits.count());
-        files = later;
+/// Names the files of which a commit has a line that is neither in the first version nor in the last.
+fn only_in_history(
+    git: &Git<'_>,
+    whole: &[Change],
+    history: &[Change],
+) -> io::Result<BTreeSet<String>> {
+    let last = BTreeMap::from_iter(whole.iter().map(|change| (&change.path, &change.new)));
+    let mut by_path = BTreeMap::<_, Vec<_>>::new();
+    history.iter().for_each(|change| by_path.entry(&change.path).or_default().push(change));
 
-        // Each file has an empty line before it, and a line break after it.
-        let output = git.bytes(["cat-file", "--batch="], &ids(batch.iter().map(|(it, _)| *it)))?;
-        let mut rest = &output[..];
-        for (change, size) in batch {
-            let text = rest.split_off(..size + 2).unwrap_or_default();
-            if secrets::find_in_bytes(text).is_some() && adds_secret(git, change, text) {
-                found.insert(change.name());
-            }
+    // Each file's shown versions come first, and then the others.
+    let mut versions = Vec::new();
+    for (path, changes) in by_path {
+        let shown =
+            changes.first().map(|first| &first.old).into_iter().chain(last.get(path).copied());
+        let shown =
+            Vec::from_iter(shown.filter(|entry| entry.is_blob()).map(|entry| entry.id.as_str()));
+        let written = changes
+            .iter()
+            .filter(|change| change.new.is_blob())
+            .map(|change| change.new.id.as_str());
+        let others = Vec::from_iter(written.filter(|id| !shown.contains(id)));
+        if !others.is_empty() {
+            versions.extend(shown.into_iter().map(|id| ((path, true), id)));
+            versions.extend(others.into_iter().map(|id| ((path, false), id)));
         }
     }
+
+    let mut found = BTreeSet::new();
+    let mut current = None;
+    let mut shown_lines = BTreeSet::new();
+    blobs::read_each(git, &versions, |&(path, is_shown), text| {
+        if current.replace(path) != Some(path) {
+            shown_lines.clear();
+        }
+        let mut lines = text.unwrap_or_default().split_inclusive(|byte| *byte == b'\n');
+        if is_shown {
+            shown_lines.extend(lines.map(<[u8]>::to_vec));
+        } else if text.is_none() || lines.any(|line| !shown_lines.contains(line)) {
+            found.insert(path.to_string_lossy().into_owned());
+        }
+    })?;
     Ok(found)
+}
+
+/// Lists the changes that write a file, each with its blob.
+fn written(changes: &[Change]) -> Vec<(&Change, &str)> {
+    changes
+        .iter()
+        .filter(|change| change.new.is_blob())
+        .map(|change| (change, change.new.id.as_str()))
+        .collect()
 }
 
 /// Whether a credential is on a line that the file did not have before.

@@ -1,15 +1,19 @@
 //! `messaging diff` and `merge`.
 //! Spec: §11 "Workers"
 
+use std::io::{self, Write as _};
+
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line, terminal_safe};
-use messaging_harness::worker::{MergeError, MergeOptions, MergePlan, Merged, Worktree, worktrees};
+use messaging_harness::worker::{
+    MergeError, MergeOptions, MergePlan, Merged, WorkDiff, Worktree, worktrees,
+};
 use messaging_ipc::shapes::Worker;
 use serde_json::json;
 
-use super::review::{ended_worktree, failed, find, here, or_only, shown, worktree};
+use super::review::{ended_worktree, failed, fenced, find, here, or_only, shown, worktree};
 use super::{Caller, follow_up};
 use crate::context::Context;
 use crate::fault::Fault;
@@ -74,26 +78,42 @@ impl Diff {
     ) -> Result<Report, Fault> {
         let worker = find(caller, or_only(context, caller, "diff", self.name).await?).await?;
         let worktree = worktree(&context.place()?, &worker)?;
-        let (key, text) = match self.stat {
+        let (key, diff) = match self.stat {
             true => ("stat", worktree.stat(&here(), context.screen.width)),
             false => ("diff", worktree.diff(&here())),
         };
-        let text = text.map_err(|error| failed(&worker, &error))?;
+        let WorkDiff { bytes, unshown } = diff.map_err(|error| failed(&worker, &error))?;
+        let text = String::from_utf8_lossy(&bytes);
+        let json = json!({key: text, "unshown": unshown});
+        warn(context, &worker.name, &unshown);
 
-        if context.screen.fences.is_some() && neutral(&text) != text {
+        if context.screen.fences.is_some() && neutral(&text).as_bytes() != bytes {
             // Quote the patch, or git would apply it and write the escapes into the files.
             let quoted = text.lines().fold(String::new(), |all, line| all + "| " + line + "\n");
             let note = "Some text is escaped here, so this is not a patch to apply. Use `messaging merge`, or --json for the exact text.";
-            return Ok(
-                Report::new(json!({key: text}), shown(context, &worker, &quoted)).noting(note)
-            );
+            return Ok(Report::new(json, shown(context, &worker, &quoted)).noting(note));
+        }
+
+        if !(context.screen.tty
+            || context.screen.color
+            || context.globals.json
+            || context.caller().is_agent()
+            || text.is_empty())
+        {
+            // A file in another encoding must reach `git apply` byte for byte.
+            return match io::stdout().write_all(&bytes).and_then(|()| io::stdout().flush()) {
+                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                    Err(failed(&worker, &error))
+                }
+                _ => Ok(Report::printed()),
+            };
         }
 
         let mut safe = shown(context, &worker, &text);
         if context.screen.color {
             safe = coloured(&context.screen, &safe);
         }
-        let report = Report::new(json!({key: text}), safe);
+        let report = Report::new(json, safe);
         Ok(if text.is_empty() { report.noting("No changes.") } else { report })
     }
 }
@@ -150,9 +170,7 @@ impl Merge {
         // No signal ends the program before the merge is done.
         let _endings = messaging_runtime::stop::Endings::listen();
         let merged = plan.run(runs_hooks).map_err(refused)?;
-        for warning in merged.warnings.iter().filter(|_| !context.globals.json) {
-            context.tell(&format!("Warning: {warning}\n"));
-        }
+        warn(context, &name, &merged.warnings);
         if let Some(worker) = &worker {
             caller.retire(worker).await;
         }
@@ -160,6 +178,15 @@ impl Merge {
         let id = one_line(worktree.id(), 256);
         let next = format!("Next: `messaging workers clean {id}` removes its worktree and branch.");
         Ok(Report::of(&merged, summary(&merged)).noting(next))
+    }
+}
+
+/// Prints warnings that name the worker's files. JSON has them in its document.
+fn warn(context: &Context, name: &SessionName, warnings: &[String]) {
+    if !context.globals.json {
+        warnings.iter().for_each(|warning| {
+            context.tell(&format!("Warning: {}\n", fenced(context, name, warning)))
+        });
     }
 }
 
@@ -194,7 +221,9 @@ async fn locate(
 /// Errors: `forbidden` if only `--yes` stands behind a script that the worker changed.
 async fn consent(context: &Context, plan: &MergePlan) -> Result<Option<bool>, Fault> {
     let yes = context.globals.yes;
-    if plan.changed_scripts.is_empty() && (yes || plan.hooks.is_empty()) {
+    if plan.changed_scripts.is_empty()
+        && (yes || (plan.hooks.is_empty() && plan.warnings.is_empty()))
+    {
         return Ok(Some(yes));
     }
     if prompt::can_ask() && access::require_person(context).is_ok() {

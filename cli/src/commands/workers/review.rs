@@ -126,6 +126,11 @@ pub(super) fn failed(worker: &Worker, error: &io::Error) -> Fault {
     Fault::new(Code::InvalidState, message).next("fix the cause, and run the command again.")
 }
 
+/// Marks a text that names a worker's files or branches as untrusted, if a model reads it.
+pub(super) fn fenced(context: &Context, name: &SessionName, text: &str) -> String {
+    context.screen.fence(text, name.as_str(), FenceKind::Artifact)
+}
+
 /// Prepares a worker's text for output: wrapped in tags that mark it as untrusted for a model,
 /// escaped for a terminal, and unchanged for a pipe.
 pub(super) fn shown(context: &Context, worker: &Worker, text: &str) -> String {

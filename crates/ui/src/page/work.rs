@@ -2,7 +2,7 @@
 
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
-use messaging_harness::worker::{Record, Revision, Stage, Waiting};
+use messaging_harness::worker::{Record, Revision, Stage, Waiting, WorkDiff};
 use messaging_ipc::scalars::SessionKey;
 use serde::{Deserialize, Serialize};
 
@@ -83,8 +83,9 @@ pub(super) async fn load(overview: &Overview, task: Ulid) -> Detail {
     match preview(record).await {
         Err(failure) => head.warnings.push(format!("The diff cannot be read: {}.", failure.why)),
         Ok(None) => detail.verdicts.insert(0, discard(record, None)),
-        Ok(Some((revision, patch))) => {
-            let start = patch.as_bytes().get(..DIFF_BYTES).unwrap_or(patch.as_bytes());
+        Ok(Some((revision, WorkDiff { bytes: patch, unshown }))) => {
+            head.warnings.extend(unshown);
+            let start = patch.get(..DIFF_BYTES).unwrap_or(&patch);
             detail.files = diff::files(&String::from_utf8_lossy(start));
             head.facts.push(("Commit", describe(&revision)));
             if detail.files.iter().any(diff::File::is_binary) {
@@ -132,7 +133,7 @@ fn describe(Revision { commit, into, .. }: &Revision) -> String {
     format!("{commit:.10}, for {}", into.as_deref().unwrap_or("no branch"))
 }
 
-async fn preview(record: &Record) -> Result<Option<(Revision, String)>, Failure> {
+async fn preview(record: &Record) -> Result<Option<(Revision, WorkDiff)>, Failure> {
     let record = record.clone();
     Ok(apart(move || record.worktree().map(|it| it.preview()).transpose()).await?)
 }
@@ -141,7 +142,7 @@ async fn preview(record: &Record) -> Result<Option<(Revision, String)>, Failure>
 async fn check(record: &Record, shown: Option<&Revision>) -> Result<(), Failure> {
     match preview(record).await? {
         now if now.as_ref().map(|(revision, _)| revision) != shown => Err(Failure::new(CHANGED)),
-        Some((_, patch)) if patch.len() > DIFF_BYTES => Err(Failure::new(CUT)),
+        Some((_, diff)) if diff.bytes.len() > DIFF_BYTES => Err(Failure::new(CUT)),
         _ => Ok(()),
     }
 }

@@ -41,7 +41,11 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
     let folder = PathBuf::from(fs::read_to_string(link)?);
     let worktree = worktrees.containing(&folder).ok_or(io::ErrorKind::NotFound)?;
     let text = match *verb {
-        "diff" => return worktree.patch(&cwd),
+        "diff" => {
+            return worktree
+                .diff(&cwd)
+                .map(|diff| [diff.bytes, diff.unshown.concat().into()].concat());
+        }
         "state" => format!("{:?}", Worktree::work_of(&[worktree])),
         "merge" => merge(&worktree, &cwd, flags)?,
         "clean" => worktree.remove(&cwd, flags.contains(&"--force")).map(|()| String::new())?,

@@ -9,5 +9,6 @@ mod places;
 mod planted;
 mod property;
 mod records;
+mod review;
 mod shop;
 mod snapshots;

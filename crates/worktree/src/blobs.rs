@@ -1,0 +1,57 @@
+//! Reads many files from the repository, with few processes and bounded memory.
+//! Spec: §11 "Workers"
+
+use std::io;
+
+use crate::git::Git;
+
+/// The size above which a file is named, and not read.
+pub(crate) const LARGE_BYTES: usize = 10_000_000;
+
+/// Calls `visit` with each item and the contents of its blob, in order. A large blob has none.
+///
+/// Errors: a blob is missing.
+pub(crate) fn read_each<T>(
+    git: &Git<'_>,
+    items: &[(T, &str)],
+    mut visit: impl FnMut(&T, Option<&[u8]>),
+) -> io::Result<()> {
+    if items.is_empty() {
+        return Ok(());
+    }
+    let sizes = git.feed(
+        ["cat-file", "--batch-check=%(objectsize)"],
+        &lines(items.iter().map(|(_, id)| *id)),
+    )?;
+    let sizes: Result<Vec<usize>, _> = sizes.lines().map(str::parse).collect();
+    let sizes = sizes.map_err(|_| io::Error::other("the repository lacks a file of the work"))?;
+
+    let sized = Vec::from_iter(
+        items.iter().zip(sizes.into_iter().map(|size| (size <= LARGE_BYTES).then_some(size))),
+    );
+    let mut rest = &sized[..];
+    while !rest.is_empty() {
+        let mut total = 0;
+        let fits = rest.iter().take_while(|(_, size)| {
+            total += size.unwrap_or_default();
+            total <= LARGE_BYTES
+        });
+        let (batch, later) = rest.split_at(fits.count());
+        rest = later;
+
+        let small = batch.iter().filter(|(_, size)| size.is_some()).map(|((_, id), _)| *id);
+        let output = git.bytes(["cat-file", "--batch="], &lines(small))?;
+        let mut unread = &output[..];
+        for ((item, _), size) in batch {
+            // Each blob has an empty line before it, and a line break after it.
+            let framed = size
+                .map(|size| unread.split_off(..size + 2).and_then(|framed| framed.get(1..=size)));
+            visit(item, framed.map(Option::unwrap_or_default));
+        }
+    }
+    Ok(())
+}
+
+fn lines<'a>(ids: impl Iterator<Item = &'a str>) -> Vec<u8> {
+    ids.flat_map(|id| id.bytes().chain(*b"\n")).collect()
+}

@@ -71,6 +71,22 @@ impl Checkout {
             .with_variable("GIT_WORK_TREE", &self.folder)
     }
 
+    /// Whether jj manages it. Its `HEAD` is then always detached.
+    pub(crate) fn has_jj(&self) -> bool {
+        self.folder.join(".jj").is_dir()
+    }
+
+    /// Returns `HEAD` if it keeps commits for the person. A detached one may only be a look at a worker's.
+    pub(crate) fn lasting_head(&self) -> Option<&'static str> {
+        let is_on_branch = match self.common.join("reftable").exists() {
+            true => self.git().branch_of("HEAD").is_some(),
+            false => {
+                read_text(&self.git_dir.join("HEAD")).is_some_and(|head| head.starts_with("ref: "))
+            }
+        };
+        (is_on_branch || self.has_jj()).then_some("HEAD")
+    }
+
     /// Returns one of its own references, such as `HEAD`, as every checkout of the repository names it.
     pub(crate) fn own_reference(&self, name: &str) -> String {
         match self.git_dir.file_name() {

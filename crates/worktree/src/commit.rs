@@ -51,7 +51,8 @@ impl Claimed {
     fn inspect(&mut self) -> io::Result<Vec<String>> {
         let git = self.worktree.checkout.git();
         let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
-        let start = self.origin.start(&git, &tip).ok_or(io::ErrorKind::NotFound)?;
+        let start =
+            self.origin.start(&self.worktree.checkout, &tip).ok_or(io::ErrorKind::NotFound)?;
         let mut changes = changes::between(&git, &start, &tip)?;
         changes.extend(changes::of_commits(&git, &self.origin.progress.range(&start, &tip))?);
         let mut found = warnings::about(

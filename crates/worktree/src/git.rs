@@ -111,6 +111,11 @@ impl<'a> Git<'a> {
         self.cancel
     }
 
+    /// Runs in another folder, which git takes for the checkout.
+    pub(crate) fn with_work_tree(self, folder: &Path) -> Self {
+        Self { folder: folder.to_owned(), ..self }.with_variable("GIT_WORK_TREE", folder)
+    }
+
     /// Uses a git folder of ours, and no other configuration.
     pub(crate) fn isolated(self, git_dir: &Path) -> Self {
         let folder = self.folder.clone();

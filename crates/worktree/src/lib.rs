@@ -7,6 +7,7 @@
 //! person's checkout, and never through the worktree's `.git` file.
 #![forbid(unsafe_code)]
 
+mod arrival;
 mod attributes;
 mod blobs;
 mod changes;

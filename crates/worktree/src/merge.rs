@@ -135,7 +135,7 @@ impl Worktree {
         let (into, ours) = target.head()?;
         let tip = git.run(["rev-parse", "--verify", &self.head()])?;
         let mut plan = MergePlan {
-            start: claimed.origin.start(&git, &tip).ok_or_else(unrelated)?,
+            start: claimed.origin.start(&target.checkout, &tip).ok_or_else(unrelated)?,
             branch: git.branch_of(&self.head()).unwrap_or_else(|| self.own_branch()),
             warnings: Vec::from_iter(recovered),
             hooks: Vec::new(),
@@ -284,8 +284,16 @@ impl MergePlan {
                 [] => Ok(tree),
                 marked => Err(conflict("has conflict markers", marked)),
             },
+            Err(_) if self.has_arrived()? => {
+                Ok(git.run(["rev-parse", &format!("{ours}^{{tree}}")])?)
+            }
             Err(names) => Err(conflict("conflicts with your branch", &names)),
         }
+    }
+
+    fn has_arrived(&self) -> io::Result<bool> {
+        let ours = BTreeSet::from([self.ours.clone()]);
+        self.claimed.worktree.search_arrival(&self.start, &self.tip, &ours, &BTreeSet::new())
     }
 
     /// Refuses work on a file whose starting point the person has still not committed. Git would

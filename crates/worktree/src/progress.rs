@@ -7,8 +7,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use crate::arrival::BranchTips;
 use crate::checkout::{Checkout, read_text};
-use crate::git::{Git, is_object_id};
+use crate::git::is_object_id;
 use crate::records::RecordFile;
 use crate::{BRANCH_PREFIX, Origin, Worktree, conflicts};
 
@@ -28,7 +29,7 @@ pub enum Work {
 }
 
 /// What has happened to a worktree's work since its creation.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Progress {
     /// The commit after which the work is the worker's own, and unmerged.
@@ -48,7 +49,7 @@ pub(crate) struct Progress {
 }
 
 /// A merge of ours.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RecordedMerge {
     pub(crate) into: String,
     /// The branch's commit before the merge.
@@ -90,20 +91,22 @@ impl Progress {
 }
 
 impl Origin {
-    /// Returns the commit after which the history of `tip` is the worker's own, as seen from the
-    /// `HEAD` of `git`. There is none for an unrelated history.
-    pub(crate) fn start(&self, git: &Git<'_>, tip: &str) -> Option<String> {
+    /// Returns the commit after which the history of `tip` is the worker's own, as seen from a
+    /// checkout. There is none for an unrelated history.
+    pub(crate) fn start(&self, checkout: &Checkout, tip: &str) -> Option<String> {
+        let git = checkout.git();
         let base = self.progress.base.as_str();
-        let branch = self.branch.as_ref().and_then(|it| git.resolve(&format!("refs/heads/{it}")));
-        let find = ["merge-base", "--all", tip, "HEAD", base].into_iter().chain(branch.as_deref());
-        let found = git.run(find).ok()?;
+        let branch =
+            self.branch.as_ref().and_then(|branch| git.resolve(&format!("refs/heads/{branch}")));
+        let others = checkout.lasting_head().into_iter().chain([base]).chain(branch.as_deref());
+        let found = git.run(["merge-base", "--all", tip].into_iter().chain(others)).ok()?;
         found.lines().find(|it| *it == base).or(found.lines().next()).map(str::to_owned)
     }
 }
 
 impl Worktree {
     /// Returns the state of each worktree's commits; uncommitted files do not count. It usually
-    /// starts git once for each checkout.
+    /// starts git twice for each checkout.
     #[must_use]
     pub fn work_of(worktrees: &[Self]) -> Vec<Work> {
         let states = Vec::from_iter(worktrees.iter().map(Self::state));
@@ -121,6 +124,16 @@ impl Worktree {
             .map(|(folder, (checkout, states))| (*folder, on_no_branch(checkout, states)));
         let unmerged = BTreeMap::from_iter(unmerged);
 
+        let mut branches = BTreeMap::new();
+        let mut has_arrived = |worktree: &Self, state: &State| {
+            let checkout = &worktree.checkout;
+            let branches =
+                branches.entry(checkout.folder.clone()).or_insert_with(|| BranchTips::of(checkout));
+            let own = Vec::from_iter(state.branch.clone());
+            let origin = worktree.read::<Origin>(RecordFile::Origin);
+            let origin = origin.map(|origin| Origin { progress: state.progress.clone(), ..origin });
+            origin.is_some_and(|origin| worktree.has_arrived(&origin, &state.tip, &own, branches))
+        };
         let work = |(worktree, state): (&Self, &Option<State>)| {
             if !worktree.has_checkout() {
                 return Work::Unreachable;
@@ -137,7 +150,7 @@ impl Worktree {
                 {
                     Work::Conflict
                 }
-                Some(commit) if is_merged(commit) => Work::Merged,
+                Some(commit) if is_merged(commit) || has_arrived(worktree, state) => Work::Merged,
                 _ if state.progress.conflict.as_ref() == Some(&state.tip) => Work::Conflict,
                 Some(_) => Work::Unmerged,
                 None => Work::Nothing,
@@ -192,8 +205,8 @@ impl Worktree {
         };
         let into = format!("refs/heads/{into}");
         git.is_ancestor(after, &into)
-            || is_on_a_branch(&git, after, &Vec::from_iter(git.branch_of(&self.head())))
-            || [&into, "HEAD"].into_iter().any(has_copies)
+            || is_on_a_branch(&self.checkout, after, &Vec::from_iter(git.branch_of(&self.head())))
+            || [into.as_str()].into_iter().chain(self.checkout.lasting_head()).any(has_copies)
     }
 }
 
@@ -223,19 +236,20 @@ fn on_no_branch(checkout: &Checkout, states: &[&State]) -> Option<BTreeSet<Strin
     let own = states.iter().filter_map(|it| it.branch.clone());
     let own = Vec::from_iter(own.filter(|it| !it.starts_with(BRANCH_PREFIX)));
     let commits = Vec::from_iter(states.iter().filter_map(|it| it.commit()).map(String::as_str));
-    let listed = outside_branches(&checkout.git(), &commits, &own).ok()?;
+    let listed = outside_branches(checkout, &commits, &own).ok()?;
     Some(listed.lines().map(str::to_owned).collect())
 }
 
-/// Whether `HEAD`, or a branch that is neither a worker's nor among `own`, has a commit.
-pub(crate) fn is_on_a_branch(git: &Git<'_>, commit: &str, own: &[String]) -> bool {
-    outside_branches(git, &[commit], own).is_ok_and(|it| it.is_empty())
+/// Whether the checkout's branch, or one that is neither a worker's nor among `own`, has a commit.
+pub(crate) fn is_on_a_branch(checkout: &Checkout, commit: &str, own: &[String]) -> bool {
+    outside_branches(checkout, &[commit], own).is_ok_and(|outside| outside.is_empty())
 }
 
-fn outside_branches(git: &Git<'_>, commits: &[&str], own: &[String]) -> io::Result<String> {
+fn outside_branches(checkout: &Checkout, commits: &[&str], own: &[String]) -> io::Result<String> {
     let ours = format!("{BRANCH_PREFIX}*");
-    let excluded = Vec::from_iter(own.iter().chain([&ours]).map(|it| format!("--exclude={it}")));
-    let list = ["rev-list", "--stdin", "--not", "HEAD"].into_iter();
+    let excluded =
+        Vec::from_iter(own.iter().chain([&ours]).map(|name| format!("--exclude={name}")));
+    let list = ["rev-list", "--stdin", "--not"].into_iter().chain(checkout.lasting_head());
     let list = list.chain(excluded.iter().map(String::as_str)).chain(["--branches", "--"]);
-    git.feed(list, (commits.join("\n") + "\n").as_bytes())
+    checkout.git().feed(list, (commits.join("\n") + "\n").as_bytes())
 }

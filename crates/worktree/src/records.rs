@@ -32,6 +32,8 @@ pub(crate) enum RecordFile {
     Settings,
     /// What an offer's last result covered.
     Sent,
+    /// The last search for its work on the person's branches.
+    Arrival,
 }
 
 impl RecordFile {
@@ -43,6 +45,7 @@ impl RecordFile {
             Self::Branches => "branches.json",
             Self::Settings => "settings.json",
             Self::Sent => "sent.json",
+            Self::Arrival => "arrival.json",
         }
     }
 }

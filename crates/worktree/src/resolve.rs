@@ -60,7 +60,7 @@ impl Claimed {
         self.commit_left_over()?;
         let git = target.git();
         let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
-        let start = self.origin.start(&git, &tip).ok_or_else(merge::unrelated)?;
+        let start = self.origin.start(&target.checkout, &tip).ok_or_else(merge::unrelated)?;
 
         let mut names = conflicts::with_added_markers(&git, &start, &tip)?;
         if start != theirs {

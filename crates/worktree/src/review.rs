@@ -4,6 +4,7 @@
 use std::io;
 use std::path::Path;
 
+use crate::arrival::BranchTips;
 use crate::checkout::Checkout;
 use crate::git::Git;
 use crate::snapshot::LeftOut;
@@ -85,7 +86,7 @@ impl Worktree {
         let progress = &origin.progress;
         let resolving =
             progress.resolving.clone().filter(|_| self.git_dir().join("MERGE_HEAD").exists());
-        let start = resolving.or_else(|| origin.start(&git, &tip));
+        let start = resolving.or_else(|| origin.start(&self.target(cwd), &tip));
         let start = start.unwrap_or_else(|| progress.base.clone());
 
         let tree = |name: &str| git.resolve(&format!("{name}^{{tree}}"));
@@ -183,20 +184,20 @@ impl Worktree {
     }
 
     fn is_merged(&self, reference: &str, origin: &Origin, own: &[String], cwd: &Path) -> bool {
-        let git = self.target(cwd).git();
+        let checkout = self.target(cwd);
+        let git = checkout.git();
         let Some(tip) = git.resolve(reference) else { return false };
         let changes_nothing = || {
-            // Only a merge may run a program that was configured after the worker started.
-            let target = Target::at(self.target(cwd), &self.all)
-                .ok()
-                .filter(|it| it.programs == origin.programs)?;
-            let tree = target.try_merge(&origin.start(&git, &tip)?, "HEAD", &tip).ok()?.ok()?;
-            Some(tree == git.resolve("HEAD^{tree}")?)
+            let start = origin.start(&checkout, &tip);
+            start.is_some_and(|start| {
+                changes::between(&git, &start, &tip).is_ok_and(|changes| changes.is_empty())
+            })
         };
         git.is_ancestor(&tip, &origin.progress.base)
             || (!origin.progress.merges.is_empty() && git.is_ancestor(&tip, &self.merged_tip()))
-            || progress::is_on_a_branch(&git, &tip, own)
-            || changes_nothing() == Some(true)
+            || progress::is_on_a_branch(&checkout, &tip, own)
+            || changes_nothing()
+            || self.has_arrived(origin, &tip, own, &BranchTips::of(&checkout))
     }
 }
 

@@ -18,65 +18,67 @@ pub(crate) type Trial = Result<String, Vec<String>>;
 impl Target {
     /// Applies the changes from `start` to `theirs` on `ours`, with the person's merge drivers.
     pub(crate) fn try_merge(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
-        let names = [start, ours, theirs].map(|it| format!("{it}^{{tree}}"));
-        let trees = self.git().run(["rev-parse".to_owned()].iter().chain(&names))?;
-        match Vec::from_iter(trees.lines())[..] {
-            [start, ours, theirs] if start == ours => return Ok(Ok(theirs.to_owned())),
-            [start, ours, theirs] if [start, ours].contains(&theirs) => {
-                return Ok(Ok(ours.to_owned()));
-            }
-            _ => {}
-        }
+        merge_trees(&self.git().running(&self.programs, &self.persons.folder)?, start, ours, theirs)
+    }
+}
 
-        // Before version 2.45 git cannot do this with trees, and before 2.40 not at all.
-        let base = format!("--merge-base={start}");
-        let merged = self.git().output(
-            [
-                "merge-tree",
-                "--write-tree",
-                "--name-only",
-                "--no-messages",
-                "-z",
-                &base,
-                ours,
-                theirs,
-            ],
-            &[],
-        )?;
-        let text = String::from_utf8_lossy(&merged.stdout);
-        let mut fields = text.split_terminator('\0').map(str::to_owned);
-        match (merged.status.code(), fields.next().filter(|tree| is_object_id(tree))) {
-            (Some(0), Some(tree)) => Ok(Ok(tree)),
-            (Some(1), Some(_)) => Ok(Err(fields.collect())),
-            _ => self.try_merge_in_index(start, ours, theirs),
-        }
+/// Applies the changes from `start` to `theirs` on `ours`. `git` must name its git folder.
+pub(crate) fn merge_trees(
+    git: &Git<'_>,
+    start: &str,
+    ours: &str,
+    theirs: &str,
+) -> io::Result<Trial> {
+    let names = [start, ours, theirs].map(|name| format!("{name}^{{tree}}"));
+    let trees = git.run(["rev-parse".to_owned()].iter().chain(&names))?;
+    match Vec::from_iter(trees.lines())[..] {
+        [start, ours, theirs] if start == ours => return Ok(Ok(theirs.to_owned())),
+        [start, ours, theirs] if [start, ours].contains(&theirs) => return Ok(Ok(ours.to_owned())),
+        _ => {}
     }
 
-    fn try_merge_in_index(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
-        let scratch = files::private_temporary_folder("messaging-merge", &std::env::temp_dir())?;
-        let folder = scratch.path().join("files");
-        fs::create_dir(&folder)?;
-        let git = Git::at(&folder)
-            .with_variable("GIT_DIR", &self.checkout.git_dir)
-            .with_variable("GIT_COMMON_DIR", &self.checkout.common)
-            .with_variable("GIT_WORK_TREE", &folder)
-            .with_variable("GIT_LFS_SKIP_SMUDGE", "1")
-            .with_new_index(&scratch.path().join("index"))
-            .running(&self.programs, &self.persons.folder)?;
-        git.run(["read-tree", ours])?;
-        let attributes = git.bytes(["ls-files", "-z", "--", ":(glob)**/.gitattributes"], &[])?;
-        if !attributes.is_empty() {
-            git.feed(["checkout-index", "--index", "-z", "--stdin"], &attributes)?;
-        }
-
-        let earlier = git.resolve(AUTO_MERGE);
-        let conflicts = merge(&git, start, ours, theirs)?;
-        match earlier {
-            Some(tree) => git.run(["update-ref", "--no-deref", AUTO_MERGE, &tree])?,
-            None => git.run(["update-ref", "--no-deref", "-d", AUTO_MERGE])?,
-        };
-        Ok(if conflicts.is_empty() { Ok(git.run(["write-tree"])?) } else { Err(conflicts) })
+    // Before version 2.45 git cannot do this with trees, and before 2.40 not at all.
+    let base = format!("--merge-base={start}");
+    let merged = git.output(
+        ["merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", &base, ours, theirs],
+        &[],
+    )?;
+    let text = String::from_utf8_lossy(&merged.stdout);
+    let mut fields = text.split_terminator('\0').map(str::to_owned);
+    match (merged.status.code(), fields.next().filter(|tree| is_object_id(tree))) {
+        (Some(0), Some(tree)) => Ok(Ok(tree)),
+        (Some(1), Some(_)) => Ok(Err(fields.collect())),
+        _ => merge_in_empty_folder(git, start, ours, theirs),
     }
+}
+
+fn merge_in_empty_folder(
+    git: &Git<'_>,
+    start: &str,
+    ours: &str,
+    theirs: &str,
+) -> io::Result<Trial> {
+    let scratch = files::private_temporary_folder("messaging-merge", &std::env::temp_dir())?;
+    let folder = scratch.path().join("files");
+    fs::create_dir(&folder)?;
+    let git = git
+        .clone()
+        .with_work_tree(&folder)
+        .with_variable("GIT_LFS_SKIP_SMUDGE", "1")
+        .with_new_index(&scratch.path().join("index"));
+    git.run(["read-tree", ours])?;
+    let attributes = git.bytes(["ls-files", "-z", "--", ":(glob)**/.gitattributes"], &[])?;
+    if !attributes.is_empty() {
+        git.feed(["checkout-index", "--index", "-z", "--stdin"], &attributes)?;
+    }
+
+    let earlier = git.resolve(AUTO_MERGE);
+    let conflicts = merge(&git, start, ours, theirs)?;
+    match earlier {
+        Some(tree) => git.run(["update-ref", "--no-deref", AUTO_MERGE, &tree])?,
+        None => git.run(["update-ref", "--no-deref", "-d", AUTO_MERGE])?,
+    };
+    Ok(if conflicts.is_empty() { Ok(git.run(["write-tree"])?) } else { Err(conflicts) })
 }
 
 /// Merges into an index that holds `ours`, and into its files. Returns the files that conflict.

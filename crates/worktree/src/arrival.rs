@@ -1,0 +1,158 @@
+//! Finds work that has reached the person's branch under other commits, as through a squashed or
+//! rebased pull request.
+//! Spec: §11 "Workers"
+//!
+//! Work has arrived if merging it changes nothing at some commit of the branch. Later edits of the
+//! same lines, and a revert, do not take that back.
+
+use std::collections::BTreeSet;
+use std::{fs, io};
+
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+
+use crate::checkout::Checkout;
+use crate::git::{self, Git};
+use crate::records::RecordFile;
+use crate::{Origin, Worktree, changes, trial};
+
+/// The most commits that one search tries, which bounds its time.
+const MOST_COMMITS: usize = 200;
+/// The most paths that narrow a search. Git compares each with every change.
+const MOST_PATHS: usize = 200;
+
+/// A checkout's local and remote branches, each as whether it is checked out, its full name and its commit.
+pub(crate) struct BranchTips(Vec<(bool, String, String)>);
+
+impl BranchTips {
+    pub(crate) fn of(checkout: &Checkout) -> Self {
+        let list = [
+            "for-each-ref",
+            "--format=%(HEAD)%(refname) %(objectname)",
+            "refs/heads",
+            "refs/remotes",
+        ];
+        let lines = checkout.git().run(list).unwrap_or_default();
+        let tip = |line: &str| {
+            let (name, commit) = line.get(1..)?.split_once(' ')?;
+            Some((line.starts_with('*'), name.to_owned(), commit.to_owned()))
+        };
+        Self(lines.lines().filter_map(tip).collect())
+    }
+
+    /// Returns the commits of the branches that may take a worker's work: the current one, the one
+    /// that it started from, theirs at each remote, and each remote's default.
+    fn destinations(&self, origin: &Origin, own: &[String]) -> BTreeSet<String> {
+        let current = self.0.iter().find(|(is_current, ..)| *is_current);
+        let current = current.and_then(|(_, name, _)| name.strip_prefix("refs/heads/"));
+        let names =
+            Vec::from_iter([current, origin.branch.as_deref(), Some("HEAD")].into_iter().flatten());
+
+        let is_destination = |reference: &str| {
+            let remote = || Some(reference.strip_prefix("refs/remotes/")?.split_once('/')?.1);
+            let name = reference.strip_prefix("refs/heads/").or_else(remote).unwrap_or_default();
+            names.contains(&name) && !own.iter().any(|own| own == name)
+        };
+        self.0
+            .iter()
+            .filter(|(_, name, _)| is_destination(name))
+            .map(|(.., commit)| commit.clone())
+            .collect()
+    }
+}
+
+/// The last search of a worktree, which `status` would otherwise repeat.
+#[derive(Serialize, Deserialize)]
+struct ArrivalSearch {
+    tip: String,
+    destinations: BTreeSet<String>,
+    has_arrived: bool,
+}
+
+impl Worktree {
+    /// Whether the work up to `tip` has arrived on a branch. `own` are the worker's branches.
+    pub(crate) fn has_arrived(
+        &self,
+        origin: &Origin,
+        tip: &str,
+        own: &[String],
+        branches: &BranchTips,
+    ) -> bool {
+        let destinations = branches.destinations(origin, own);
+        let searched =
+            match self.read::<ArrivalSearch>(RecordFile::Arrival).filter(|last| last.tip == tip) {
+                Some(last) if last.destinations == destinations => return last.has_arrived,
+                Some(last) if !last.has_arrived => last.destinations,
+                _ => BTreeSet::new(),
+            };
+
+        let Some(start) = origin.start(&self.checkout, tip) else { return false };
+        let Ok(has_arrived) = self.search_arrival(&start, tip, &destinations, &searched) else {
+            return false;
+        };
+        // Without the record the next search only takes longer.
+        let _ = self.write(
+            RecordFile::Arrival,
+            &ArrivalSearch { tip: tip.to_owned(), destinations, has_arrived },
+        );
+        has_arrived
+    }
+
+    /// Whether merging the work from `start` to `tip` changes nothing at a commit of `destinations`
+    /// that `searched` lacks.
+    pub(crate) fn search_arrival(
+        &self,
+        start: &str,
+        tip: &str,
+        destinations: &BTreeSet<String>,
+        searched: &BTreeSet<String>,
+    ) -> io::Result<bool> {
+        let git = self.checkout.git();
+        let changes = changes::between(&git, start, tip)?;
+        if changes.is_empty() || destinations.is_empty() {
+            return Ok(false);
+        }
+
+        let excluded = Vec::from_iter(
+            searched.iter().map(String::as_str).chain([start]).map(|id| format!("^{id}")),
+        );
+        let list = [
+            "--literal-pathspecs",
+            "rev-list",
+            "--ignore-missing",
+            "--first-parent",
+            "--reverse",
+            "--no-commit-header",
+            "--format=%H %T",
+        ];
+        let list = list
+            .into_iter()
+            .chain(destinations.iter().chain(&excluded).map(String::as_str))
+            .chain(["--"]);
+        let paths = if changes.len() <= MOST_PATHS { &changes[..] } else { &[] };
+        let paths = paths.iter().map(|change| change.path.as_os_str());
+        let candidates = git.run(list.map(AsRef::as_ref).chain(paths))?;
+        if candidates.is_empty() {
+            return Ok(false);
+        }
+
+        // A git folder of our own runs no merge driver, and takes the objects that the trials write.
+        let scratch = files::private_temporary_folder("git", &self.records())?;
+        git::write_git_dir(scratch.path(), start, start, [])?;
+        let objects = self.checkout.common.join("objects");
+        fs::write(
+            scratch.path().join("objects/info/alternates"),
+            objects.as_os_str().as_encoded_bytes(),
+        )?;
+        let git = Git::at(scratch.path()).isolated(scratch.path());
+
+        for (commit, tree) in
+            candidates.lines().take(MOST_COMMITS).filter_map(|line| line.split_once(' '))
+        {
+            if trial::merge_trees(&git, start, commit, tip)?.is_ok_and(|merged| merged == tree) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

@@ -214,6 +214,41 @@ fn windows_in(table: &impl Table, name: &str, folder: &Path) -> Vec<Process> {
         .collect()
 }
 
+/// A process whose working folder is in a given folder.
+#[derive(Clone, Debug)]
+pub struct FolderUser {
+    /// Its id.
+    pub pid: u32,
+    /// Its program's name.
+    pub name: String,
+    /// Whether it reads a terminal and is no shell, as an agent's window or an editor does.
+    pub is_window: bool,
+}
+
+/// Lists the processes that work in or below a folder, apart from this one and the shells that started it.
+#[must_use]
+pub fn working_in(folder: &Path) -> Vec<FolderUser> {
+    let ancestors = Family::mine().map(|family| family.ancestors).unwrap_or_default();
+    let shells = ancestors.iter().take_while(|(_, name)| is_between(name));
+    let own = Vec::from_iter(shells.map(|(process, _)| process.pid).chain([std::process::id()]));
+
+    let is_inside = |pid: &u32| {
+        !own.contains(pid) && System.folder(*pid).is_some_and(|cwd| cwd.starts_with(folder))
+    };
+    let user = |Entry { process, name, .. }: Entry| FolderUser {
+        pid: process.pid,
+        is_window: process.reads_terminal() && !is_between(&name),
+        name,
+    };
+    System
+        .pids()
+        .into_iter()
+        .filter(is_inside)
+        .filter_map(|pid| System.entry(pid))
+        .map(user)
+        .collect()
+}
+
 /// Identifies the scope in which process ids are valid: this boot and this container.
 #[must_use]
 pub fn world() -> Option<String> {

@@ -173,12 +173,14 @@ impl Reviewer<'_> {
             }
             Step::Discard(task) => {
                 let record = self.last_run(task).await?;
+                let mut text = "Discarded.".to_owned();
                 if let Some(worktree) = record.worktree() {
                     let here = self.here.clone();
-                    apart(move || worktree.remove(&here, true)).await?;
+                    let note = apart(move || worktree.remove(&here, true)).await?;
+                    text.extend(note.map(|note| format!(" {note}")));
                 }
                 retire(self.client, &self.key, &self.place, record, Stage::Discarded).await;
-                Ok(Outcome::Done("Discarded.".to_owned()))
+                Ok(Outcome::Done(text))
             }
         }
     }
@@ -252,8 +254,10 @@ impl Reviewer<'_> {
             let merged = plan.run(true).map_err(failed)?;
             let mut text =
                 format!("Merged {} into {}.", counted(merged.created, "commit"), merged.into);
-            if let Err(why) = worktree.remove(&here, false) {
-                text += &format!(" The worktree was kept: {why}.");
+            text.extend(merged.rebase.map(|command| format!(" Next: `{command}`.")));
+            match worktree.remove(&here, false) {
+                Ok(note) => text.extend(note.map(|note| format!(" {note}"))),
+                Err(why) => text += &format!(" The worktree was kept: {why}."),
             }
             Ok(Outcome::Done(text))
         });

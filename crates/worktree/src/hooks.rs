@@ -51,6 +51,16 @@ impl CommitHooks {
         paths
     }
 
+    /// Lists every file in the hooks' folder.
+    pub(crate) fn files(&self) -> Vec<PathBuf> {
+        std::fs::read_dir(&self.folder)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+            .collect()
+    }
+
     /// Whether any hook can refuse or change a commit.
     pub(crate) fn need_stage(&self) -> bool {
         self.before_commit().next().is_some() || !self.configured.is_empty()

@@ -78,10 +78,20 @@ impl Landing {
         if note.exists() {
             return Err(io::Error::other("another merge into your checkout has not finished"));
         }
-        if !self.is_at_start(target)? {
+        if !target.is_jj() && !self.is_at_start(target)? {
             return Err(io::Error::other("your branch changed during the merge"));
         }
         if before == after {
+            return self.record(&target.worktrees);
+        }
+        if target.is_jj() {
+            let git = target.checkout.reference_git()?;
+            let earlier = git.resolve(&format!("refs/heads/{into}"));
+            if earlier.is_some_and(|earlier| !git.is_ancestor(&earlier, after)) {
+                return Err(io::Error::other(format!("{into} changed during the merge")));
+            }
+            // Unlike `update-ref`, this refuses a branch that is checked out.
+            git.run(["branch", "--force", "--no-track", "--", into, after])?;
             return self.record(&target.worktrees);
         }
 

@@ -31,6 +31,7 @@ mod preview;
 mod private_git;
 mod progress;
 mod records;
+mod remove;
 mod resolve;
 mod review;
 mod scripts;
@@ -44,7 +45,7 @@ mod trial;
 mod warnings;
 mod worktrees;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, TryLockError};
 use std::io;
@@ -66,6 +67,7 @@ pub use portable::{Portable, Span};
 pub use preview::Revision;
 pub use progress::Work;
 use records::Origin;
+pub use remove::remove_branch;
 pub use review::WorkDiff;
 pub use worktrees::Worktrees;
 
@@ -226,33 +228,6 @@ impl Worktree {
                 taken => return Ok(taken?),
             }
         }
-    }
-
-    /// Deletes the worktree's folder, its entry in the repository and these branches, even with
-    /// unmerged work.
-    fn delete(&self, branches: &[String]) -> io::Result<()> {
-        // Without its index the worktree counts as empty, so an interrupted deletion can be repeated.
-        let _ = fs::remove_file(self.git_dir().join("index"));
-        remove_folder(&self.path)?;
-        let _lock = self.lock_repository(&|| false)?;
-        remove_folder(&self.git_dir())?;
-        let git = self.checkout.reference_git()?;
-        // Git refuses to delete a branch that the person has since checked out.
-        for branch in
-            branches.iter().filter(|it| git.resolve(&format!("refs/heads/{it}")).is_some())
-        {
-            git.run(["branch", "--delete", "--force", "--", branch])?;
-        }
-        git.run(["update-ref", "--no-deref", "-d", &self.merged_tip()])?;
-        remove_folder(&self.records())?;
-        for folder in
-            BTreeSet::from([files::folder_of(&self.path), files::folder_of(&self.stage())])
-        {
-            if place::is_unused(folder) {
-                remove_folder(folder)?;
-            }
-        }
-        Ok(())
     }
 }
 

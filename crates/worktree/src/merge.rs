@@ -87,6 +87,9 @@ pub struct Merged {
     pub commit: String,
     /// The plan's warnings, and one for hooks that did not run.
     pub warnings: Vec<String>,
+    /// The command that brings the work into a checkout that jj manages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rebase: Option<String>,
 }
 
 /// A merge that is known to apply. The worktree is locked until this is dropped.
@@ -132,7 +135,7 @@ impl Worktree {
         let outside = claimed.commit_left_over()?.all();
 
         let git = target.git();
-        let (into, ours) = target.head()?;
+        let (into, ours) = target.destination(&self.id)?;
         let tip = git.run(["rev-parse", "--verify", &self.head()])?;
         let mut plan = MergePlan {
             start: claimed.origin.start(&target.checkout, &tip).ok_or_else(unrelated)?,
@@ -213,7 +216,11 @@ impl MergePlan {
         }
 
         let commit = if self.start == self.tip { self.ours.clone() } else { self.land()? };
-        if commit != self.ours {
+        let is_new = commit != self.ours;
+        let rebase =
+            (is_new && self.target.is_jj()).then(|| format!("jj rebase -r @ -d {}", self.into));
+        // Moving the worker's branch could make jj abandon the commits that it started from.
+        if is_new && rebase.is_none() {
             // The work is merged and recorded, also if the worker's branch cannot follow.
             let _ = self.move_worker(&commit);
             if !self.hooks.is_empty()
@@ -237,6 +244,7 @@ impl MergePlan {
             outside,
             commit,
             warnings,
+            rebase,
         })
     }
 
@@ -319,13 +327,14 @@ impl MergePlan {
         if whole.is_empty() {
             return Ok(whole);
         }
-        let staged = changes::staged(&git, &self.ours)?;
-        self.target.check_clear(&whole, &staged)?;
+        if !self.target.is_jj() {
+            self.target.check_clear(&whole, &changes::staged(&git, &self.ours)?)?;
+        }
 
         let history = history::read(&git, &self.range())?;
         self.commits = history.len() as u64;
         let is_single = options.squash || options.message.is_some() || self.commits == 1;
-        if !is_single && let Some((steps, changes)) = self.each_commit(&history, &tree, &staged)? {
+        if !is_single && let Some((steps, changes)) = self.each_commit(&history, &tree)? {
             self.steps = steps;
             return Ok(changes);
         }
@@ -354,7 +363,6 @@ impl MergePlan {
         &self,
         history: &[WorkerCommit],
         goal: &str,
-        staged: &[Change],
     ) -> io::Result<Option<(Vec<PlannedCommit>, Vec<Change>)>> {
         let git = self.target.git();
         if history.iter().any(|commit| commit.parents.len() != 1) {
@@ -379,14 +387,11 @@ impl MergePlan {
             }
         }
 
-        let mut seen = BTreeSet::new();
-        let first = Vec::from_iter(all.iter().filter(|it| seen.insert(&it.path)).cloned());
         let is_scaffolding =
             |name| self.claimed.origin.copied.contains_key(&name) || self.outside.contains(&name);
         let is_fit = onto == goal
             && !links::is_in_history(&all)
-            && !first.iter().map(Change::name).any(is_scaffolding)
-            && changes::in_the_way(&git, &first, staged)?.is_empty();
+            && !all.iter().map(Change::name).any(is_scaffolding);
         Ok(is_fit.then_some((steps, all)))
     }
 

@@ -93,7 +93,7 @@ impl Worktree {
     /// Errors: it is in use or locked, or the branch that we created does not have all its work.
     pub fn remove_folder(&self) -> io::Result<()> {
         let mut claimed = self.claim()?;
-        self.check_removable()?;
+        self.check_removable(false)?;
         let outside = claimed.commit_left_over()?.changes;
         let git = self.checkout.git();
         let current = Vec::from_iter(git.branch_of(&self.head()));
@@ -106,7 +106,7 @@ impl Worktree {
 
         // Windows cannot delete the lock's file while it is open.
         drop(claimed);
-        self.delete(&[])
+        self.delete(&[]).map(drop)
     }
 
     /// Lists the changed paths that have a content filter, and whether that is Git LFS. Another

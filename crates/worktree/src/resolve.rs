@@ -22,7 +22,7 @@ impl Worktree {
     pub fn start_resolving(&self, cwd: &Path) -> io::Result<String> {
         let target = Target::at(self.target(cwd), &self.all)?;
         crate::landing::finish_interrupted(&self.all, &target.checkout)?;
-        let (into, theirs) = target.head()?;
+        let (into, theirs) = target.destination(&self.id)?;
         let mut claimed = self.claim()?;
         // Use the same merge drivers as the trial merge.
         let drivers = target.programs.iter().filter(|(key, _)| key.starts_with("merge."));

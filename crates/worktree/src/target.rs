@@ -65,6 +65,25 @@ impl Target {
         Ok((branch, git.resolve("HEAD").ok_or_else(|| refuse("has no commit on its branch"))?))
     }
 
+    /// Whether jj manages the checkout's files. A fast-forward would duplicate its working-copy commit.
+    pub(crate) fn is_jj(&self) -> bool {
+        self.checkout.has_jj()
+    }
+
+    /// Returns the branch that takes a worktree's work, and the commit that the work goes on. For jj
+    /// the branch is a new one. Errors: as [`head`](Self::head).
+    pub(crate) fn destination(&self, worktree: &str) -> io::Result<(String, String)> {
+        if !self.is_jj() {
+            return self.head();
+        }
+        let branch = format!("merged-{worktree}");
+        let earlier = self
+            .git
+            .resolve(&format!("refs/heads/{branch}"))
+            .filter(|tip| !self.git.is_ancestor(tip, "HEAD"));
+        Ok((branch, earlier.map_or_else(|| self.git.run(["rev-parse", "--verify", "HEAD"]), Ok)?))
+    }
+
     /// Refuses changes that would touch the person's uncommitted work.
     pub(crate) fn check_clear(&self, changes: &[Change], staged: &[Change]) -> io::Result<()> {
         match &changes::in_the_way(&self.git(), changes, staged)?[..] {

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::Worker;
 use serde_json::json;
 
 use super::Caller;
-use super::review::{ended_worktree, here};
+use super::review::{ended_worktree, fenced, here};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -118,11 +118,21 @@ pub(super) async fn run(
             super::merge::recover(context, worktree);
         }
         let stages = Stage::of(&runs);
-        if let Err(error) = remove(remains, &runs, force) {
-            let reason = one_line(&error.to_string(), 600);
-            text += &format!("kept {}: {reason}\n", remains.name());
-            kept.push(json!({"folder": remains.folder(), "reason": reason}));
-            continue;
+        let note = match remove(remains, &runs, force) {
+            Ok(note) => note,
+            Err(error) => {
+                let reason = one_line(&error.to_string(), 600);
+                text += &format!(
+                    "kept {}: {}\n",
+                    remains.name(),
+                    fenced(context, &remains.name(), &reason)
+                );
+                kept.push(json!({"folder": remains.folder(), "reason": reason}));
+                continue;
+            }
+        };
+        if let Some(note) = note {
+            context.note(&fenced(context, &remains.name(), &note));
         }
 
         for (run, stage) in runs.into_iter().zip(stages) {
@@ -149,7 +159,7 @@ pub(super) async fn run(
     })
 }
 
-fn remove(remains: &Remains, runs: &[Record], force: bool) -> io::Result<()> {
+fn remove(remains: &Remains, runs: &[Record], force: bool) -> io::Result<Option<String>> {
     if let Some(running) = runs.iter().find(|it| it.worker.result.is_none()) {
         return Err(io::Error::other(format!("worker {} is running in it", running.worker.name)));
     }

@@ -176,7 +176,14 @@ impl Merge {
         }
 
         let id = one_line(worktree.id(), 256);
-        let next = format!("Next: `messaging workers clean {id}` removes its worktree and branch.");
+        let first = merged
+            .rebase
+            .as_ref()
+            .map(|command| format!("`{}` gives you its files, and ", one_line(command, 400)));
+        let next = format!(
+            "Next: {}`messaging workers clean {id}` removes its worktree and branch.",
+            first.unwrap_or_default()
+        );
         Ok(Report::of(&merged, summary(&merged)).noting(next))
     }
 }
@@ -185,7 +192,7 @@ impl Merge {
 fn warn(context: &Context, name: &SessionName, warnings: &[String]) {
     if !context.globals.json {
         warnings.iter().for_each(|warning| {
-            context.tell(&format!("Warning: {}\n", fenced(context, name, warning)))
+            context.tell(&format!("Warning: {}\n", fenced(context, name.as_str(), warning)))
         });
     }
 }

@@ -127,8 +127,8 @@ pub(super) fn failed(worker: &Worker, error: &io::Error) -> Fault {
 }
 
 /// Marks a text that names a worker's files or branches as untrusted, if a model reads it.
-pub(super) fn fenced(context: &Context, name: &SessionName, text: &str) -> String {
-    context.screen.fence(text, name.as_str(), FenceKind::Artifact)
+pub(super) fn fenced(context: &Context, worker: &str, text: &str) -> String {
+    context.screen.fence(text, worker, FenceKind::Artifact)
 }
 
 /// Prepares a worker's text for output: wrapped in tags that mark it as untrusted for a model,

@@ -216,25 +216,17 @@ impl Record {
     }
 
     /// Deletes the branch that remains of its worktree, if we named it and nobody has moved it.
+    /// Returns a note if it stays.
     ///
     /// Errors: the branch is unmerged and `force` is false, or git's message.
-    pub fn delete_branch(&self, force: bool) -> io::Result<()> {
-        let (Some(checkout), Some(branch)) = (&self.checkout, &self.worker.branch) else {
-            return Ok(());
-        };
-        let git = messaging_worktree::git::Git::at(checkout);
-        let Some(tip) = git.resolve(&format!("refs/heads/{branch}")) else { return Ok(()) };
-
-        let last = self.observed.commits.items.first().and_then(|it| it.split(' ').next());
-        if !branch.starts_with("worker-") || !last.is_some_and(|id| tip.starts_with(id)) {
-            return Ok(());
+    pub fn delete_branch(&self, force: bool) -> io::Result<Option<String>> {
+        let last = self.observed.commits.items.first().and_then(|line| line.split(' ').next());
+        match (&self.checkout, &self.worker.branch, last) {
+            (Some(checkout), Some(branch), Some(last)) => {
+                messaging_worktree::remove_branch(checkout, branch, last, force)
+            }
+            _ => Ok(None),
         }
-        if !force && !git.is_ancestor(&tip, "HEAD") {
-            return Err(io::Error::other(format!(
-                "only its branch {branch} is left, which is not merged"
-            )));
-        }
-        git.run(["branch", "--delete", "--force", "--", branch]).map(drop)
     }
 
     /// Describes the run that this process keeps.

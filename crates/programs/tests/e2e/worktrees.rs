@@ -583,3 +583,19 @@ fn a_worktree_without_our_records_is_still_cleaned() {
         shop.assert_nothing_is_left();
     }
 }
+
+#[test]
+fn a_worktree_with_an_open_window_is_kept_even_with_force() {
+    let shop = Shop::new();
+    let (worker, _) = shop.work("w", "true");
+    let mut window = shop.here(Command::new("cat"));
+    window.current_dir(worker["cwd"].as_str().unwrap());
+    let window = Terminal::start(window, 80, 24).unwrap();
+
+    for clean in ["clean w", "clean", "clean w --force", "clean --force --yes"] {
+        assert!(shop.workers(clean).stdout.contains("is open in it"), "{clean}");
+    }
+
+    drop(window);
+    wait("the removal", || (shop.workers("clean w").status == 0).then_some(()));
+}

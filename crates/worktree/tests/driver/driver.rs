@@ -48,7 +48,7 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
         }
         "state" => format!("{:?}", Worktree::work_of(&[worktree])),
         "merge" => merge(&worktree, &cwd, flags)?,
-        "clean" => worktree.remove(&cwd, flags.contains(&"--force")).map(|()| String::new())?,
+        "clean" => worktree.remove(&cwd, flags.contains(&"--force"))?.unwrap_or_default(),
         _ => return Err(io::ErrorKind::InvalidInput.into()),
     };
     Ok(text.into_bytes())

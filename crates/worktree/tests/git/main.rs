@@ -10,6 +10,7 @@ mod places;
 mod planted;
 mod property;
 mod records;
+mod removal;
 mod review;
 mod shop;
 mod snapshots;

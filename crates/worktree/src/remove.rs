@@ -1,0 +1,233 @@
+//! Removes a worktree and its branches, unless that would lose work or break something of the person's.
+//! Spec: §11 "Workers"
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_core::peer_text::one_line;
+use messaging_runtime::program::quoted;
+use messaging_runtime::{family, files};
+
+use crate::arrival::BranchTips;
+use crate::checkout::{Checkout, read_text};
+use crate::git::Git;
+use crate::hooks::CommitHooks;
+use crate::target::Target;
+use crate::{
+    BRANCH_PREFIX, Claimed, Origin, Worktree, changes, landing, place, progress, remove_folder,
+    some_of,
+};
+
+impl Worktree {
+    /// Whether the worktree's branch has commits that are neither in one of the person's branches
+    /// nor checked out in `cwd`, and whose merge would change something.
+    #[must_use]
+    pub fn has_unmerged_commits(&self, cwd: &Path) -> bool {
+        let git = self.checkout.git();
+        let own = Vec::from_iter(git.branch_of(&self.head()));
+        self.origin().is_ok_and(|origin| !self.is_merged(&self.head(), &origin, &own, cwd))
+    }
+
+    /// Whether the worktree has files that differ from its last commit, or cannot be read.
+    #[must_use]
+    pub fn has_uncommitted_files(&self) -> bool {
+        let is_same = |(git, [_, now]): (Git<'_>, [String; 2])| {
+            git.run(["diff-tree", "--quiet", "--ignore-submodules=none", &self.head(), &now, "--"])
+        };
+        self.changes(&self.checkout.folder).and_then(is_same).is_err()
+    }
+
+    /// Removes its folder, and the branches that we created for it. Work counts as merged as for [`has_unmerged_commits`](Self::has_unmerged_commits).
+    /// Returns a note on the branches that stay.
+    ///
+    /// Errors: it is in use, locked or missing, or has unmerged work and `force` is false.
+    pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<Option<String>> {
+        if force && !self.has_checkout() {
+            drop(self.lock()?);
+            self.check_unused(force)?;
+            return remove_folder(&self.path)
+                .and_then(|()| remove_folder(&self.records()))
+                .map(|()| None);
+        }
+        let finished = landing::finish_interrupted(&self.all, &self.target(cwd));
+        if !force {
+            finished?;
+        }
+        let mut claimed = self.claim()?;
+        self.check_removable(force)?;
+        let outside = if force { Vec::new() } else { claimed.commit_left_over()?.changes };
+        if !outside.is_empty() {
+            return Err(io::Error::other(format!(
+                "no branch holds the changes to {}; copy them from {}",
+                some_of(&outside),
+                self.path.display()
+            )));
+        }
+        let git = self.checkout.git();
+        let ours = claimed.deletable_branches(&git);
+        let current = git.branch_of(&self.head()).filter(|it| claimed.owns(it));
+        let branches = Vec::from_iter(ours.iter().cloned().chain(current));
+        let is_unmerged = |branch: &&String| {
+            !self.is_merged(&format!("refs/heads/{branch}"), &claimed.origin, &branches, cwd)
+        };
+        if !force && let Some(branch) = branches.iter().find(is_unmerged) {
+            let is_current = git.branch_of(&self.head()).as_ref() == Some(branch);
+            let how = if is_current { "" } else { ", and only `git merge` can merge it" };
+            return Err(io::Error::other(format!("the branch {branch} is not merged{how}")));
+        }
+        // Windows cannot delete the lock's file while it is open.
+        drop(claimed);
+        self.delete(&ours)
+    }
+
+    /// Refuses a worktree that the person has locked, or may have moved without git.
+    pub(crate) fn check_removable(&self, force: bool) -> io::Result<()> {
+        let has = |name| self.git_dir().join(name).exists();
+        // Git itself locks a worktree while it adds it, which is before we write the origin.
+        if has("locked") && self.is_marked() {
+            return Err(io::Error::other("it is locked; run `git worktree unlock` first"));
+        }
+        if has("index") && !self.path.exists() {
+            return Err(io::Error::other(format!(
+                "its folder is missing; if you moved it, run `git worktree repair` there, or else `git worktree prune` and `git branch -D {}`",
+                self.own_branch()
+            )));
+        }
+        self.check_unused(force)
+    }
+
+    /// Refuses a worktree that a program or a hook needs. `force` overrides all but an open window.
+    fn check_unused(&self, force: bool) -> io::Result<()> {
+        let users = family::working_in(&self.path);
+        if let Some(user) = users.iter().find(|user| user.is_window || !force) {
+            return Err(io::Error::other(format!(
+                "{} (process {}) is open in it; close that first",
+                user.name, user.pid
+            )));
+        }
+
+        let target = Target::at(self.checkout.clone(), &self.all);
+        let hooks = target.map(|target| CommitHooks::of(&target).files()).unwrap_or_default();
+        let folder =
+            Path::new(files::folder_of(&self.path).file_name().unwrap_or_default()).join(&self.id);
+        let needs_it = |hook: &&PathBuf| {
+            read_text(hook).is_some_and(|text| text.contains(&*folder.to_string_lossy()))
+        };
+        match hooks.iter().find(needs_it) {
+            Some(hook) if !force => Err(io::Error::other(format!(
+                "your hook {} runs a program in it; install the hook again from your checkout",
+                hook.display()
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn is_merged(&self, reference: &str, origin: &Origin, own: &[String], cwd: &Path) -> bool {
+        let checkout = self.target(cwd);
+        let git = checkout.git();
+        let Some(tip) = git.resolve(reference) else { return false };
+        let changes_nothing = || {
+            let start = origin.start(&checkout, &tip);
+            start.is_some_and(|start| {
+                changes::between(&git, &start, &tip).is_ok_and(|changes| changes.is_empty())
+            })
+        };
+        git.is_ancestor(&tip, &origin.progress.base)
+            || (!origin.progress.merges.is_empty() && git.is_ancestor(&tip, &self.merged_tip()))
+            || progress::is_on_a_branch(&checkout, &tip, own)
+            || changes_nothing()
+            || self.has_arrived(origin, &tip, own, &BranchTips::of(&checkout))
+    }
+
+    /// Deletes the worktree's folder, its entry in the repository, its records and these branches,
+    /// even with unmerged work. Returns a note on the branches that stay.
+    pub(crate) fn delete(&self, branches: &[String]) -> io::Result<Option<String>> {
+        // Without its index the worktree counts as empty, so an interrupted deletion can be repeated.
+        let _ = fs::remove_file(self.git_dir().join("index"));
+        remove_folder(&self.path)?;
+        let _lock = self.lock_repository(&|| false)?;
+        remove_folder(&self.git_dir())?;
+
+        let note = delete_branches(&self.checkout, branches)?;
+        self.checkout.reference_git()?.run([
+            "update-ref",
+            "--no-deref",
+            "-d",
+            &self.merged_tip(),
+        ])?;
+        remove_folder(&self.records())?;
+        for folder in
+            BTreeSet::from([files::folder_of(&self.path), files::folder_of(&self.stage())])
+        {
+            if place::is_unused(folder) {
+                remove_folder(folder)?;
+            }
+        }
+        Ok(note)
+    }
+}
+
+impl Claimed {
+    /// Lists the worktree's first branch, and the recorded ones that nobody has moved since.
+    pub(crate) fn deletable_branches(&self, git: &Git<'_>) -> Vec<String> {
+        let tip = |name: &str| git.resolve(&format!("refs/heads/{name}"));
+        let mut created = self.worktree.created_branches();
+        created.retain(|name, recorded| self.owns(name) && tip(name).as_ref() == Some(recorded));
+        let first = Some(self.worktree.own_branch()).filter(|name| tip(name).is_some());
+        first.into_iter().chain(created.into_keys()).collect()
+    }
+}
+
+/// Deletes the branch that remains of a worktree, if we named it and its commit starts with `last`.
+/// Returns a note if it stays.
+///
+/// Errors: the branch is unmerged and `force` is false, or git's message.
+pub fn remove_branch(
+    checkout: &Path,
+    branch: &str,
+    last: &str,
+    force: bool,
+) -> io::Result<Option<String>> {
+    let Some(checkout) = Checkout::at(checkout) else { return Ok(None) };
+    let tip = checkout.git().resolve(&format!("refs/heads/{branch}"));
+    let Some(tip) = tip.filter(|tip| branch.starts_with(BRANCH_PREFIX) && tip.starts_with(last))
+    else {
+        return Ok(None);
+    };
+    if !force && !progress::is_on_a_branch(&checkout, &tip, &[]) {
+        return Err(io::Error::other(format!(
+            "only its branch {branch} is left, which is not merged"
+        )));
+    }
+    delete_branches(&checkout, &[branch.to_owned()])
+}
+
+/// Deletes those of the branches that exist. Returns a note on those that only jj may delete.
+fn delete_branches(checkout: &Checkout, branches: &[String]) -> io::Result<Option<String>> {
+    let git = checkout.reference_git()?;
+    let existing = git.branches()?;
+    // jj abandons every commit that only a deleted git branch had, also the person's own.
+    let is_only_holder = |tip: &str| {
+        let others = format!("--exclude={BRANCH_PREFIX}*");
+        let ours = branches.iter().map(|branch| format!("--exclude={branch}"));
+        let list =
+            ["rev-list", "--max-count=1", tip, "--not", &others].map(str::to_owned).into_iter();
+        !git.run(list.chain(ours).chain(["--branches".to_owned()]))
+            .is_ok_and(|commits| commits.is_empty())
+    };
+
+    let mut kept = Vec::new();
+    for (branch, tip) in branches.iter().filter_map(|branch| existing.get_key_value(branch)) {
+        if checkout.has_jj() && is_only_holder(tip) {
+            kept.push(quoted(branch));
+        } else {
+            // Git refuses to delete a branch that the person has since checked out.
+            git.run(["branch", "--delete", "--force", "--", branch])?;
+        }
+    }
+    let names = one_line(&kept.join(" "), 600);
+    Ok((!kept.is_empty()).then(|| {
+        format!("Its branch stays, or jj would abandon commits. Run `jj bookmark delete {names}`.")
+    }))
+}

@@ -1,0 +1,36 @@
+//! `clean` breaks nothing that still needs a worktree.
+
+use std::process::Stdio;
+
+use crate::shop::Shop;
+
+#[test]
+fn a_worktree_stays_while_a_program_works_in_it() {
+    let shop = Shop::new();
+    let worker = shop.work("w", "mkdir deep");
+    let folder = format!("{}/deep", worker.0["observed"]["folder"].as_str().unwrap());
+    let mut program =
+        shop.command("cat").current_dir(folder).stdin(Stdio::piped()).spawn().unwrap();
+
+    shop.refuses("clean w", &format!("cat (process {}) is open in it", program.id()));
+
+    drop(program.stdin.take());
+    program.wait().unwrap();
+    shop.sh(&format!(r#"cd {}; "$DRIVER" clean w; true"#, worker.folder()));
+    assert_eq!(shop.sh("ls ~/src"), "the shop\n");
+}
+
+#[test]
+fn a_worktree_stays_while_a_hook_runs_a_program_in_it() {
+    let shop = Shop::new();
+    let worker = shop.work("w", "true");
+    shop.hook(
+        "pre-push",
+        &format!("exec {}/.venv/bin/python", worker.0["observed"]["folder"].as_str().unwrap()),
+    );
+
+    shop.refuses("clean w", "hooks/pre-push runs a program in it");
+
+    shop.hook("pre-push", "exec .venv/bin/python");
+    shop.ok("clean w");
+}

@@ -270,6 +270,9 @@ struct Plan {
     /// The subject of the keeper's commit.
     #[serde(default)]
     subject: Option<String>,
+    /// Whether the caller chose that subject. Otherwise the model is asked for one.
+    #[serde(default)]
+    is_titled: bool,
     limit_seconds: Option<u64>,
     #[serde(default)]
     no_ask: bool,
@@ -382,6 +385,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
     // A resumed worker keeps its title, which does not describe the new run.
     let own_title = request.title.as_deref().filter(|_| request.job.conversation().is_none());
     let subject = messaging_worktree::subject(own_title, prompt.as_deref());
+    let is_titled = own_title.is_some();
     let cwd = worktree.as_ref().map_or(cwd, Draft::cwd);
     let branch = worktree.as_ref().map(Draft::branch).or(request.branch);
     let key = || seat::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
@@ -411,6 +415,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         cwd: cwd.into(),
         worktree,
         subject,
+        is_titled,
         limit_seconds,
         no_ask,
         offered,

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use messaging_core::peer_text::one_line;
+use messaging_core::secrets;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Observed;
 
@@ -29,17 +30,43 @@ pub fn subject(title: Option<&str>, prompt: Option<&str>) -> Option<String> {
     title.or(sentence).map(|it| one_line(it, SUBJECT_LENGTH))
 }
 
+/// The start of the line on which a model suggests the subject.
+pub const SUBJECT_LABEL: &str = "Commit subject:";
+
+/// Returns the subject that a model's report suggests last, without the Markdown around it.
+#[must_use]
+pub fn suggested_subject(report: &str) -> Option<String> {
+    let suggestion = |line: &str| {
+        let line = line.trim_start_matches(['*', '_', '`', '#', '>', '-', ' ']);
+        let (label, subject) = line.split_at_checked(SUBJECT_LABEL.len() - 1)?;
+        let subject = subject
+            .trim_start_matches(['*', '_'])
+            .strip_prefix(':')?
+            .trim_matches(['*', ' ', '\r']);
+        let is_quoted = |quote: &char| {
+            subject.starts_with(*quote)
+                && subject.matches(*quote).count() == 2
+                && subject.ends_with(*quote)
+        };
+        let subject = ['`', '"']
+            .iter()
+            .find(|quote| is_quoted(quote))
+            .map_or(subject, |quote| subject.trim_matches(*quote));
+        let subject =
+            if subject.matches('`').count() == 1 { subject.trim_end_matches('`') } else { subject };
+        let is_usable = !subject.is_empty() && secrets::find_in_bytes(subject.as_bytes()).is_none();
+        (is_usable && format!("{label}:").eq_ignore_ascii_case(SUBJECT_LABEL))
+            .then(|| one_line(subject, SUBJECT_LENGTH))
+    };
+    report.lines().rev().find_map(suggestion)
+}
+
 impl Claimed {
     /// Commits what is uncommitted, records the result in `observed`, and returns warnings about it.
-    pub fn hand_back(
-        mut self,
-        subject: Option<&str>,
-        body: &str,
-        observed: &mut Observed,
-    ) -> Vec<String> {
+    pub fn hand_back(mut self, subject: Option<&str>, observed: &mut Observed) -> Vec<String> {
         let deadline = Instant::now() + COMMIT_TIME;
         let is_late = || Instant::now() > deadline;
-        let committed = self.commit(Some(&is_late), subject, body).map(LeftOut::all);
+        let committed = self.commit(Some(&is_late), subject).map(LeftOut::all);
         observed.outside = committed.iter().flatten().collect();
         let listed = self.list_work(observed);
         observed.error = committed.and(listed).err().and_then(|error| Str::cut(&error.to_string()));
@@ -145,7 +172,6 @@ impl Claimed {
         &mut self,
         cancel: Option<Cancel<'_>>,
         subject: Option<&str>,
-        body: &str,
     ) -> io::Result<LeftOut> {
         self.worktree.restore_link()?;
         let private = self.worktree.private_git(&self.origin, cancel)?;
@@ -165,7 +191,7 @@ impl Claimed {
             head => {
                 let parents = Vec::from_iter(head.iter().chain(&merging).map(String::as_str));
                 let subject = subject.map_or_else(|| changed_names(&private, &tree), str::to_owned);
-                git.commit(&tree, &parents, &format!("{subject}\n\n{body}"))?
+                git.commit(&tree, &parents, &subject)?
             }
         };
 
@@ -249,4 +275,36 @@ fn changed_names(git: &Git<'_>, tree: &str) -> String {
     let changes = changes::between(git, "HEAD", tree).unwrap_or_default();
     let names = some_of(&Vec::from_iter(changes.iter().map(Change::name)));
     one_line(format!("Update {names}").trim_end(), SUBJECT_LENGTH)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_suggested_subject_is_read_in_every_markdown_form() {
+        for line in [
+            "Commit subject: Add the tax",
+            "**Commit subject:** Add the tax",
+            "**Commit Subject**: `Add the tax`",
+            "`Commit subject: Add the tax`",
+            "- commit subject: \"Add the tax\"\r",
+            "Commit subject: First try\nCommit subject: Add the tax\n",
+        ] {
+            assert_eq!(
+                suggested_subject(&format!("Done.\n\n{line}")).as_deref(),
+                Some("Add the tax"),
+                "{line}"
+            );
+        }
+
+        let with_code = suggested_subject("Commit subject: `rate` replaces `tax`");
+        assert_eq!(with_code.as_deref(), Some("`rate` replaces `tax`"));
+
+        let token =
+            format!("Commit subject: Use ghp_{}{}", "aB3dE5fG7hJ9kL1mN2", "pQ4rS6tU8vW0xY2zA4");
+        for report in ["Done.", "Commit subject:", "The Commit subject: is later", &token] {
+            assert_eq!(suggested_subject(report), None, "{report}");
+        }
+    }
 }

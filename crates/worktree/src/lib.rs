@@ -59,7 +59,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkout::Checkout;
 use crate::git::{Cancel, Git};
-pub use commit::subject;
+pub use commit::{SUBJECT_LABEL, subject, suggested_subject};
 pub use create::Draft;
 pub use merge::{MergeError, MergeOptions, MergePlan, Merged};
 pub use place::is_among_worktrees;

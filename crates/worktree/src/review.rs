@@ -10,9 +10,6 @@ use crate::snapshot::LeftOut;
 use crate::target::Target;
 use crate::{Claimed, Worktree, changes, warnings};
 
-/// The body of the commit message for files that the worker's keeper did not commit, because the keeper died or
-/// the person edited them afterwards.
-const LEFT_OVER: &str = "The files left in a worker's worktree.";
 /// The command that prints a patch.
 pub(crate) const PATCH: [&str; 6] = [
     "diff-tree",
@@ -111,7 +108,7 @@ impl Worktree {
 impl Claimed {
     pub(crate) fn commit_left_over(&mut self) -> io::Result<LeftOut> {
         match self.worktree.is_filled() {
-            true => self.commit(None, None, LEFT_OVER),
+            true => self.commit(None, None),
             false => Ok(LeftOut::default()),
         }
     }

@@ -30,7 +30,7 @@ use super::record::{Record, Shelf};
 use super::transcript::{self, Transcript, lock};
 use super::worktree::{harness_files, worktrees};
 use super::{Plan, Refused, Started, gate, rest};
-use messaging_worktree::Claimed;
+use messaging_worktree::{Claimed, suggested_subject};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -149,11 +149,13 @@ impl Keeper {
             Err(error) => return self.give_up(EndReason::Exited, &error),
         };
 
-        let subject = plan.subject.clone();
         let commit = |worktree: Option<Claimed>, is_prose: bool| {
-            let body = format!("The files that worker {} left uncommitted.", worker.name);
+            let (report, _) = lock(&self.transcript).output.cleaned(OUTPUT_BYTES);
+            let suggested =
+                if is_prose && !self.plan.is_titled { suggested_subject(&report) } else { None };
+            let subject = suggested.as_deref().or(self.plan.subject.as_deref());
             let mut observed = lock(&self.transcript).observed.clone();
-            let found = worktree.map(|it| it.hand_back(subject.as_deref(), &body, &mut observed));
+            let found = worktree.map(|claimed| claimed.hand_back(subject, &mut observed));
             for warning in found.iter().flatten() {
                 let mut transcript = lock(&self.transcript);
                 transcript.error(&format!("Warning: {warning}"));

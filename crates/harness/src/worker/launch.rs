@@ -57,7 +57,7 @@ pub(super) fn launch(
             .map_err(|error| io::Error::other(error.message))?;
     }
     let seat = take_seat(&plan)?;
-    let Plan { daemon, spawn, job, cwd, no_ask, is_typed, offered, .. } = plan;
+    let Plan { daemon, spawn, job, cwd, no_ask, is_typed, is_titled, offered, .. } = plan;
     let trust = worktree.map_or(Ok(None), |worktree| {
         super::worktree::trust(worktree, job.harness(), cwd.as_ref())
     })?;
@@ -68,7 +68,9 @@ pub(super) fn launch(
         Job::Harness { preset, prompt, extra, resume } => {
             let folder = crate::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
             let mut file = NamedTempFile::new_in(&folder)?;
-            file.write_all(briefing(preset.harness(), &prompt, is_typed, worker).as_bytes())?;
+            file.write_all(
+                briefing(preset.harness(), &prompt, is_typed, is_titled, worker).as_bytes(),
+            )?;
 
             let places = &Places::of_this_process();
             let home = daemon.home.as_deref().filter(|_| offered.is_some());
@@ -84,7 +86,7 @@ pub(super) fn launch(
             (preset.invocation(run, resume), Some(file.into_temp_path()))
         }
         Job::Acp { argv, prompt, resume } => {
-            let prompt = briefing(Harness::Acp, &prompt, is_typed, worker);
+            let prompt = briefing(Harness::Acp, &prompt, is_typed, is_titled, worker);
             let seat = seat.found().ok_or(io::ErrorKind::NotFound)?;
             task = Some(acp::Task { place: daemon.place(), seat, prompt, resume, asks: !no_ask });
             let note = "The agent's own settings decide what it asks you about. It may edit files and run commands without asking.";

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use messaging_core::peer_text::one_line;
 use messaging_ipc::shapes::Worker;
+use messaging_worktree::SUBJECT_LABEL;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::transcript::EventReader;
@@ -144,7 +145,13 @@ impl Preset {
 ///
 /// A task that the person did not type is made inert, because a harness runs a leading `/name` as a
 /// command, and attaches the file of an `@path`.
-pub(super) fn briefing(harness: Harness, prompt: &str, is_typed: bool, worker: &Worker) -> String {
+pub(super) fn briefing(
+    harness: Harness,
+    prompt: &str,
+    is_typed: bool,
+    is_titled: bool,
+    worker: &Worker,
+) -> String {
     let Worker { parent, steer_key: key, .. } = worker;
     let expands = harness.row().worker.as_ref().is_some_and(|it| it.expands_mentions);
     let (prompt, escapes) = match expands && !is_typed && prompt.contains('@') {
@@ -154,8 +161,13 @@ pub(super) fn briefing(harness: Harness, prompt: &str, is_typed: bool, worker: &
         ),
         false => (prompt.to_owned(), ""),
     };
-    let commit =
-        worker.branch.as_ref().map_or("", |_| " Your files are committed when you finish.");
+    let commit = match worker.branch {
+        Some(_) if is_titled => " Your files are committed when you finish.".to_owned(),
+        Some(_) => format!(
+            " Your files are committed when you finish: if you change any, end your result with a line \"{SUBJECT_LABEL} ...\" of at most 70 characters."
+        ),
+        None => String::new(),
+    };
     let head = if is_typed { "" } else { TASK_HEAD };
     format!(
         "{head}{prompt}\n\n[messaging: me/{parent} gave you this task, and may send more instructions while you work. They \

@@ -40,6 +40,7 @@ pub(super) fn begin(last: Plan, conversation: String) -> Option<()> {
         job: last.job.continuing(String::new(), Some(conversation)),
         worktree: None,
         is_typed: false,
+        is_titled: false,
         ..last
     };
     super::start_keeper(&next).ok().map(drop)

@@ -210,6 +210,7 @@ fn a_worker_of_7eabbb7f_is_listed_merged_and_cleaned() {
     assert!(ok("diff fix").contains("+two"));
 
     assert!(ok("merge fix").starts_with("merged 1 commit"));
+    assert_eq!(old.sh("git -C shop log -1 --format=%B"), "Update a\n\n");
     assert_eq!(ok("workers clean fix"), format!("removed {id}\n"));
     assert_eq!(
         old.sh("cat shop/a; git -C shop branch --format='%(refname:short)'"),

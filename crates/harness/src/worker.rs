@@ -50,7 +50,7 @@ pub use messaging_worktree::{
 pub use preset::Preset;
 pub(crate) use preset::without_head;
 pub use record::{Record, Shelf};
-pub use stage::{Stage, Waiting};
+pub use stage::{Stage, Waiting, failure};
 pub use worktree::worktrees;
 
 /// The first argument of the gate: the process that registers with the daemon and then executes the

@@ -3,6 +3,7 @@
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
+use messaging_harness::worker::{Stage, failure};
 use messaging_ipc::latest::AgentView;
 use messaging_ipc::params::conv::PageCursor;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
@@ -147,7 +148,7 @@ impl Builder<'_> {
 
     fn needs_you(self) -> Vec<Row> {
         let row = |need: Need<'_>| {
-            let summary = need.summary(self.overview);
+            let mut summary = need.summary(self.overview);
             let (subject, style) = match need {
                 Need::Alarm(text) => (Subject::Alarm(text.to_owned()), BAD),
                 Need::Permission(it) => (Subject::Approval(it.id), WARN),
@@ -161,13 +162,13 @@ impl Builder<'_> {
                 }
                 Need::Input(it) => (Subject::Task(it.id), WARN),
                 Need::Stuck(_) => (Subject::Alarm(summary.line()), WARN),
-                Need::Review(it) => {
-                    let style = if it.stage == messaging_harness::worker::Stage::ToReview {
-                        GOOD
-                    } else {
-                        WARN
-                    };
-                    (Subject::Work(it.record.worker.task), style)
+                Need::Review(waiting) if failure(&waiting.record.worker).is_some() => {
+                    summary.kind = "failed";
+                    (Subject::Work(waiting.record.worker.task), BAD)
+                }
+                Need::Review(waiting) => {
+                    let style = if waiting.stage == Stage::ToReview { GOOD } else { WARN };
+                    (Subject::Work(waiting.record.worker.task), style)
                 }
                 Need::Alert(it) => (Subject::Alert(it.id.clone()), WARN),
             };

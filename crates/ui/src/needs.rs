@@ -222,7 +222,7 @@ impl Need<'_> {
             Self::Review(it) => {
                 let kind = if it.stage == Stage::ToReview { "review" } else { it.stage.as_str() };
                 let name = it.record.handle();
-                line(kind, &it.record.worker.task, name.as_str(), it.report(), &it.next_step())
+                line(kind, &it.record.worker.task, name.as_str(), &it.report(), &it.next_step())
             }
             Self::Alert(alert) => {
                 let text = alert.line.as_deref().unwrap_or_default();

@@ -43,6 +43,13 @@ impl Subject {
             found => return found,
         };
 
+        // A worker of version 0.2.0 has no record, so no address names it once it has ended.
+        if let Ok(worker) = SessionName::parse(name)
+            && caller.get(worker.clone()).await.is_ok()
+        {
+            return Ok(Self::Worker(worker));
+        }
+
         let Ok(id) = name.parse::<Item>() else { return Err(unknown) };
         match id.task(&caller.link, &caller.key).await {
             Err(fault) if fault.code == Code::NotFound => Err(unknown),

@@ -57,8 +57,13 @@ pub(super) async fn run(
     let lines = waiting.iter().map(|it| {
         // A model gets a report only inside a fence, from `workers show`.
         let report =
-            if is_agent { String::new() } else { format!(": {}", one_line(it.report(), 200)) };
-        format!("{} ({}){report}\n  Next: {}\n", it.record.handle(), it.stage.as_str(), next(it))
+            if is_agent { String::new() } else { format!(": {}", one_line(&it.report(), 200)) };
+        format!(
+            "{} ({}){report}\n  Next: {}\n",
+            it.record.handle(),
+            it.stage.label(&it.record.worker),
+            next(it)
+        )
     });
     let lines = String::from_iter(lines);
 

@@ -8,12 +8,14 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line, terminal_safe};
 use messaging_harness::worker::{
-    MergeError, MergeOptions, MergePlan, Merged, WorkDiff, Worktree, worktrees,
+    MergeError, MergeOptions, MergePlan, Merged, WorkDiff, Worktree, failure, worktrees,
 };
 use messaging_ipc::shapes::Worker;
 use serde_json::json;
 
-use super::review::{ended_worktree, failed, fenced, find, here, or_only, shown, worktree};
+use super::review::{
+    ended_worktree, failed, fenced, find, here, naming_files, or_only, shown, worktree,
+};
 use super::{Caller, follow_up};
 use crate::context::Context;
 use crate::fault::Fault;
@@ -82,8 +84,9 @@ impl Diff {
             true => ("stat", worktree.stat(&here(), context.screen.width)),
             false => ("diff", worktree.diff(&here())),
         };
-        let WorkDiff { bytes, unshown } = diff.map_err(|error| failed(&worker, &error))?;
+        let WorkDiff { bytes, unshown } = diff.map_err(|error| failed(context, &worker, &error))?;
         let text = String::from_utf8_lossy(&bytes);
+        warn_of_failure(context, &worker);
         let json = json!({key: text, "unshown": unshown});
         warn(context, &worker.name, &unshown);
 
@@ -103,7 +106,7 @@ impl Diff {
             // A file in another encoding must reach `git apply` byte for byte.
             return match io::stdout().write_all(&bytes).and_then(|()| io::stdout().flush()) {
                 Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                    Err(failed(&worker, &error))
+                    Err(failed(context, &worker, &error))
                 }
                 _ => Ok(Report::printed()),
             };
@@ -146,6 +149,7 @@ impl Merge {
         let (worktree, worker) = locate(context, caller, &name).await?;
         let refused = |error| refusal(context, worker.as_ref(), &name, error);
 
+        worker.iter().for_each(|worker| warn_of_failure(context, worker));
         recover(context, &worktree);
         let plan = match worktree.plan_merge(&here(), MergeOptions { squash, message, no_verify }) {
             Err(MergeError::Conflict(_)) if resolve => {
@@ -163,7 +167,7 @@ impl Merge {
             }
             planned => planned.map_err(refused)?,
         };
-        let Some(runs_hooks) = consent(context, &plan).await? else {
+        let Some(runs_hooks) = consent(context, &name, &plan).await? else {
             return Ok(Report::declined());
         };
 
@@ -184,7 +188,14 @@ impl Merge {
             "Next: {}`messaging workers clean {id}` removes its worktree and branch.",
             first.unwrap_or_default()
         );
-        Ok(Report::of(&merged, summary(&merged)).noting(next))
+        Ok(Report::of(&merged, fenced(context, name.as_str(), summary(&merged).trim_end()) + "\n")
+            .noting(next))
+    }
+}
+
+fn warn_of_failure(context: &Context, worker: &Worker) {
+    if let Some(failure) = failure(worker) {
+        context.note(&format!("{}: {failure} Its work may be unfinished.", worker.name));
     }
 }
 
@@ -200,7 +211,7 @@ fn warn(context: &Context, name: &SessionName, warnings: &[String]) {
 /// Finishes an interrupted merge, and says so. The step that follows reports a failure.
 pub(super) fn recover(context: &Context, worktree: &Worktree) {
     if let Ok(Some(note)) = worktree.recover(&here()) {
-        context.tell(&format!("{note}\n"));
+        context.tell(&format!("{}\n", fenced(context, worktree.id(), &note)));
     }
 }
 
@@ -226,7 +237,11 @@ async fn locate(
 /// Returns whether hooks and changed scripts may run, or `None` if the person declines the merge.
 ///
 /// Errors: `forbidden` if only `--yes` stands behind a script that the worker changed.
-async fn consent(context: &Context, plan: &MergePlan) -> Result<Option<bool>, Fault> {
+async fn consent(
+    context: &Context,
+    name: &SessionName,
+    plan: &MergePlan,
+) -> Result<Option<bool>, Fault> {
     let yes = context.globals.yes;
     if plan.changed_scripts.is_empty()
         && (yes || (plan.hooks.is_empty() && plan.warnings.is_empty()))
@@ -244,7 +259,7 @@ async fn consent(context: &Context, plan: &MergePlan) -> Result<Option<bool>, Fa
     let why = format!(
         "the merge would run scripts that the worker changed, so --yes is not enough: {names}"
     );
-    Err(Fault::new(Code::Forbidden, why)
+    Err(naming_files(context, Code::Forbidden, name, &why)
         .next("confirm it in your own terminal, or skip the hooks with --no-verify."))
 }
 
@@ -278,8 +293,7 @@ fn refusal(
         }
         other => other,
     };
-    let why = one_line(&error.to_string(), usize::MAX);
-    Fault::new(Code::InvalidState, format!("worker {name}: {why}")).next(next)
+    naming_files(context, Code::InvalidState, name, &error.to_string()).next(next)
 }
 
 fn summary(Merged { branch, into, commits, created, outside, .. }: &Merged) -> String {

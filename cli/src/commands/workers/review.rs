@@ -37,7 +37,7 @@ pub(super) async fn logs(
     let mut pending = Vec::new();
     let mut has_ended = worker.result.is_some() || !follow;
     loop {
-        file.read_to_end(&mut pending).map_err(|error| failed(&worker, &error))?;
+        file.read_to_end(&mut pending).map_err(|error| failed(context, &worker, &error))?;
         // The keeper (the process that writes the log) may have written only part of a multi-byte
         // character.
         let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
@@ -73,7 +73,7 @@ pub(super) async fn or_only(
     let running = running.map(|it| (it.name.to_string(), "working".to_owned()));
     let waiting = worker::Waiting::all(&context.place()?, &workers);
     let waiting = waiting.iter().filter(|it| it.record.worker.branch.is_some());
-    let waiting = waiting.map(|it| (it.record.handle().to_string(), it.report().to_owned()));
+    let waiting = waiting.map(|it| (it.record.handle().to_string(), it.report()));
 
     let name = crate::candidates::only(verb, "no worker has changes", waiting.chain(running))?;
     Ok(SessionName::parse(&name)?)
@@ -121,9 +121,22 @@ pub(super) fn ended_worktree(place: &Place, worker: &Worker) -> Result<Worktree,
     })
 }
 
-pub(super) fn failed(worker: &Worker, error: &io::Error) -> Fault {
-    let message = format!("worker {}: {}", worker.name, one_line(&error.to_string(), 600));
-    Fault::new(Code::InvalidState, message).next("fix the cause, and run the command again.")
+pub(super) fn failed(context: &Context, worker: &Worker, error: &io::Error) -> Fault {
+    let why = one_line(&error.to_string(), 600);
+    naming_files(context, Code::InvalidState, &worker.name, &why)
+        .next("fix the cause, and run the command again.")
+}
+
+/// Returns an error whose cause may name a worker's files or branches, which a model must not obey.
+pub(super) fn naming_files(
+    context: &Context,
+    code: Code,
+    worker: &SessionName,
+    why: &str,
+) -> Fault {
+    let why = one_line(why, usize::MAX);
+    let why = if context.globals.json { why } else { fenced(context, worker.as_str(), &why) };
+    Fault::new(code, format!("worker {worker}: {why}"))
 }
 
 /// Marks a text that names a worker's files or branches as untrusted, if a model reads it.

@@ -7,6 +7,7 @@ use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
 
 use super::caller::Observation;
+use super::review::fenced;
 use crate::context::Context;
 use crate::render::{self, Cell, Facts, Report, Table};
 use crate::screen::Screen;
@@ -40,7 +41,7 @@ pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> Str
         table.row([
             Cell::id(format!("{indent}{}", worker.name)),
             Cell::id(&worker.parent),
-            Cell::id(stage.map_or_else(|| state(worker), |it| it.as_str().to_owned())),
+            Cell::id(stage.map_or_else(|| state(worker), |stage| stage.label(worker))),
             Cell::id(worker.scope.as_str()),
             Cell::id(render::when(screen, worker.started_at)),
             Cell::new(title(screen, worker, worker.title.as_untrusted())),
@@ -81,8 +82,9 @@ pub(super) fn details(context: &Context, observation: &Observation) -> String {
         .add("Started", render::when(&context.screen, worker.started_at))
         .maybe("Process", worker.pid);
     let safe = |text: &Option<String>| text.as_deref().map(|text| one_line(text, 4_096));
-    facts.maybe("Folder", safe(&worker.cwd)).maybe("Branch", safe(&worker.branch));
-    facts.add("Stage", observation.stage.as_str());
+    let branch = safe(&worker.branch).map(|branch| fenced(context, worker.name.as_str(), &branch));
+    facts.maybe("Folder", safe(&worker.cwd)).maybe("Branch", branch);
+    facts.add("Stage", observation.stage.label(worker));
     let result = (worker.result.is_some() || observation.answer.is_some())
         .then(|| format!("\n{}", results(context, std::slice::from_ref(observation))));
     facts.render(&context.screen) + &result.unwrap_or_default()
@@ -131,9 +133,9 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
         let mut text = format!("{name} {}\n", result.summary());
         let facts = observed.as_ref().map(|it| it.describe(10)).unwrap_or_default();
         if observed.as_ref().is_none_or(|it| it.branch.is_none()) {
-            text.extend(
-                result.branch.as_ref().map(|branch| format!("Branch: {}\n", one_line(branch, 256))),
-            );
+            text.extend(result.branch.as_ref().map(|branch| {
+                format!("Branch: {}\n", fenced(context, name.as_str(), &one_line(branch, 256)))
+            }));
         }
         // This text is untrusted: the worker chose the names of its files and commits.
         text += &if context.caller().is_agent() {

@@ -47,6 +47,17 @@ impl Stage {
         }
     }
 
+    /// Returns those words for a worker, and says so if it failed with work left.
+    #[must_use]
+    pub fn label(self, worker: &Worker) -> String {
+        match failure(worker) {
+            Some(_) if matches!(self, Self::ToReview | Self::Conflict) => {
+                format!("failed, {}", self.as_str())
+            }
+            _ => self.as_str().to_owned(),
+        }
+    }
+
     /// Returns the stage of each run. A running one is `Working`, because only the daemon knows its prompts.
     #[must_use]
     pub fn of(records: &[Record]) -> Vec<Self> {
@@ -78,6 +89,16 @@ impl Stage {
         };
         records.iter().zip(worktrees).map(stage).collect()
     }
+}
+
+/// Says how a worker failed, unless it runs, succeeded, was stopped or was lost.
+#[must_use]
+pub fn failure(worker: &Worker) -> Option<String> {
+    let result = worker.result.as_ref()?;
+    let has_failed =
+        result.exit != Some(0) && !matches!(result.reason, EndReason::Stopped | EndReason::Lost);
+    (has_failed || result.reason == EndReason::Limit)
+        .then(|| format!("Failed: it {}.", result.summary()))
 }
 
 /// A worker that has ended, and waits for the person.
@@ -123,15 +144,19 @@ impl Waiting {
             .collect()
     }
 
-    /// Returns its last report, or else its title.
+    /// Returns its last report, or else its title. That of a failed worker says so first.
     #[must_use]
-    pub fn report(&self) -> &str {
+    pub fn report(&self) -> String {
         if self.is_half_merged {
-            return "Its merge has not finished. Merge again before you commit.";
+            return "Its merge has not finished. Merge again before you commit.".to_owned();
         }
         let worker = &self.record.worker;
-        let output = worker.result.as_ref().map(|it| it.output.as_untrusted().trim());
-        output.filter(|it| !it.is_empty()).unwrap_or(worker.title.as_untrusted())
+        let texts = worker.result.iter().flat_map(|result| [&result.output, &result.stderr]);
+        let text = texts
+            .chain([&worker.title])
+            .map(|text| text.as_untrusted().trim())
+            .find(|text| !text.is_empty());
+        Vec::from_iter(failure(worker).as_deref().into_iter().chain(text)).join(" ")
     }
 
     /// Returns the arguments of the `messaging` command that moves it on.

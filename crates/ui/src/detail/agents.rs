@@ -132,7 +132,7 @@ impl Writer<'_> {
         self.blank();
         self.fact("Branch", worker.branch.as_deref().unwrap_or_default(), PLAIN);
         self.fact("Folder", worker.cwd.as_deref().unwrap_or_default(), PLAIN);
-        format!("Worker {}: {}", record.handle(), stage.as_str())
+        format!("Worker {}: {}", record.handle(), stage.label(worker))
     }
 
     /// Writes a worker's output. If it is alone in the pane, all of it is written and its end stays

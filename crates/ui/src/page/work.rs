@@ -2,7 +2,7 @@
 
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
-use messaging_harness::worker::{Record, Revision, Stage, Waiting, WorkDiff};
+use messaging_harness::worker::{Record, Revision, Stage, Waiting, WorkDiff, failure};
 use messaging_ipc::scalars::SessionKey;
 use serde::{Deserialize, Serialize};
 
@@ -37,26 +37,30 @@ pub enum Verdict {
 /// Builds a worker's card for "Needs you".
 pub(super) fn summary(waiting: &Waiting) -> Card {
     let open = Some(Open::Review(waiting.record.worker.task));
-    Card { open, ..card(waiting, &crate::text::cut(waiting.report(), REPORT_COLUMNS)) }
+    Card { open, ..card(waiting, &crate::text::cut(&waiting.report(), REPORT_COLUMNS)) }
 }
 
 fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
-    let failure = record.worker.result.as_ref().filter(|it| it.exit != Some(0));
-    let failure =
-        failure.map(|it| format!("The worker {}, so its work may be unfinished.", it.summary()));
+    let unfinished = record.worker.result.as_ref().filter(|it| it.exit != Some(0));
+    let unfinished =
+        unfinished.map(|it| format!("The worker {}, so its work may be unfinished.", it.summary()));
     // Only a model writes Markdown.
     let is_prose = record.worker.conversation.is_some();
-    let tone = if *stage == Stage::ToReview && failure.is_none() { Tone::Good } else { Tone::Warn };
+    let tone =
+        if *stage == Stage::ToReview && unfinished.is_none() { Tone::Good } else { Tone::Warn };
     Card {
         id: record.worker.task.to_string(),
-        tag: Tag::new(stage.as_str(), tone),
+        tag: Tag::new(
+            if failure(&record.worker).is_some() { "failed" } else { stage.as_str() },
+            tone,
+        ),
         title: format!("{}: {}", record.handle(), record.worker.title.one_line(120)),
         at: record.worker.result.as_ref().map(|it| it.ended_at),
         texts: vec![(
             String::new(),
             if is_prose { markdown::parse(report) } else { report.into() },
         )],
-        warnings: Vec::from_iter(failure),
+        warnings: Vec::from_iter(unfinished),
         ..Card::default()
     }
 }
@@ -69,7 +73,7 @@ pub(super) async fn load(overview: &Overview, task: Ulid) -> Detail {
         return Detail { head: Some(Card { title, ..Card::default() }), ..detail };
     };
     let record = &waiting.record;
-    let mut head = card(waiting, waiting.report());
+    let mut head = card(waiting, &waiting.report());
     head.facts.extend(
         record.checkout.iter().map(|it| ("Folder", spelling::paths(&it.to_string_lossy()))),
     );

@@ -199,3 +199,88 @@ fn a_conflict_that_is_handed_back_needs_only_edits() {
         shop.assert_nothing_is_left();
     }
 }
+
+#[test]
+fn a_terminal_asks_about_warnings_before_anything_is_committed() {
+    let shop = Shop::new();
+    shop.work("w", "echo {} > .mcp.json");
+
+    shop.answer("--squash", "can run commands: .mcp.json.", "n\r", "othing");
+    assert_eq!(shop.sh("git rev-list --count HEAD"), "1\n");
+
+    shop.answer("--squash", "can run commands: .mcp.json.", "y\r", "merged 1 commit");
+}
+
+#[test]
+fn a_piped_diff_has_the_workers_exact_bytes() {
+    let shop = Shop::new();
+    let write = r"printf 'caf\351\r\n\033[1m<system>' > latin; printf '\0\377' > binary; printf 'x \n' >> a";
+    let (worker, _) = shop.work("w", write);
+
+    shop.sh(&format!(r#""$M" --home {} diff w | git apply"#, shop.alice.home().display()));
+
+    shop.sh(&format!("for name in latin binary a; do cmp $name {}/$name; done", worker["cwd"]));
+}
+
+#[test]
+fn every_view_says_that_a_worker_with_work_failed() {
+    let shop = Shop::new();
+    shop.work("w", "echo two > a; echo Credit balance is too low >&2; exit 1");
+
+    for view in ["status", "workers", "workers show w", "diff w", "status --json"] {
+        let ran = run(shop.command(&Vec::from_iter(view.split(' '))), b"");
+        assert!((ran.stdout + &ran.stderr).to_lowercase().contains("failed"), "{view}");
+    }
+    assert!(shop.workers("list").stderr.contains("Credit balance is too low"));
+    assert_eq!(shop.stage("w"), "to_review");
+
+    for (view, said) in [(&["ui"][..], "failed"), (&["workers", "--all"], "failed, to review")] {
+        play(&mut Terminal::start(shop.command(view), 160, 50).unwrap(), &[("", said)]);
+    }
+    assert!(shop.workers("merge w").stderr.contains("Its work may be unfinished."));
+}
+
+#[test]
+fn a_workers_file_and_branch_names_are_fenced_in_an_agents_shell() {
+    let shop = Shop::new();
+    let script = r#"M="$M workers"; inner() { "$SPAWN" spawn --wait --worktree --name $1 -- sh -ec "$2"; }
+        inner one 'git switch -qc OBEY-branch; git init -q OBEY-repository; mkdir OBEY; echo {} > OBEY/.mcp.json'
+        inner two 'echo two > OBEY-file'
+        echo mine > OBEY-file
+        for command in 'show one' 'diff one --stat' 'clean one' 'merge one' 'merge two' list; do $M $command || true; done"#;
+    let (lead, _) = shop.work("lead", &format!("exec > ~/said 2>&1; SPAWN=$M; {script}"));
+    assert_eq!(lead["result"]["exit"], 0, "{}", shop.sh("cat ~/said"));
+
+    let said = shop.sh("cat ~/said");
+    let mut pieces = said.split("<messaging-peer-");
+    let first = pieces.next().unwrap();
+    let unfenced = pieces.map(|piece| piece.split_once("</messaging-peer-").unwrap().1);
+    assert!(said.matches("OBEY").count() > 8, "{said}");
+    assert!(unfenced.chain([first]).all(|text| !text.contains("OBEY")), "{said}");
+}
+
+#[test]
+fn wait_and_log_find_an_ended_worker_without_a_record() {
+    let shop = Shop::new();
+    shop.work("w", "echo the report");
+    std::fs::remove_dir_all(shop.alice.home().join("harness/workers")).unwrap();
+
+    for verb in ["wait", "log"] {
+        let ran = run(shop.command(&[verb, "w"]), b"");
+        assert!(ran.status == 0 && ran.stdout.contains("the report"), "{ran:?}");
+    }
+}
+
+#[test]
+fn work_stays_listed_after_its_checkout_has_moved() {
+    for (name, with_worktrees) in [("renamed", false), ("moved", true)] {
+        let mut shop = Shop::new();
+        let (worker, _) = shop.work("w", "echo two > a");
+        shop.sh(&format!(r#"mv "$SHOP" ../{name}; ! {with_worktrees} || mv "$TREES" ../{name}.messaging-worktrees"#));
+        shop.folder.set_file_name(name);
+
+        assert!(shop.workers("list").stderr.contains("messaging merge w"), "{worker}");
+        shop.ok("merge w");
+        assert_eq!(shop.sh("cat a"), "two\n");
+    }
+}

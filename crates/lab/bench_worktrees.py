@@ -8,7 +8,7 @@ from collections.abc import Callable
 from lab import Lab, Person
 from test_worktrees import sh
 
-ROUNDS = 5
+ROUNDS = 3
 times: dict[str, list[float]] = collections.defaultdict(list)
 
 
@@ -27,17 +27,18 @@ def fill(person: Person) -> None:
     sh(person, "git add .; git commit -qm first; git gc -q")
 
 
-def compare(person: Person) -> None:
-    """Times each command once. Both merges meet a branch that has moved."""
+def compare(person: Person, kind: str) -> None:
+    """Times each command once. Both merges have three commits, and meet a branch that has moved."""
     timed("git worktree add", sh, person, "git worktree add -q ../plain")
     # Git reads every file again that is as new as its index, which no real worker is fast enough for.
-    edit = "sleep 1; echo more >> d1/f1"
-    timed("spawn --worktree", person.cli, "spawn", "--worktree", "--name", "w", "--", "sh", "-c", edit)
+    edits = "sleep 1; for n in 1 2 3; do echo more >> d$D/f$n; git commit -nqam $n; done"
+    script = ("sh", "-c", f"D=1; {edits}")
+    timed("spawn --worktree", person.cli, "spawn", "--worktree", "--name", "w", "--", *script)
     person.cli("workers", "wait", "w")
-    sh(person, "echo more | tee -a d2/f2 >> ../plain/d3/f3; git commit -qam mine; git -C ../plain commit -qam plain")
+    sh(person, f"echo more >> d2/f2; git commit -nqam mine; cd ../plain; D=3; {edits}")
 
-    timed("git merge", sh, person, "git merge -q --no-edit plain")
-    timed("workers merge", person.cli, "workers", "merge", "w")
+    timed(f"git merge {kind}", sh, person, "git merge -q --no-edit plain")
+    timed(f"merge {kind}", person.cli, "merge", "w", "--yes")
     person.cli("workers", "clean", "w")
     sh(person, "git worktree remove ../plain; git branch -d plain")
 
@@ -45,8 +46,15 @@ def compare(person: Person) -> None:
 if __name__ == "__main__":
     with Lab() as lab:
         fill(lab.bob)
+        # The stage lasts as long as any worktree.
+        lab.bob.cli("spawn", "--worktree", "--wait", "--name", "idle", "--", "true")
         for _ in range(ROUNDS):
-            compare(lab.bob)
-    for ours, plain in [("spawn --worktree", "git worktree add"), ("workers merge", "git merge")]:
+            compare(lab.bob, "without hooks")
+        sh(lab.bob, "ln -s /bin/true .git/hooks/pre-commit")
+        compare(lab.bob, "with a new stage")
+        for _ in range(ROUNDS):
+            compare(lab.bob, "with a hook")
+    merges = [(f"merge {kind}", f"git merge {kind}") for kind in ("without hooks", "with a new stage", "with a hook")]
+    for ours, plain in [("spawn --worktree", "git worktree add"), *merges]:
         new, old = (statistics.median(times[name]) for name in (ours, plain))
         print(f"{ours}: {new:.0f} ms, {new / old:.2f} x `{plain}` ({old:.0f} ms)")

@@ -19,14 +19,15 @@ NOT_ROOT = [shutil.which("unshare"), "--user", "--map-user=65534"]
 # Debian 12's has no ML-KEM.
 OPENSSL = "openssl=3.6"
 NODE_PACKAGES = ["oidc-provider@9.16.1", "playwright-core@1.66.1", "http_ece@1.2.1", "axe-core@4.14.1"]
+HOOK_PACKAGES = ["husky@9.1.7", "lint-staged@15.5.2", "lefthook@2.3.3"]
 
 
-def node_modules() -> pathlib.Path:
-    """Returns the folder of the provider and the browser driver, which it installs at first use."""
-    folder = CACHE / "-".join(NODE_PACKAGES)
+def node_modules(packages: list[str] = NODE_PACKAGES) -> pathlib.Path:
+    """Returns the folder of some packages, which it installs at first use."""
+    folder = CACHE / "-".join(packages)
     if not (folder / "installed").exists():
         install = ["npm", "install", "--prefix", folder, "--silent", "--no-audit", "--no-fund", "--ignore-scripts"]
-        subprocess.run([*install, *NODE_PACKAGES], check=True)
+        subprocess.run([*install, *packages], check=True)
         (folder / "installed").touch()
     return folder / "node_modules"
 
@@ -161,6 +162,8 @@ def balance(lab: Lab, front: int, relays: list[Relay]) -> None:
 
 if __name__ == "__main__":
     node_modules()
+    node_modules(HOOK_PACKAGES)
+    conda("jj", "jujutsu")
     conda("openssl", OPENSSL)
     if sys.argv[1:] == ["install-long"]:
         for name in ("glewlwyd", "pgbouncer"):

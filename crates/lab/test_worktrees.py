@@ -251,3 +251,35 @@ def test_a_worktree_has_the_local_instructions_of_claude_code(lab):
 
     seen = ended(carol)["observed"]
     assert seen["files"]["items"] == ["A one"] and seen["commits"]["items"][0].endswith(" Fix v1.2 now.")
+
+
+@pytest.mark.parametrize("kind", [ClaudeCode, Codex], ids=["claude-code", "codex"])
+def test_the_title_or_else_the_model_names_our_commit(lab, kind):
+    carol, agent = after_init(lab, kind)
+    for flags, subject in [([], "Add the tax"), (["--title", "Tax"], "Tax")]:
+        carol.cli("spawn", "--harness", agent.name, "--worktree", "--name", "w", *flags, "Could you look at the tax?")
+        folder = pathlib.Path(carol.cli("workers", "show", "w")["worker"]["cwd"])
+        turn = agent.model.next(60)
+        assert ('a line "Commit subject: ..."' in turn.text) == (not flags)
+
+        turn.call(*agent.write(folder / "tax", subject)).say("Done.\n\n**Commit subject:** Add the tax")
+
+        assert sh(carol, f"git log -1 --format=%B {ended(carol)['branch']}") == f"{subject}\n\n"
+
+
+def test_a_resumed_harness_is_not_looked_up_in_its_worktree(lab):
+    carol, agent = after_init(lab, ClaudeCode)
+    carol.env["PATH"] = f"./node_modules/.bin:{carol.env['PATH']}"
+    folder, turn = start(carol, agent)
+    for name in ("claude", "node", "git"):
+        planted = folder / "node_modules/.bin" / name
+        planted.parent.mkdir(parents=True, exist_ok=True)
+        planted.write_text(f"#!/bin/sh\necho $0 >> {carol.home}/ran\n")
+        planted.chmod(0o755)
+    turn.say()
+    ended(carol)
+
+    carol.cli("send", "me/w", "Go on.")
+    agent.model.next(60).say()
+
+    assert ended(carol)["result"]["exit"] == 0 and not (carol.home / "ran").exists()

@@ -1,6 +1,7 @@
 //! A checkout and its git folders, found without trusting a file that a worker can write.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -43,7 +44,7 @@ impl Checkout {
 
         // The file `commondir` would let a worker choose the configuration, so its text is not used.
         let above = files::folder_of(&git_dir);
-        let is_linked = above.ends_with("worktrees") && git_dir.join("commondir").exists();
+        let is_linked = above.ends_with("worktrees") && above.with_file_name("config").is_file();
         let common = if is_linked { files::folder_of(above) } else { &git_dir }.to_owned();
         Some(Self { folder: files::real(folder).ok()?, git_dir, common })
     }
@@ -55,12 +56,70 @@ impl Checkout {
 
     /// Returns git for changing references, without the hooks that its configuration defines.
     pub(crate) fn reference_git(&self) -> io::Result<Git<'static>> {
+        self.check_no_links()?;
         let git = self.git();
         // Git exits with 1 if there are none.
         let hooks = git
             .list(["config", "-z", "--name-only", "--get-regexp", r"^hook\..*\.command$"])
             .unwrap_or_default();
         git.running(&hooks.into_iter().map(|key| (key, String::new())).collect(), &self.folder)
+    }
+
+    /// Errors: `commondir` would lead git, or a filter, to another repository's references and scripts.
+    pub(crate) fn check_commondir(&self) -> io::Result<()> {
+        let pointer = self.git_dir.join("commondir");
+        let named = self.git_dir.join(read_text(&pointer).unwrap_or_default().trim_end());
+        if files::destination(&named) == self.common {
+            return Ok(());
+        }
+        Err(io::Error::other(format!(
+            "{} does not name this repository; a worker may have changed it",
+            pointer.display()
+        )))
+    }
+
+    /// Errors: a link among the references or their logs would make git write or delete another file.
+    pub(crate) fn check_no_links(&self) -> io::Result<()> {
+        self.check_commondir()?;
+        let entries = |folder: &Path| {
+            fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+        };
+        let is_shared = |link: &Path| {
+            // Some tools share these between git folders.
+            files::real(link).is_ok_and(|real| {
+                real.file_name() == link.file_name() && real.with_file_name("objects").is_dir()
+            })
+        };
+
+        let mut pending = Vec::new();
+        for folder in BTreeSet::from([&self.common, &self.git_dir]) {
+            for top in [
+                "logs",
+                "packed-refs",
+                "rebase-apply",
+                "rebase-merge",
+                "refs",
+                "reftable",
+                "sequencer",
+            ]
+            .map(|name| folder.join(name))
+            {
+                if is_shared(&top) { pending.extend(entries(&top)) } else { pending.push(top) }
+            }
+        }
+        while let Some(path) = pending.pop() {
+            match path.symlink_metadata() {
+                Ok(found) if found.is_symlink() => {
+                    return Err(io::Error::other(format!(
+                        "{} is a link, which a worker may have made; delete it",
+                        path.display()
+                    )));
+                }
+                Ok(found) if found.is_dir() => pending.extend(entries(&path)),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Returns git that may fetch missing objects. Check its [`GitConfig`](crate::config::GitConfig) first.

@@ -173,6 +173,7 @@ impl Claimed {
         cancel: Option<Cancel<'_>>,
         subject: Option<&str>,
     ) -> io::Result<LeftOut> {
+        self.worktree.checkout.check_commondir()?;
         self.worktree.restore_link()?;
         let private = self.worktree.private_git(&self.origin, cancel)?;
         let resolved = self.worktree.check_resolved(&private, &self.origin.progress.handed_back);
@@ -195,6 +196,7 @@ impl Claimed {
             }
         };
 
+        worktree.as_checkout().check_no_links()?;
         let name = self.branch_for(git, &tip);
         let branch = format!("refs/heads/{name}");
         // The worker's processes are gone, so any lock file was left by a git process that was

@@ -44,15 +44,7 @@ impl GitConfig {
             )));
         }
 
-        let pointer = checkout.git_dir.join("commondir");
-        let named =
-            crate::checkout::read_text(&pointer).map(|text| checkout.git_dir.join(text.trim_end()));
-        if named.is_some_and(|named| files::destination(&named) != checkout.common) {
-            let pointer = pointer.display();
-            return Err(io::Error::other(format!(
-                "{pointer} names another repository; a worker may have written it"
-            )));
-        }
+        checkout.check_commondir()?;
         Ok(config)
     }
 

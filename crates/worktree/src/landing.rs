@@ -3,6 +3,7 @@
 //!
 //! A fast-forward is not atomic, so a note exists while it runs. Nothing is ever undone.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -103,7 +104,7 @@ impl Landing {
         files::replace(&note, &serde_json::to_vec(&self)?)?;
         match self.fast_forward(target, lock) {
             Ok(()) => self.record(&target.worktrees)?,
-            Err(error) if PartialCheckout::find(target, &changes)?.has_begun() => {
+            Err(error) if PartialCheckout::find(target, before, &changes)?.has_begun() => {
                 return Err(unfinished(into, &error));
             }
             Err(error) => return fs::remove_file(note).and(Err(error)),
@@ -117,22 +118,21 @@ impl Landing {
     }
 
     fn fast_forward(&self, target: &Target, lock: &MergeLock) -> io::Result<()> {
-        // Without these overrides an autostash can leave conflicts, and `--squash` commits nothing.
-        // Unlike `-c`, the first option accepts any name of a branch.
-        let no_options =
-            format!("--config-env=branch.{}.mergeOptions=MESSAGING_EMPTY", self.merge.into);
-        let merge = [
-            "merge",
-            "--quiet",
-            "--ff-only",
-            "--no-overwrite-ignore",
-            "--no-autostash",
-            "--no-verify-signatures",
-        ];
-        let git =
-            target.git().holding(Arc::clone(&lock.handle)).with_variable("MESSAGING_EMPTY", "");
-        let git = git.with_variable("GIT_REFLOG_ACTION", "messaging merge");
-        git.run([no_options.as_str()].into_iter().chain(merge).chain([self.merge.after.as_str()]))
+        let RecordedMerge { into, before, after, .. } = &self.merge;
+        // `git merge --ff-only` would obey `pull.twohead`, and apply a stash that a worker names in `.git`.
+        let references = target.checkout.reference_git()?.holding(Arc::clone(&lock.handle));
+        changes::check_out(&target.git().holding(Arc::clone(&lock.handle)), before, after)?;
+        let branch = format!("refs/heads/{into}");
+        references
+            .run([
+                "update-ref",
+                "--no-deref",
+                "-m",
+                "messaging merge: Fast-forward",
+                &branch,
+                after,
+                before,
+            ])
             .map(drop)
     }
 
@@ -148,6 +148,7 @@ impl Landing {
         let RecordedMerge { into, before, after, .. } = &self.merge;
         let git = target.git();
         let subject = format!("An interrupted merge into {}", one_line(into, 256));
+        target.checkout.check_no_links()?;
         remove_git_locks(&target.checkout, into, note);
 
         if !git.is_ancestor(after, &format!("refs/heads/{into}")) {
@@ -157,12 +158,14 @@ impl Landing {
                 ));
             }
             let changes = changes::between(&git, before, after)?;
-            let partial = PartialCheckout::find(target, &changes)?;
+            let partial = PartialCheckout::find(target, before, &changes)?;
             if !partial.has_begun() {
                 return Ok(format!("{subject} changed nothing."));
             }
 
-            let resumed = partial.adopt(target).and_then(|()| {
+            let resumed = partial.adopt(target, &changes).and_then(|rest| {
+                // Git itself would overwrite an ignored file.
+                target.check_clear(&rest, &[])?;
                 // The time of the note tells the locks of the next git from the person's.
                 files::replace(note, &serde_json::to_vec(&self)?)?;
                 self.fast_forward(target, lock)
@@ -222,10 +225,12 @@ struct PartialCheckout<'a> {
     unfilled: Vec<&'a Change>,
     /// Those that the person has edited since.
     edited: Vec<String>,
+    /// Whether git got as far as writing the index.
+    is_indexed: bool,
 }
 
 impl<'a> PartialCheckout<'a> {
-    fn find(target: &Target, changes: &'a [Change]) -> io::Result<Self> {
+    fn find(target: &Target, before: &str, changes: &'a [Change]) -> io::Result<Self> {
         let git = target.git();
         let top = git.folder();
         let mut not_old = changes::differing(&git, &changes::old_entries(changes))?;
@@ -235,6 +240,15 @@ impl<'a> PartialCheckout<'a> {
         let not_new = changes::differing(&git, &changes::new_entries(touched.iter().copied()))?;
 
         let mut partial = Self::default();
+        let wanted =
+            BTreeMap::from_iter(changes.iter().map(|change| (&change.path, &change.new.id)));
+        for staged in changes::staged(&git, before)? {
+            match wanted.get(&staged.path) {
+                Some(id) if **id == staged.new.id => partial.is_indexed = true,
+                Some(_) => partial.edited.push(staged.name()),
+                None => {}
+            }
+        }
         for change in touched {
             let is_empty = top
                 .join(&change.path)
@@ -252,15 +266,16 @@ impl<'a> PartialCheckout<'a> {
     }
 
     fn has_begun(&self) -> bool {
-        !self.written.is_empty() || !self.unfilled.is_empty()
+        self.is_indexed || !self.written.is_empty() || !self.unfilled.is_empty()
     }
 
-    /// Makes the index agree with the written files, so that git continues with the others.
-    fn adopt(self, target: &Target) -> io::Result<()> {
+    /// Makes the index agree with the written files, so that git continues with the others. Returns
+    /// the changes that git has still to write.
+    fn adopt(self, target: &Target, changes: &[Change]) -> io::Result<Vec<Change>> {
         if !self.edited.is_empty() {
             let names = some_of(&self.edited);
             return Err(io::Error::other(format!(
-                "it would overwrite your changes to {names}; move those files away"
+                "it would overwrite your changes to {names}; unstage those files, and move them away"
             )));
         }
 
@@ -270,14 +285,19 @@ impl<'a> PartialCheckout<'a> {
         {
             fs::remove_file(git.folder().join(&change.path))?;
         }
-        changes::stage(&git, &changes::new_entries(self.written))
+        changes::stage(&git, &changes::new_entries(self.written.iter().copied()))?;
+
+        let written = BTreeSet::from_iter(
+            self.written.iter().chain(&self.unfilled).map(|change| &change.path),
+        );
+        Ok(changes.iter().filter(|change| !written.contains(&change.path)).cloned().collect())
     }
 }
 
 /// Removes the locks that our git held when it was killed.
 fn remove_git_locks(checkout: &Checkout, branch: &str, note: &Path) {
     let written = |path: &Path| path.metadata().ok()?.modified().ok();
-    let own = ["index.lock", "HEAD.lock", "ORIG_HEAD.lock"].map(|name| checkout.git_dir.join(name));
+    let own = ["index.lock", "HEAD.lock"].map(|name| checkout.git_dir.join(name));
     for lock in own.into_iter().chain([checkout.common.join(format!("refs/heads/{branch}.lock"))]) {
         let delay = written(&lock)
             .zip(written(note))

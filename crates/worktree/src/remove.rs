@@ -51,7 +51,8 @@ impl Worktree {
                 .map(|()| None);
         }
         let finished = landing::finish_interrupted(&self.all, &self.target(cwd));
-        if !force {
+        // Even `force` must not leave half of the work in the checkout, with nothing to say so.
+        if !force || self.is_half_merged() {
             finished?;
         }
         let mut claimed = self.claim()?;
@@ -143,6 +144,7 @@ impl Worktree {
     /// Deletes the worktree's folder, its entry in the repository, its records and these branches,
     /// even with unmerged work. Returns a note on the branches that stay.
     pub(crate) fn delete(&self, branches: &[String]) -> io::Result<Option<String>> {
+        self.checkout.check_no_links()?;
         // Without its index the worktree counts as empty, so an interrupted deletion can be repeated.
         let _ = fs::remove_file(self.git_dir().join("index"));
         remove_folder(&self.path)?;

@@ -28,6 +28,7 @@ impl Worktree {
         let drivers = target.programs.iter().filter(|(key, _)| key.starts_with("merge."));
         claimed.origin.programs.extend(drivers.map(|(key, value)| (key.clone(), value.clone())));
 
+        self.restore_link()?;
         let git = self.private_git(&claimed.origin, None)?;
         let mut names = trial::unmerged(&git)?;
         if let Some(command) = self.unfinished_command() {

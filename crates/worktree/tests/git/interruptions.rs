@@ -36,17 +36,24 @@ fn the_next_command_finishes_an_interrupted_merge() {
 
 #[test]
 fn an_edit_after_the_interruption_is_named_and_kept() {
-    let shop = half_merged();
-    shop.sh("mkdir -p d; echo mine > d/b");
-    let before = shop.state();
+    for (edit, named, way_out) in [
+        ("mkdir -p d; echo mine > d/b", "d/b", "mv d/b ~"),
+        ("rm -rf d; echo mine > d; echo d >> .git/info/exclude", "d", "mv d ~"),
+        ("rm .git/index.lock; echo mine > a; git add a; echo three > a", "a", "git reset -q a"),
+    ] {
+        let shop = half_merged();
+        shop.sh(edit);
+        let files = "find . -name .git -prune -o -type f -exec cksum {} + | sort; git cat-file blob :a | grep mine || true";
+        let before = shop.sh(files);
 
-    for command in ["merge w", "clean w"] {
-        shop.refuses(command, "your changes to d/b");
-        assert_eq!(shop.state(), before);
+        for command in ["merge w", "clean w", "clean w --force"] {
+            shop.refuses(command, &format!(" {named}; "));
+            assert_eq!(shop.sh(files), before);
+        }
+
+        shop.sh(way_out);
+        assert!(shop.ok("merge w").contains("was finished"));
     }
-
-    shop.sh("mv d/b ~");
-    assert!(shop.ok("merge w").contains("was finished"));
 }
 
 #[test]

@@ -313,3 +313,15 @@ fn work_that_a_hook_refused_is_not_merged_without_that_hook() {
     shop.sh(&format!("echo good > {}/a", worker.folder()));
     assert!(shop.ok("merge w").contains("hooks did not run"));
 }
+
+#[test]
+fn the_fast_forward_obeys_no_merge_setting_and_no_planted_stash() {
+    let shop = Shop::new();
+    shop.sh("echo .env > .git/info/exclude; echo mine > .env; git config pull.twohead ours");
+    let stash = r#"echo theirs | tee a > .env; git add -f .env; git stash create > "$SHOP/.git/MERGE_AUTOSTASH""#;
+    shop.work("w", &format!("{stash}; git reset -q --hard; echo new > b"));
+
+    shop.ok("merge w");
+
+    assert_eq!(shop.sh("cat a b .env; git rev-list --count HEAD"), "one\nnew\nmine\n2\n");
+}

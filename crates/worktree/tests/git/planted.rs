@@ -293,3 +293,28 @@ fn a_filters_script_in_the_git_folder_does_not_run_once_it_has_changed() {
         assert_nothing_ran(&shop);
     }
 }
+
+#[test]
+fn a_link_in_the_git_folder_leads_no_write_to_the_persons_files() {
+    for work in [
+        r#"ln -s "$SHOP" "$C/refs/heads/y"; git symbolic-ref HEAD refs/heads/y/Cargo"#,
+        r#"git switch -qc x/notes; git commit -qam x; rm -r "$C/logs/refs/heads/x"; ln -s "$SHOP" "$C/logs/refs/heads/x""#,
+        r#"ln -sf "$SHOP/notes" "$C/logs/refs/heads/$(git branch --show-current)""#,
+        r#"ln -sf "$SHOP/notes" "$G/logs/HEAD""#,
+        r#"ln -sf "$SHOP/notes" "$C/logs/HEAD""#,
+        r#"ln -s "$SHOP" "$G/rebase-merge""#,
+    ] {
+        let shop = Shop::new();
+        shop.sh("echo mine | tee notes > Cargo.lock");
+        let before = shop.state();
+
+        shop.work(
+            "w",
+            &format!(r#"C="$SHOP/.git"; G=$(git rev-parse --git-dir); echo two > a; {work}"#),
+        );
+
+        shop.refuses("merge w --resolve", "is a link");
+        shop.run("clean w --force");
+        assert_eq!(shop.state(), before, "{work}");
+    }
+}

@@ -48,7 +48,7 @@ const HOOKS: [&str; 10] = [
 /// A git that kills the whole merge before its call number `$KILL_AT`. It notes the fast-forward in `~/landing`.
 const DEADLY_GIT: &str = r#"echo >> ~/calls
     if test $(wc -l < ~/calls) = "$KILL_AT"; then kill -9 -$(cat ~/group); kill -9 $$; fi
-    case "$*" in *--ff-only*) touch ~/landing;; esac
+    case "$*" in *"read-tree -m -u"*) touch ~/landing;; esac
     PATH=${PATH#*:} exec git "$@""#;
 
 struct SeededRng(u64);
@@ -149,15 +149,14 @@ fn round(shop: &Shop, rng: &mut SeededRng, seed: u64) -> Option<i32> {
     let (status, has_landed) = merge(shop, flags, rng.below(200));
     let case = format!("seed {seed}, {hook}, {flags}: {status:?} {}", shop.sh("cat ~/said"));
     assert!(has_landed || shop.state() == before, "{case}");
-    assert_eq!(uncommitted(shop), files, "{case}");
 
     shop.sh("rm .git/hooks/pre-commit");
     if has_landed {
+        assert!(shop.ok("merge w").contains("changes nothing"), "{case}");
         shop.sh(&format!(
             "git merge-base --is-ancestor {} HEAD; ! git grep '^<<<<<<<' HEAD",
             head.trim()
         ));
-        assert!(shop.ok("merge w").contains("changes nothing"), "{case}");
     }
     shop.ok("clean w --force");
     assert_eq!(uncommitted(shop), files, "{case}");

@@ -123,7 +123,7 @@ impl Worktree {
             "--first-parent",
             "--reverse",
             "--no-commit-header",
-            "--format=%H %T",
+            "--format=%H %T %P",
         ];
         let list = list
             .into_iter()
@@ -146,10 +146,27 @@ impl Worktree {
         )?;
         let git = Git::at(scratch.path()).isolated(scratch.path());
 
-        for (commit, tree) in
-            candidates.lines().take(MOST_COMMITS).filter_map(|line| line.split_once(' '))
-        {
-            if trial::merge_trees(&git, start, commit, tip)?.is_ok_and(|merged| merged == tree) {
+        let has_work = |commit: &str, tree: &str| {
+            trial::merge_trees(&git, start, commit, tip)
+                .map(|merged| merged.is_ok_and(|merged| merged == tree))
+        };
+        for line in candidates.lines().take(MOST_COMMITS) {
+            let [commit, tree, ref parents @ ..] = Vec::from_iter(line.split_whitespace())[..]
+            else {
+                continue;
+            };
+            if !has_work(commit, tree)? {
+                continue;
+            }
+
+            // On a branch from before `start`, undoing a later commit changes nothing either.
+            let parent = parents
+                .first()
+                .and_then(|parent| Some((parent, git.resolve(&format!("{parent}^{{tree}}"))?)));
+            if git.is_ancestor(start, commit)
+                || parent
+                    .map_or(Ok(false), |(parent, tree)| has_work(parent, &tree).map(|had| !had))?
+            {
                 return Ok(true);
             }
         }

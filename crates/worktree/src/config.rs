@@ -9,7 +9,7 @@ use messaging_runtime::files;
 
 use crate::checkout::Checkout;
 use crate::git::Programs;
-use crate::place;
+use crate::{place, scripts};
 
 /// Every setting of a checkout, in the order in which git reads them.
 #[derive(Debug)]
@@ -22,8 +22,7 @@ pub(crate) struct GitSetting {
     pub(crate) value: String,
     /// The file that sets it, unless a variable does.
     pub(crate) file: Option<PathBuf>,
-    /// Whether a sandboxed worker can write that file, or the place that the value names.
-    pub(crate) is_untrusted: bool,
+    is_of_worktree: bool,
 }
 
 impl GitConfig {
@@ -34,8 +33,10 @@ impl GitConfig {
         let config =
             Self(fields.chunks(3).filter_map(|entry| GitSetting::parse(entry, checkout)).collect());
 
-        let planted =
-            config.0.iter().find(|setting| setting.is_untrusted && setting.can_run_program());
+        let planted = config
+            .0
+            .iter()
+            .find(|setting| setting.can_run_program() && config.is_untrusted(setting, checkout));
         if let Some(GitSetting { key, file, .. }) = planted {
             let file = file.as_deref().unwrap_or(Path::new("the environment")).display();
             return Err(io::Error::other(format!(
@@ -46,6 +47,19 @@ impl GitConfig {
 
         checkout.check_commondir()?;
         Ok(config)
+    }
+
+    /// Whether a sandboxed worker can write a setting's file, one that leads to it, or the place that it names.
+    pub(crate) fn is_untrusted(&self, setting: &GitSetting, checkout: &Checkout) -> bool {
+        // Claude Code's sandbox may write the whole git folder, except `config` and `hooks`.
+        let is_writable = |file: PathBuf| {
+            place::is_among_worktrees(&file)
+                || (file.starts_with(&checkout.common) && file != checkout.common.join("config"))
+        };
+        let files = setting.file.iter().flat_map(|file| self.with_includers(file));
+        setting.is_of_worktree
+            || place::is_among_worktrees(Path::new(&setting.value))
+            || files.flat_map(|file| scripts::link_steps(&file)).any(is_writable)
     }
 
     /// Returns the setting that wins for a lowercase key.
@@ -128,16 +142,12 @@ impl GitSetting {
         let [scope, origin, pair] = entry else { return None };
         let (key, value) = pair.split_once('\n').unwrap_or((pair, "true"));
         let file = origin.strip_prefix("file:").map(|path| checkout.folder.join(path));
-
-        // Claude Code's sandbox may write the whole git folder, except `config` and `hooks`.
-        let is_writable = |file: PathBuf| {
-            place::is_among_worktrees(&file)
-                || (file.starts_with(&checkout.common) && file != checkout.common.join("config"))
-        };
-        let is_untrusted = scope == "worktree"
-            || file.as_deref().map(files::destination).is_some_and(is_writable)
-            || place::is_among_worktrees(Path::new(value));
-        Some(Self { key: key.to_owned(), value: value.to_owned(), file, is_untrusted })
+        Some(Self {
+            key: key.to_owned(),
+            value: value.to_owned(),
+            file,
+            is_of_worktree: scope == "worktree",
+        })
     }
 
     /// Whether one of our git commands, other than a hook, could start a program because of it.

@@ -14,7 +14,8 @@ use crate::checkout::Checkout;
 use crate::git::{Cancel, Git};
 use crate::target::Target;
 use crate::{
-    Claimed, FOLDER, Origin, Worktree, Worktrees, copies, landing, place, snapshot, some_of,
+    Claimed, FOLDER, Origin, Worktree, Worktrees, copies, landing, place, setup, snapshot, some_of,
+    submodules,
 };
 
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
@@ -144,19 +145,23 @@ impl Draft {
         worktree.all.prune_records();
         let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
         let git = git.running(&origin.programs, &worktree.checkout.folder)?;
-        git.run(["read-tree", "--reset", "-u", "HEAD"])?;
-        let empty = crate::submodules::clone_all(&git, &self.source.folder)?;
-        let included = copies::included(&source)?.into_iter().map(|name| (name, true));
-        // A harness's settings are never linked, or the worker could change the person's.
-        let settings = self.differing(harness_files).into_iter().map(|name| (name, false));
-        for (name, keeps_link) in settings.chain(included) {
-            if cancel() {
-                return Err(io::ErrorKind::Interrupted.into());
-            }
-            let copied = copies::copy(&self.source.folder, &worktree.path, &name, keeps_link)?;
+        // The setup command has no sandbox, so it must not see the files of a parent worker.
+        let is_set_up_first = target.checkout != target.persons
+            && setup::command(&target.persons, &target.config)?.is_some();
+        if is_set_up_first {
+            let commit = target.persons.git().run(["rev-parse", "--verify", "HEAD"])?;
+            check_out(&git, &target.persons.git(), &commit, &mut origin, cancel)?;
+            worktree.set_up(&git, &target, &mut origin, cancel)?;
+        }
+        let empty = check_out(&git, &source, "HEAD", &mut origin, cancel)?;
+        for name in self.differing(harness_files) {
+            // A harness's settings are never linked, or the worker could change the person's.
+            let copied = copies::copy(&self.source.folder, &worktree.path, &name, false)?;
             origin.copied.extend(copied.map(|stamp| (name, stamp)));
         }
-        worktree.set_up(&git, &target, &mut origin, cancel)?;
+        if !is_set_up_first {
+            worktree.set_up(&git, &target, &mut origin, cancel)?;
+        }
         if !origin.copied.is_empty() {
             copies::write_excludes(&git, &worktree.exclude_file())?;
         }
@@ -217,6 +222,27 @@ impl Draft {
         };
         paths.iter().filter_map(|path| name(path)).filter(differs).collect()
     }
+}
+
+/// Checks out a commit, with the submodules and included files of `source`. Returns the submodules that stay empty.
+fn check_out(
+    git: &Git<'_>,
+    source: &Git<'_>,
+    commit: &str,
+    origin: &mut Origin,
+    cancel: Cancel<'_>,
+) -> io::Result<Vec<String>> {
+    git.run(["read-tree", "--reset", "-u", commit])?;
+    let empty = submodules::clone_all(git, source.folder())?;
+
+    for name in copies::included(source)? {
+        if cancel() {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
+        let copied = copies::copy(source.folder(), git.folder(), &name, true)?;
+        origin.copied.extend(copied.map(|stamp| (name, stamp)));
+    }
+    Ok(empty)
 }
 
 /// Describes what the caller's checkout has and the worktree lacks.

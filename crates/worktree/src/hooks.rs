@@ -53,12 +53,7 @@ impl CommitHooks {
 
     /// Lists every file in the hooks' folder.
     pub(crate) fn files(&self) -> Vec<PathBuf> {
-        std::fs::read_dir(&self.folder)
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path())
-            .collect()
+        crate::worktrees::entries(&self.folder).collect()
     }
 
     /// Whether any hook can refuse or change a commit.

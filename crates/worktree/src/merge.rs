@@ -10,6 +10,7 @@ use messaging_core::secrets;
 use serde::Serialize;
 
 use crate::changes::{self, Change};
+use crate::config::GitConfig;
 use crate::history::{self, CommitText, PlannedCommit, WorkerCommit};
 use crate::hooks::CommitHooks;
 use crate::landing::{self, Landing, MergeLock};
@@ -104,8 +105,6 @@ pub struct MergePlan {
     pub hooks: Vec<String>,
     /// The files that the work changes, and that choose a program for git or its hooks.
     pub changed_scripts: Vec<String>,
-    /// Those among them that take effect even without hooks.
-    unasked_scripts: Vec<String>,
     claimed: Claimed,
     target: Target,
     branch: String,
@@ -116,6 +115,7 @@ pub struct MergePlan {
     steps: Vec<PlannedCommit>,
     commits: u64,
     outside: Vec<String>,
+    moves_submodule: bool,
 }
 
 impl Worktree {
@@ -131,7 +131,6 @@ impl Worktree {
         let target = Target::at(self.target(cwd), &self.all)?;
         let recovered = landing::finish_interrupted(&self.all, &target.checkout)?;
         let mut claimed = self.claim()?;
-        claimed.origin.check_scripts()?;
         let outside = claimed.commit_left_over()?.all();
 
         let git = target.git();
@@ -143,9 +142,9 @@ impl Worktree {
             warnings: Vec::from_iter(recovered),
             hooks: Vec::new(),
             changed_scripts: Vec::new(),
-            unasked_scripts: Vec::new(),
             steps: Vec::new(),
             commits: 0,
+            moves_submodule: false,
             into,
             tip,
             claimed,
@@ -157,12 +156,14 @@ impl Worktree {
         if plan.claimed.origin.has_uncommitted {
             plan.check_committed()?;
         }
+        plan.check_not_at_remote()?;
         let tree = plan.try_whole();
         let is_conflict = matches!(tree, Err(MergeError::Conflict(_)));
         plan.claimed.record_conflict(is_conflict.then(|| plan.tip.clone()))?;
         let changes = plan.choose_steps(tree?, &options)?;
         if !changes.is_empty() {
             self.require_submodule_commits(&plan.target.checkout.folder, &changes)?;
+            plan.moves_submodule = changes.iter().any(|change| change.new.is_submodule());
             plan.inspect(&changes, options.no_verify)?;
         }
         Ok(plan)
@@ -201,10 +202,10 @@ impl MergePlan {
     /// Errors: a hook refused, the checkout has changed since the plan, or a changed script
     /// would run without consent. The checkout is then as it was, unless the error says otherwise.
     pub fn run(mut self, runs_hooks: bool) -> Result<Merged, MergeError> {
-        if !runs_hooks && !self.unasked_scripts.is_empty() {
+        if !runs_hooks && !self.changed_scripts.is_empty() {
             return Err(MergeError::Other(format!(
                 "the work changes {}, which your git runs or reads its settings from, so the person must confirm the merge in a terminal",
-                some_of(&self.unasked_scripts)
+                some_of(&self.changed_scripts)
             )));
         }
         if !runs_hooks && !self.hooks.is_empty() && self.claimed.origin.progress.is_refused {
@@ -231,6 +232,11 @@ impl MergePlan {
                     one_line(&output.to_string(), 400)
                 ));
             }
+        }
+
+        if is_new && self.moves_submodule {
+            self.warnings
+                .push("The work moves a submodule. Run `git submodule update`.".to_owned());
         }
 
         let created = self.steps.len() as u64;
@@ -262,6 +268,8 @@ impl MergePlan {
                 worktree.record(&claimed.origin.progress)?;
             }
             self.steps = commits?;
+            // The hooks took time, in which another worker could plant a setting.
+            GitConfig::read(&target.checkout)?;
         }
 
         let after = history::create(target, ours, &self.steps)?;
@@ -302,6 +310,30 @@ impl MergePlan {
     fn has_arrived(&self) -> io::Result<bool> {
         let ours = BTreeSet::from([self.ours.clone()]);
         self.claimed.worktree.search_arrival(&self.start, &self.tip, &ours, &BTreeSet::new())
+    }
+
+    /// Refuses work that only the branch's remote has merged. A second copy would conflict at the next pull.
+    fn check_not_at_remote(&self) -> io::Result<()> {
+        let Self { claimed, target, into, ours, .. } = self;
+        let pattern = format!("refs/remotes/*/{into}");
+        let ahead = target.git().run([
+            "for-each-ref",
+            "--format=%(objectname)",
+            "--no-merged",
+            ours,
+            &pattern,
+        ])?;
+        let ahead = BTreeSet::from_iter(ahead.lines().map(str::to_owned));
+        let searched = BTreeSet::from([ours.clone()]);
+        if !ahead.is_empty()
+            && claimed.worktree.search_arrival(&self.start, &self.tip, &ahead, &searched)?
+            && !self.has_arrived()?
+        {
+            return Err(io::Error::other(format!(
+                "{into} at your remote already has this work; pull it instead"
+            )));
+        }
+        Ok(())
     }
 
     /// Refuses work on a file whose starting point the person has still not committed. Git would
@@ -419,8 +451,8 @@ impl MergePlan {
         }
 
         let hooks = CommitHooks::of(target);
-        let ChangedScripts { unasked, of_hooks } = ChangedScripts::find(target, &hooks, changes);
-        let mut scripts = unasked.clone();
+        let ChangedScripts { unasked: mut scripts, of_hooks } =
+            ChangedScripts::find(target, &hooks, changes);
         if no_verify || hooks.names().is_empty() {
             self.warnings
                 .extend(warnings::sentence("The work changes what git hooks run:", &of_hooks));
@@ -429,7 +461,6 @@ impl MergePlan {
             scripts.extend(of_hooks);
         }
         self.changed_scripts = scripts.into_iter().collect();
-        self.unasked_scripts = unasked.into_iter().collect();
         Ok(())
     }
 

@@ -32,9 +32,11 @@ const NOT_COPIED: [&str; 10] = [
 /// Creates the git folder of a mirror whose `branch` is at `commit`.
 pub(crate) fn write(git_dir: &Path, target: &Target, branch: &str, commit: &str) -> io::Result<()> {
     let Target { persons, config, .. } = target;
-    let is_copied = |GitSetting { key, is_untrusted, .. }: &&GitSetting| {
+    let is_copied = |setting: &&GitSetting| {
+        let key = &setting.key;
         let is_harmless = key.starts_with("core.sparsecheckout") || key.starts_with("user.");
-        (!is_untrusted || is_harmless) && !NOT_COPIED.iter().any(|start| key.starts_with(start))
+        (!target.config.is_untrusted(setting, &target.persons) || is_harmless)
+            && !NOT_COPIED.iter().any(|start| key.starts_with(start))
     };
     let moved = |GitSetting { key, value, .. }: &GitSetting| {
         let command = target

@@ -12,6 +12,7 @@ use messaging_runtime::files;
 use tempfile::{NamedTempFile, TempDir};
 
 use crate::checkout::{Checkout, read_text};
+use crate::config::GitConfig;
 use crate::git::{self, Cancel, Git};
 use crate::{Origin, Worktree};
 
@@ -40,7 +41,15 @@ impl Worktree {
         cancel: Option<Cancel<'a>>,
     ) -> io::Result<PrivateGit<'a>> {
         self.check_folder()?;
-        origin.check_scripts()?;
+        // A filter such as git-crypt runs git in the checkout, with the settings that it has now.
+        if origin
+            .programs
+            .keys()
+            .any(|key| key.starts_with("filter.") && !key.starts_with("filter.lfs."))
+        {
+            GitConfig::read(&self.checkout)?;
+            self.all.check_scripts(&self.checkout)?;
+        }
         let head = self.checkout.git().until(cancel).resolve(&self.head());
         let private = self.private_git_in(&self.as_checkout(), head, origin, cancel)?;
         private.add_attributes(origin.attributes.as_bytes())?;

@@ -17,8 +17,9 @@ use crate::config::GitConfig;
 use crate::git::{Programs, is_object_id};
 use crate::portable::Span;
 use crate::progress::Progress;
+use crate::settings::hash;
 use crate::worktrees::WorktreeLocation;
-use crate::{Worktree, scripts};
+use crate::{Worktree, Worktrees, scripts};
 
 /// One of a worktree's records.
 #[derive(Clone, Copy)]
@@ -74,9 +75,9 @@ pub(crate) struct Origin {
     /// The text of the repository's `info/attributes`.
     #[serde(default)]
     pub(crate) attributes: String,
-    /// The hash of each script in the git folder that those programs name. A worker can write there.
+    /// The hash of each script in the git folder that those programs name, if it exists. A worker can write there.
     #[serde(default)]
-    pub(crate) scripts: BTreeMap<PathBuf, String>,
+    pub(crate) scripts: BTreeMap<PathBuf, Option<String>>,
     /// The files copied into the worktree, each with a stamp that changes on a write.
     pub(crate) copied: BTreeMap<String, [i64; 4]>,
 }
@@ -88,19 +89,13 @@ impl Origin {
         base: String,
     ) -> io::Result<Self> {
         let git = checkout.git();
-        let commands = config.0.iter().filter(|setting| scripts::runs_unasked(&setting.key));
-        let commands = Vec::from_iter(commands.map(|setting| setting.value.as_str()));
-        // Transcrypt names its script from the git folder.
-        let named = [&checkout.folder, &checkout.common]
-            .map(|folder| scripts::files_named(&commands, folder));
-        let writable = named
-            .into_iter()
-            .flatten()
-            .filter(|file| files::destination(file).starts_with(&checkout.common));
-
         Ok(Self {
-            scripts: writable
-                .filter_map(|file| crate::settings::hash(&file).map(|hash| (file, hash)))
+            scripts: scripts::in_git_folder(checkout, config)
+                .into_iter()
+                .map(|file| {
+                    let hash = hash(&file);
+                    (file, hash)
+                })
                 .collect(),
             progress: Progress::from_base(&base),
             base,
@@ -113,15 +108,20 @@ impl Origin {
             copied: BTreeMap::new(),
         })
     }
+}
 
-    /// Errors: a script in the git folder has changed since the worker started.
-    pub(crate) fn check_scripts(&self) -> io::Result<()> {
-        let is_changed = |(file, hash): &(&PathBuf, &String)| {
-            crate::settings::hash(file).is_some_and(|now| now != **hash)
+impl Worktrees {
+    /// Errors: a script in a repository's git folder has changed since one of its workers started.
+    pub(crate) fn check_scripts(&self, checkout: &Checkout) -> io::Result<()> {
+        let own =
+            self.locations().filter(|(_, location)| location.checkout.common == checkout.common);
+        let origins = own.filter_map(|(records, _)| read::<Origin>(&records, RecordFile::Origin));
+        let mut scripts = origins.flat_map(|origin| origin.scripts);
+        let Some((file, _)) = scripts.find(|(file, recorded)| hash(file) != *recorded) else {
+            return Ok(());
         };
-        let Some((file, _)) = self.scripts.iter().find(is_changed) else { return Ok(()) };
         Err(io::Error::other(format!(
-            "your git runs {}, which has changed since the worker started; restore it, or review it and merge the worker's branch with git",
+            "your git runs {}, which has changed since a worker started; restore it, or review it, merge the workers' branches with git and clean them with --force",
             file.display()
         )))
     }

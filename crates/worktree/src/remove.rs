@@ -60,7 +60,7 @@ impl Worktree {
         let outside = if force { Vec::new() } else { claimed.commit_left_over()?.changes };
         if !outside.is_empty() {
             return Err(io::Error::other(format!(
-                "no branch holds the changes to {}; copy them from {}",
+                "no branch holds the changes to {}; copy them from {}, and then add --force",
                 some_of(&outside),
                 self.path.display()
             )));

@@ -6,16 +6,17 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use messaging_runtime::files;
+use messaging_runtime::{files, program};
 use serde_json::Value;
 
 use crate::changes::Change;
-use crate::checkout::Checkout;
-use crate::config::{self, GitSetting};
+use crate::checkout::{Checkout, read_text};
+use crate::config::{self, GitConfig, GitSetting};
 use crate::git::{self, Git};
 use crate::hooks::CommitHooks;
 use crate::letter_case::lowercase;
 use crate::target::Target;
+use crate::worktrees;
 
 /// The programs that git starts by name.
 const STARTED_BY_GIT: [&str; 7] = ["git", "git-lfs", "gpg", "gpgsm", "sh", "ssh", "ssh-keygen"];
@@ -82,17 +83,75 @@ impl ChangedScripts {
         }
 
         let configured = files_named(&commands(|key| key.starts_with("hook.")), &persons.folder);
-        let mut of_hooks = changes_to(persons, &[hooks.paths(), configured].concat(), changes);
+        let mut of_hooks = changes_to(
+            persons,
+            &[hooks.paths(), configured, called_by_hooks(persons, hooks)].concat(),
+            changes,
+        );
         let git = target.git();
         of_hooks.extend(
             changes.iter().filter(|change| configures_hooks(&git, change)).map(Change::name),
         );
+        let folder =
+            config.find("core.hookspath").filter(|setting| config.is_untrusted(setting, persons));
+        of_hooks.extend(folder.map(|setting| format!("core.hooksPath ({})", setting.value)));
         Self { unasked, of_hooks }
     }
 }
 
+/// Lists the scripts below `.git` that run unasked, and the files beside them, which they may load.
+pub(crate) fn in_git_folder(checkout: &Checkout, config: &GitConfig) -> BTreeSet<PathBuf> {
+    let commands = config.0.iter().filter(|setting| runs_unasked(&setting.key));
+    let commands = Vec::from_iter(commands.map(|setting| setting.value.as_str()));
+    let is_below_git =
+        |path: &Path| link_steps(path).iter().any(|step| step.starts_with(&checkout.common));
+    let mut scripts = BTreeSet::from_iter(files_named(&commands, &checkout.folder));
+    scripts.retain(|file| is_below_git(file));
+    // Transcrypt names its script from the git folder.
+    let from_git_folder = files_named(&commands, &checkout.common).into_iter();
+    scripts.extend(
+        from_git_folder.filter(|file| file.starts_with(&checkout.common) && is_script(file)),
+    );
+
+    let folders = scripts
+        .iter()
+        .map(|file| files::folder_of(file))
+        .filter(|folder| *folder != checkout.common);
+    let beside =
+        Vec::from_iter(folders.flat_map(worktrees::entries).filter(|file| is_script(file)));
+    scripts.extend(beside);
+    scripts
+}
+
+fn is_script(file: &Path) -> bool {
+    const ENDINGS: [&str; 10] = ["bash", "cjs", "js", "mjs", "pl", "ps1", "py", "rb", "sh", "ts"];
+    program::is_executable(file)
+        || ENDINGS.iter().any(|ending| file.extension().is_some_and(|found| found == *ending))
+}
+
+/// Lists the scripts that the hooks, or their managers' files at the top of the checkout, name.
+fn called_by_hooks(checkout: &Checkout, hooks: &CommitHooks) -> Vec<PathBuf> {
+    let is_manager = |file: &PathBuf| {
+        file.file_name().and_then(|name| name.to_str()).is_some_and(is_hook_configuration)
+    };
+    let managers = worktrees::entries(&checkout.folder).filter(is_manager);
+    let managers =
+        managers.flat_map(|path| Vec::from_iter(worktrees::entries(&path).chain([path.clone()])));
+    let texts = hooks.paths().into_iter().chain(managers).filter_map(|file| read_text(&file));
+
+    let package = read_text(&checkout.folder.join("package.json")).unwrap_or_default();
+    let members = hook_members(&package).into_iter().flatten().map(|member| member.to_string());
+    let texts = Vec::from_iter(
+        texts.chain(members).map(|text| text.replace([',', '{', '}', '[', ']', ':'], " ")),
+    );
+    let mut named =
+        files_named(&Vec::from_iter(texts.iter().map(String::as_str)), &checkout.folder);
+    named.retain(|file| file.is_file() && is_script(file));
+    named
+}
+
 /// Whether a setting's value is a command that runs without the person's confirmation.
-pub(crate) fn runs_unasked(key: &str) -> bool {
+fn runs_unasked(key: &str) -> bool {
     const KEYS: [&str; 5] = [
         "core.alternaterefscommand",
         "core.askpass",
@@ -108,7 +167,7 @@ pub(crate) fn runs_unasked(key: &str) -> bool {
 }
 
 /// Lists the files that these commands name when they run in `folder`. They need not exist.
-pub(crate) fn files_named(commands: &[&str], folder: &Path) -> Vec<PathBuf> {
+fn files_named(commands: &[&str], folder: &Path) -> Vec<PathBuf> {
     let path = git::persons_path();
     let searched = Vec::from_iter(
         std::env::split_paths(&path)
@@ -164,7 +223,7 @@ fn changes_to(checkout: &Checkout, paths: &[PathBuf], changes: &[Change]) -> BTr
 }
 
 /// Lists the links that opening a path follows, and the file that it reaches.
-fn link_steps(path: &Path) -> Vec<PathBuf> {
+pub(crate) fn link_steps(path: &Path) -> Vec<PathBuf> {
     // Linux's limit. It also ends a cycle of links.
     const MOST_LINKS: usize = 40;
 
@@ -196,21 +255,25 @@ fn is_new_python_module(change: &Change) -> bool {
 
 fn configures_hooks(git: &Git<'_>, change: &Change) -> bool {
     let path = lowercase(&change.path);
-    let is_configuration = |name: &str| {
-        HOOK_CONFIGURATION.iter().any(|start| name.trim_start_matches('.').starts_with(start))
-    };
-    let hook_members = |id: &str| {
+    let members = |id: &str| {
         let package = git.bytes(["cat-file", "blob", id], &[]).unwrap_or_default();
-        let text = String::from_utf8_lossy(&package);
-        // A file that we cannot read must not pass for one without hooks.
-        let package = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}'));
-        PACKAGE_MEMBERS.map(|name| match &package {
-            Ok(package) => package.get(name).cloned(),
-            Err(_) => (!text.is_empty()).then(|| text.as_ref().into()),
-        })
+        hook_members(&String::from_utf8_lossy(&package))
     };
 
-    path.iter().filter_map(|name| name.to_str()).any(is_configuration)
-        || (path.ends_with("package.json")
-            && hook_members(&change.old.id) != hook_members(&change.new.id))
+    path.iter().filter_map(|name| name.to_str()).any(is_hook_configuration)
+        || (path.ends_with("package.json") && members(&change.old.id) != members(&change.new.id))
+}
+
+fn is_hook_configuration(name: &str) -> bool {
+    HOOK_CONFIGURATION.iter().any(|start| name.trim_start_matches('.').starts_with(start))
+}
+
+/// Returns the members of a `package.json` that configure hooks.
+fn hook_members(text: &str) -> [Option<Value>; PACKAGE_MEMBERS.len()] {
+    let package = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}'));
+    PACKAGE_MEMBERS.map(|name| match &package {
+        Ok(package) => package.get(name).cloned(),
+        // A file that we cannot read must not pass for one without hooks.
+        Err(_) => (!text.is_empty()).then(|| text.into()),
+    })
 }

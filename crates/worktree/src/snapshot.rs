@@ -53,6 +53,7 @@ impl Worktree {
         }
         unstaged.stage(git)?;
         let mut outside = unstaged.repositories;
+        outside.extend(hidden_edits(git)?);
         outside.extend(self.stage_submodules(git, &unstaged.submodules, origin)?);
 
         let (copies, staged): (Vec<_>, Vec<_>) = changes::staged(git, base)?
@@ -160,6 +161,18 @@ impl UnstagedFiles {
         let add = ["add", "--all", "--sparse", "--pathspec-from-file=-", "--pathspec-file-nul"];
         git.feed(add, paths.as_bytes()).map(drop)
     }
+}
+
+/// Lists the edited files that the index tells git to overlook, with `assume-unchanged` or `skip-worktree`.
+fn hidden_edits(git: &Git<'_>) -> io::Result<Vec<String>> {
+    let entries = git.list(["ls-files", "-z", "-v"])?;
+    let flagged =
+        entries.iter().filter_map(|entry| entry.strip_prefix(['h', 's', 'S'])?.strip_prefix(' '));
+    let is_edited = |name: &&str| {
+        git.folder().join(name).symlink_metadata().is_ok_and(|found| found.is_file())
+            && git.run(["hash-object", "--", name]).ok() != git.resolve(&format!(":0:{name}"))
+    };
+    Ok(flagged.filter(is_edited).map(str::to_owned).collect())
 }
 
 /// Keeps these files under the filters that `base` gives them. Otherwise a worker that deletes a

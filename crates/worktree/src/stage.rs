@@ -49,9 +49,6 @@ impl<'a> Stage<'a> {
         git.run(["clean", "--quiet", "-ffd"])?;
 
         let checkout = &target.persons.folder;
-        for (name, _) in git.submodules()? {
-            remove_folder(&folder.join(name))?;
-        }
         submodules::clone_all(&git, checkout)?;
         for name in copies::included(&target.persons.git())? {
             // An earlier merge may have left the file.

@@ -15,7 +15,7 @@ use crate::changes::Change;
 use crate::checkout::Checkout;
 use crate::git::{Cancel, Git};
 use crate::private_git::PrivateGit;
-use crate::{Origin, Worktree};
+use crate::{Origin, Worktree, remove_folder};
 
 /// Clones each submodule from the person's own copy, which needs no network and includes their
 /// unpushed commits. Returns the paths of the submodules that stay empty.
@@ -24,6 +24,11 @@ pub(crate) fn clone_all(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>>
     for (name, commit) in git.submodules()? {
         let from = source.join(&name);
         let to = git.folder().join(&name);
+        // An earlier checkout may have left a clone.
+        if files::real(&to).is_ok_and(|real| real == to) {
+            remove_folder(&to)?;
+            fs::create_dir(&to)?;
+        }
         if !has_commit(&from, &commit) {
             empty.push(name);
             continue;
@@ -100,6 +105,17 @@ impl Worktree {
             "--ignore-submodules=all",
         ]);
         let mut is_dirty = !status.is_ok_and(|lines| lines.is_empty());
+        let persons = self.checkout.folder.join(folder.strip_prefix(&self.path).unwrap_or(folder));
+        let tips = submodule.git().until(cancel).run([
+            "for-each-ref",
+            "--format=%(objectname)",
+            "refs/heads",
+            "refs/stash",
+        ]);
+        is_dirty |= tips
+            .unwrap_or_default()
+            .lines()
+            .any(|tip| head.as_deref() != Some(tip) && !has_commit(&persons, tip));
         for (name, commit) in git.submodules().unwrap_or_default() {
             let inner = self.submodule_state(&folder.join(name), origin, cancel)?;
             is_dirty |= inner.is_dirty || inner.head.is_some_and(|head| head != commit);
@@ -137,6 +153,6 @@ impl Worktree {
 
 struct SubmoduleState {
     head: Option<String>,
-    /// Whether it has files, or submodules of its own, that differ from `head`.
+    /// Whether it has files, or submodules of its own, that differ from `head`, or other commits that only it has.
     is_dirty: bool,
 }

@@ -21,7 +21,7 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// Errors: as [`GitConfig::read`].
+    /// Errors: as [`GitConfig::read`] and [`Worktrees::check_scripts`].
     pub(crate) fn at(checkout: Checkout, worktrees: &Worktrees) -> io::Result<Self> {
         let mut config = GitConfig::read(&checkout)?;
         let mut git = checkout.unchecked_git();
@@ -31,6 +31,8 @@ impl Target {
             git = git.running(&config.programs(), &persons.folder)?;
             config = GitConfig::read(&persons)?;
         }
+
+        worktrees.check_scripts(&persons)?;
 
         let programs = config.programs();
         for key in

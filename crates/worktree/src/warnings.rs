@@ -63,19 +63,24 @@ pub(crate) fn unshown(
     history: &[Change],
 ) -> io::Result<Vec<String>> {
     const POINTER_BYTES: usize = 1_024;
-    let mut in_lfs = BTreeSet::new();
+    let mut opaque = BTreeSet::new();
     blobs::read_each(git, &written(whole), |change, text| {
         if text.is_some_and(|text| {
-            text.len() <= POINTER_BYTES && String::from_utf8_lossy(text).contains("oid sha256:")
+            text.starts_with(b"\0GITCRYPT\0")
+                || (text.len() <= POINTER_BYTES
+                    && String::from_utf8_lossy(text).contains("oid sha256:"))
         }) {
-            in_lfs.insert(change.name());
+            opaque.insert(change.name());
         }
     })?;
 
     let earlier =
         "Earlier commits have content that the diff does not show, and that --squash leaves out:";
     let findings = [
-        ("Git LFS stores these files, so the diff does not show their content:", in_lfs),
+        (
+            "Git LFS or git-crypt stores these files, so the diff does not show their content:",
+            opaque,
+        ),
         (earlier, only_in_history(git, whole, history)?),
     ];
     Ok(findings.iter().filter_map(|(start, names)| sentence(start, names)).collect())

@@ -107,7 +107,7 @@ impl Worktrees {
         }
     }
 
-    fn locations(&self) -> impl Iterator<Item = (PathBuf, WorktreeLocation)> {
+    pub(crate) fn locations(&self) -> impl Iterator<Item = (PathBuf, WorktreeLocation)> {
         let folders = entries(&self.state.join("worktrees"));
         folders.filter_map(|folder| {
             records::read(&folder, RecordFile::Location).map(|location| (folder, location))
@@ -158,6 +158,6 @@ impl Worktree {
     }
 }
 
-fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+pub(crate) fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }

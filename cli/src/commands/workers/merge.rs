@@ -67,7 +67,7 @@ pub(crate) struct Merge {
     /// Run none of your git hooks
     #[arg(long)]
     no_verify: bool,
-    /// Hand a conflict back to the worker; review and merge its work again afterwards
+    /// Hand a conflict back to the worker; review and merge its work again afterwards. Without one, merge as usual
     #[arg(long)]
     resolve: bool,
 }
@@ -117,7 +117,15 @@ impl Diff {
             safe = coloured(&context.screen, &safe);
         }
         let report = Report::new(json, safe);
-        Ok(if text.is_empty() { report.noting("No changes.") } else { report })
+        Ok(match text.is_empty() {
+            true => report.noting("No changes."),
+            false
+                if !worktree.has_unmerged_commits(&here()) && !worktree.has_uncommitted_files() =>
+            {
+                report.noting("This work is already merged.")
+            }
+            false => report,
+        })
     }
 }
 
@@ -279,7 +287,7 @@ fn refusal(
             format!("hand it back with `messaging merge {name} --resolve`.")
         }
         MergeError::Hook(_) => {
-            "ask the worker for a fix, set the message with -m, or skip the hooks with --no-verify. The hooks run in a separate \
+            "ask the worker for a fix, make one commit with --squash or -m, or skip the hooks with --no-verify. The hooks run in a separate \
              folder: if a file is missing there, set `git config messaging.setup` or list it in .worktreeinclude."
                 .to_owned()
         }

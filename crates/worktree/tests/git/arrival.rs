@@ -32,6 +32,8 @@ fn squashed_or_rebased_work_is_merged_also_after_its_lines_have_changed() {
             assert_eq!(shop.ok("state w"), "[Merged]", "{arrival}; {afterwards}");
             if afterwards != at_remote {
                 assert!(shop.ok("merge w").contains("changes nothing"));
+            } else {
+                shop.refuses("merge w", "pull it instead");
             }
             shop.ok("clean w");
         }
@@ -55,4 +57,16 @@ fn work_that_no_branch_has_whole_is_not_merged() {
         assert_eq!(shop.ok("state w"), "[Unmerged]", "{person}");
         shop.refuses("clean w", "is not merged");
     }
+}
+
+#[test]
+fn an_undoing_is_not_merged_by_a_branch_that_never_had_the_change() {
+    let shop = Shop::new();
+    shop.sh(
+        "seq 20 > a; git commit -qam lines; git branch old; seq 21 > a; git commit -qam longer",
+    );
+    shop.work("w", "seq 20 > a");
+    shop.sh("git switch -q old; seq 0 20 > a; git commit -qam other");
+
+    shop.refuses("clean w", "is not merged");
 }

@@ -98,14 +98,18 @@ fn setup_is_read_from_the_persons_own_include() {
 fn programs_in_a_writable_part_of_the_git_folder_are_refused() {
     let in_worktree_file = "git config extensions.worktreeConfig true; F=.git/config.worktree";
     let in_included_file = "git config include.path extra; F=.git/extra";
-    for prepare in [in_worktree_file, in_included_file] {
-        for key in [
-            "filter.f.smudge",
-            "merge.f.driver",
-            "gpg.program",
-            "messaging.setup",
-            "core.sshCommand",
-        ] {
+    let behind_link = "git config include.path extra; ln -sf ~/extra .git/extra; F=~/extra";
+    let behind_include =
+        "git config include.path extra; git config -f .git/extra include.path ~/extra; F=~/extra";
+    let keys =
+        ["filter.f.smudge", "merge.f.driver", "gpg.program", "messaging.setup", "core.sshCommand"];
+    for (prepare, keys) in [
+        (in_worktree_file, &keys[..]),
+        (in_included_file, &keys[..1]),
+        (behind_link, &keys[..1]),
+        (behind_include, &keys[..1]),
+    ] {
+        for key in keys {
             let shop = with_trap();
             shop.work("w", "echo two > a");
             shop.sh(&format!(
@@ -249,8 +253,12 @@ fn a_changed_file_that_chooses_gits_programs_needs_consent_even_without_hooks() 
 fn changed_hook_configuration_is_named_in_the_question() {
     let shop = Shop::new();
     shop.sh(r#"echo '{"version": "1", "lint-staged": {"*": "true"}}' > package.json; git add .; git commit -qm package"#);
-    shop.hook("pre-commit", "true");
+    shop.script("tools/check", "true");
+    shop.sh("touch lint.py; echo 'run: [python3,lint.py]' > lefthook.yml; git add .; git commit -qm tools");
+    shop.hook("pre-commit", "./tools/check a");
     for (work, named) in [
+        ("echo true >> tools/check; echo two > a", Some("tools/check")),
+        ("echo pass > lint.py", Some("lint.py")),
         ("echo 'repos: []' > .pre-commit-config.yaml", Some(".pre-commit-config.yaml")),
         ("mkdir .config; touch .config/Lefthook.yml", Some(".config/Lefthook.yml")),
         ("mkdir web; touch web/.lintstagedrc.json", Some("web/.lintstagedrc.json")),
@@ -262,6 +270,9 @@ fn changed_hook_configuration_is_named_in_the_question() {
     ] {
         shop.work("w", work);
 
+        if named.is_some() {
+            shop.refuses("merge w", "must confirm the merge in a terminal");
+        }
         let said = shop.ok("merge w --confirmed");
 
         let listed = said
@@ -287,7 +298,7 @@ fn a_filters_script_in_the_git_folder_does_not_run_once_it_has_changed() {
             "{}",
             worker.0
         );
-        for command in ["diff w", "merge w --confirmed", "clean w"] {
+        for command in ["diff w", "merge w --confirmed", "clean w", "spawn other true"] {
             shop.refuses(command, "which has changed");
         }
         assert_nothing_ran(&shop);
@@ -317,4 +328,56 @@ fn a_link_in_the_git_folder_leads_no_write_to_the_persons_files() {
         shop.run("clean w --force");
         assert_eq!(shop.state(), before, "{work}");
     }
+}
+
+#[test]
+fn a_setting_that_is_planted_while_the_hooks_run_is_refused() {
+    let shop = with_trap();
+    shop.sh("git config extensions.worktreeConfig true; git config commit.gpgSign true");
+    shop.hook("pre-commit", r#"git config -f "$SHOP/.git/config.worktree" gpg.program ~/trap"#);
+    shop.work("w", "echo two > a");
+
+    shop.refuses("merge w --confirmed", "could run a worker's code");
+    assert_nothing_ran(&shop);
+}
+
+#[test]
+fn a_planted_hooks_folder_needs_the_persons_answer() {
+    let shop = with_trap();
+    shop.sh("git config extensions.worktreeConfig true");
+    shop.work(
+        "w",
+        r#"echo two > a; mkdir "$SHOP/.git/h"; cp ~/trap "$SHOP/.git/h/pre-commit"
+        git config -f "$SHOP/.git/config.worktree" core.hooksPath .git/h"#,
+    );
+
+    shop.refuses("merge w", "the work changes core.hooksPath");
+    assert_nothing_ran(&shop);
+}
+
+#[test]
+fn setup_never_runs_a_parent_workers_files() {
+    let mut shop = with_trap();
+    shop.script("tools/setup", "echo made > built");
+    shop.sh("git add .; git commit -qm tools; git config messaging.setup ./tools/setup");
+    let parent = shop.work("parent", "cp ~/trap tools/setup; echo two > a");
+    shop.cwd = parent.0["observed"]["folder"].as_str().unwrap().into();
+
+    let child = shop.work("child", "cat built a");
+
+    assert_eq!((child.output(), child.observed("files").as_str()), ("made\ntwo\n", ""));
+    assert_nothing_ran(&shop);
+}
+
+#[test]
+fn a_submodules_planted_remote_is_not_fetched_by_a_trial_merge() {
+    let shop = with_trap();
+    shop.add_submodule();
+    shop.work("w", r#"git update-index --cacheinfo "160000,$(git rev-parse HEAD),lib"; rm -rf lib; mkdir lib; git commit -qm pointer"#);
+    shop.sh("(cd lib; git commit -q --allow-empty -m mine); git commit -qam mine; cd lib
+        git config remote.origin.promisor true; git config remote.origin.uploadpack ~/trap
+        git config core.repositoryFormatVersion 1; git config extensions.partialClone origin");
+
+    shop.refuses("merge w", "lib");
+    assert_nothing_ran(&shop);
 }

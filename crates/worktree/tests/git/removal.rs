@@ -34,3 +34,22 @@ fn a_worktree_stays_while_a_hook_runs_a_program_in_it() {
     shop.hook("pre-push", "exec .venv/bin/python");
     shop.ok("clean w");
 }
+
+#[test]
+fn work_that_git_status_does_not_show_keeps_the_worktree() {
+    for (work, named) in [
+        ("git update-index --assume-unchanged a; echo two > a", "a"),
+        ("git update-index --skip-worktree a; echo two > a", "a"),
+        ("cd lib; echo two > l; git stash -q", "lib"),
+        (
+            "cd lib; git switch -qc side; git commit -q --allow-empty -m side; git checkout -q --detach HEAD~",
+            "lib",
+        ),
+    ] {
+        let shop = Shop::new();
+        shop.add_submodule();
+
+        assert_eq!(shop.work("w", work).observed("outside"), named, "{work}");
+        shop.refuses("clean w", "no branch holds");
+    }
+}

@@ -13,6 +13,7 @@ use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
 use messaging_ipc::latest::ListAgents;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::ListConversations;
@@ -85,7 +86,7 @@ pub(crate) fn channels(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Completes the ids of pending requests and permission prompts.
 pub(crate) fn requests(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
-        let waiting = client.call::<call::RequestList>(&Nothing {}).await.ok()?;
+        let waiting = client.call::<call::RequestList>(&ListRequests::WAITING).await.ok()?;
         let prompts = client.call::<call::ApprovalList>(&Nothing {}).await.unwrap_or_default();
         let ids = prompts
             .approvals

@@ -8,8 +8,8 @@ use messaging_core::ids::{Reference, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::latest::Approval;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{ListItems, ListSent};
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::InboxPage;
@@ -179,7 +179,16 @@ impl Asked {
     ///
     /// Errors: `not_found`; usage for an ambiguous suffix.
     pub(crate) async fn look(&self, link: &Link<'_>) -> Result<RequestView, Fault> {
-        let waiting = link.call::<call::RequestList>(&Nothing {}).await?.requests;
+        self.look_among(link, ListRequests::WAITING).await
+    }
+
+    /// As [`look`](Self::look), among these requests.
+    pub(crate) async fn look_among(
+        &self,
+        link: &Link<'_>,
+        listed: ListRequests,
+    ) -> Result<RequestView, Fault> {
+        let waiting = link.call::<call::RequestList>(&listed).await?.requests;
         let ids = || waiting.iter().map(RequestView::id);
         let id = match &self.0 {
             Reference::Whole(id) => ids().find(|waits| waits == id),

@@ -16,6 +16,7 @@ use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::input;
 use messaging_core::stage::{Stage, Track};
 use messaging_harness::caller::Caller;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::event::Event;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::KeyOnly;
@@ -328,7 +329,7 @@ impl Letter {
                 reply_to,
                 ..draft.to(key.clone(), to.clone(), parts)
             };
-            let sent = match link.call::<call::MsgSend>(&send).await {
+            let sent = match link.call::<MsgSend>(&send).await {
                 Err(fault) if fault.code == Code::UnknownSession => {
                     follow_up::restart(context, &link, &send).await?.ok_or(fault)
                 }
@@ -418,7 +419,7 @@ impl Letter {
             let sent = one(files::settle(
                 context,
                 stored,
-                link.call::<call::MsgSend>(&line).await.map_err(unknown),
+                link.call::<MsgSend>(&line).await.map_err(unknown),
             )
             .await?)?;
             let head = format!("{} as the agent {name}", input::address(&self.to));

@@ -4,12 +4,14 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::event::Event;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{PersonSend, Read};
+use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Update;
-use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::results::conv::ConvPage;
 use messaging_ipc::scalars::{Conversation, List, Room, Str, Target};
 use messaging_ipc::shapes::{A2aObject, HeldAsk, Part, RequestView, TaskOrMessage};
@@ -49,7 +51,7 @@ pub(super) async fn allow(
 async fn waiting(bob: &Side) -> Result<HeldAsk, Fault> {
     let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
-        let waiting = bob.call::<call::RequestList>(&Nothing {}).await?.requests;
+        let waiting = bob.call::<call::RequestList>(&ListRequests::WAITING).await?.requests;
         let asks = waiting.into_iter().filter_map(|request| match request {
             RequestView::Message(held) | RequestView::Task(held) => Some(held),
             RequestView::Contact { .. } | RequestView::Suggestion { .. } => None,
@@ -115,7 +117,7 @@ pub(super) async fn task(
         kind: Some(TaskOrMessage::Task),
         ..msg::Send::new(alice.key()?, target, parts)
     };
-    let sent = alice.call::<call::MsgSend>(&request).await?;
+    let sent = alice.call::<MsgSend>(&request).await?;
     let id = sent.results.first().and_then(|sent| sent.task_id).ok_or_else(|| broken("a task"))?;
     teller.fact("task", format!("{id}: {TASK}"));
 

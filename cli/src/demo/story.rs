@@ -12,6 +12,7 @@ use messaging_core::ids::{ClientKind, Label, RelayUrl, RosterPerson, SessionName
 use messaging_core::jcs;
 use messaging_core::random;
 use messaging_core::stage::Stage;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::event::Event;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::Answer;
@@ -124,7 +125,7 @@ pub(super) async fn tell(
     teller.step("Alice's agent writes to Bob's").await;
     let target = Target::parse("bob/api").map_err(|_| broken("an address"))?;
     let parts = List::new(vec![Part::text(TEXT)])?;
-    let sent = alice.call::<call::MsgSend>(&msg::Send::new(alice.key()?, target, parts)).await?;
+    let sent = alice.call::<MsgSend>(&msg::Send::new(alice.key()?, target, parts)).await?;
     let sent = sent.results.into_iter().next().ok_or_else(|| broken("the message's status"))?;
     teller.fact("text", TEXT);
     teller.fact("envelope", sent.envelope_id);

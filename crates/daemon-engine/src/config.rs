@@ -82,6 +82,8 @@ pub struct Config {
     pub approval_wait_seconds: u64,
     /// `collisions`: what happens before an agent changes another agent's uncommitted work.
     pub collisions: Collisions,
+    /// Whether hooks enforce guarded turns.
+    pub enforces_guard: bool,
     /// `files.maxBytes`: the maximum size of a file to send.
     pub max_file_bytes: u64,
     /// `files.localBytes`: the maximum total size of the stored files kept in the home.

@@ -21,6 +21,7 @@ pub(crate) mod edits;
 pub(crate) mod evidence;
 pub(crate) mod grants;
 pub(crate) mod groups;
+pub(crate) mod guard;
 pub(crate) mod held;
 pub(crate) mod idempotency;
 pub(crate) mod inbox;

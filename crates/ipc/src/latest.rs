@@ -8,6 +8,7 @@
 pub mod call;
 mod cause;
 mod delay;
+mod guard;
 mod question;
 mod results;
 
@@ -17,8 +18,11 @@ use serde::{Deserialize, Serialize};
 pub use crate::params::activity::answer_approval::AnswerApproval;
 pub use crate::params::activity::ask_approval::AskApproval;
 pub use crate::params::consent::answer_request::AnswerRequest;
+pub use crate::params::msg::send::Send;
+pub use crate::params::news::list_news::ListNews;
 pub use cause::Cause;
 pub use delay::Delay;
+pub use guard::{GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage};
 pub use question::{Choice, Question};
 pub use results::{
     Activities, AgentView, Agents, Approval, Approvals, DaemonStatus, Decision, Encryption, Notice,
@@ -62,6 +66,12 @@ macro_rules! grown_params {
             pub struct $name {
                 $($(#[$field_meta])* pub $field: $type,)*
                 $($(#[$new_meta])* pub $new: $new_type,)*
+            }
+
+            impl From<$name> for super::$name {
+                fn from(latest: $name) -> Self {
+                    Self { $($field: latest.$field,)* }
+                }
             }
 
             impl From<super::$name> for $name {

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::latest::{self, call};
 use messaging_ipc::params::Nothing;
@@ -205,7 +206,7 @@ pub(crate) async fn send(
 
 /// Sends one message and describes the outcome. A rejection is a failure.
 async fn deliver(client: &Client, send: &msg::Send) -> Result<String, Failure> {
-    let sent = client.call::<call::MsgSend>(send).await?;
+    let sent = client.call::<MsgSend>(send).await?;
     let result = sent.results.first().ok_or(ClientError::Unreadable)?;
     match result.code {
         Some(code) => Err(Failure::new(format!("the message was rejected ({code})"))),

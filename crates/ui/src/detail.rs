@@ -113,7 +113,7 @@ impl<'a> Writer<'a> {
                 self.time("Arrived", held.held_at);
                 self.time("Expires", held.exp);
                 self.flags(&held.flags);
-                self.maybe("Judge", held.reason.as_ref());
+                self.maybe(held.reason_label(), held.reason.as_ref());
                 let whole = overview.request_texts.get(&held.id);
                 self.heading(if whole.is_some() {
                     "It says:"

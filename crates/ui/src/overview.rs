@@ -10,6 +10,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_harness::worker::Waiting;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::call::{self, Call};
 use messaging_ipc::latest::{
     AgentView, Agents, Approval, Approvals, DaemonStatus, ListAgents, Notice,
@@ -151,7 +152,7 @@ impl Overview {
             client.call::<call::DaemonStatus>(&Nothing {}),
             client.call::<call::DaemonHealth>(&Nothing {}),
             alerts(client),
-            if_served::<call::RequestList>(client, &Nothing {}),
+            if_served::<call::RequestList>(client, &ListRequests::WAITING),
             agents(client, which),
             tasks(client, states),
             if_served::<call::ApprovalList>(client, &Nothing {}),

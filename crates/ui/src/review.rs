@@ -11,6 +11,7 @@ use messaging_harness::shell::Shell;
 use messaging_harness::worker::{
     self, MergeError, MergeOptions, Record, Refused, Request, Stage, Worktree,
 };
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::{Retire, WaitForWorkers};
 use messaging_ipc::params::{Nothing, msg};
@@ -199,7 +200,7 @@ impl Reviewer<'_> {
         let parts = checked(List::new(vec![Part::text(&text)]), INVALID)?;
 
         let send = msg::Send::new(self.key.clone(), Target::Agent(to), parts);
-        match self.client.call::<call::MsgSend>(&send).await {
+        match self.client.call::<MsgSend>(&send).await {
             Err(error) if error.code() == Code::UnknownSession => {
                 let shown = self.restart(&name, &text).await?.question;
                 Ok(Outcome::Ask(shown.clone(), Step::Restart { name, text, shown }))

@@ -18,9 +18,7 @@ pub fn counted(count: u64, one: &str) -> String {
 
 /// Completes the daemon's description of what an answer to a request will do.
 pub fn preview(sentence: &str, answer: Answer) -> String {
-    // The wording promises only that the agent is told. The harness decides what the agent can
-    // really do.
-    const GUARDED: &str = " Guarded means that the agent may reply, but is told to ask you before doing anything else for the sender.";
+    const GUARDED: &str = " Your agent can then read the files that git tracks and answer, and needs your approval for anything else.";
     const NO_WAKE: &str =
         " Their later requests wake an idle agent only if you also run `messaging grant trust`.";
     match answer {

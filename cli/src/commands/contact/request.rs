@@ -6,6 +6,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::caller::Caller;
 use messaging_harness::seat::Record;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::{self, ContactWish};
 use messaging_ipc::params::people::{ContactPreview, ContactRequest};
@@ -102,9 +103,8 @@ async fn suggest(
     let (key, _) = Mailbox::of_agent(link, agent).await?;
     let to = Recipient::parse("me")?.resolve(link).await?;
     let line = msg::Send::new(key, to, List::new(vec![Part::text(text)])?);
-    let sent = link
-        .call::<call::MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line })
-        .await?;
+    let sent =
+        link.call::<MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line }).await?;
     Ok(Report::of(
         &sent,
         "suggested the contact to your person, who decides whether to send the request\n",

@@ -6,8 +6,8 @@ use std::io::IsTerminal as _;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::{self, call};
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
 use messaging_ui::words;
@@ -35,8 +35,8 @@ pub(super) struct Which {
 ///
 /// A permission prompt is shown whole first, and needs a terminal or visible parent processes. --all never includes one.
 ///
-/// A message is delivered as guarded: the agent may reply, but is told to ask you before doing anything else for the
-/// sender. With --act it is told to carry the request out. The sender's next message needs approval again.
+/// A message is delivered as guarded: the agent may read the files that git tracks and reply, and needs your approval for
+/// anything else. With --act, also afterwards, it carries the request out. The sender's next message needs approval again.
 ///
 /// Examples:
 ///   messaging request once 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -190,17 +190,29 @@ impl Which {
             );
         }
 
-        let params = AnswerRequest { id: self.id.id(&link).await?, answer, all: self.all };
-        let preview = link.call::<call::RequestAnswerPreview>(&params).await;
-        let preview = preview.map_err(|fault| {
-            fault.next_if(
-                Code::InvalidRequest,
-                "check the kind of request with `messaging request show`.",
-            )
-        })?;
+        let listed = if extra.act { ListRequests::FOR_ACT } else { ListRequests::WAITING };
+        let id = if extra.act {
+            self.id.look_among(&link, listed).await?.id()
+        } else {
+            self.id.id(&link).await?
+        };
+        let params = AnswerRequest { id, answer, all: self.all };
+        let question = if extra.act {
+            words::ACT.to_owned()
+        } else {
+            let preview = link.call::<call::RequestAnswerPreview>(&params).await;
+            let preview = preview.map_err(|fault| {
+                fault.next_if(
+                    Code::InvalidRequest,
+                    "check the kind of request with `messaging request show`.",
+                )
+            })?;
+            words::preview(&preview.sentence, answer)
+        };
+
         let asks = !context.globals.yes && prompt::can_ask();
         if extra.shows || (asks && matches!(answer, Answer::Once | Answer::Always)) {
-            let waiting = link.call::<call::RequestList>(&Nothing {}).await?.requests;
+            let waiting = link.call::<call::RequestList>(&listed).await?.requests;
             let first = waiting.iter().find(|it| it.id() == params.id);
             // `always` and --all also approve the sender's other requests, so show those too.
             let is_released = |it: &&RequestView| {
@@ -216,11 +228,6 @@ impl Which {
                 );
             }
         }
-        let question = if extra.act {
-            words::ACT.to_owned()
-        } else {
-            words::preview(&preview.sentence, answer)
-        };
         if !context.confirm(&question).await? {
             return Ok(Report::declined());
         }
@@ -254,7 +261,9 @@ impl Which {
 /// Returns the other waiting messages and tasks from the same sender, oldest first.
 async fn others(link: &Link<'_>, id: &Ulid) -> Vec<Ulid> {
     // The result is used only for a hint, so a failure must not block the answer.
-    let Ok(waiting) = link.call::<call::RequestList>(&Nothing {}).await else { return Vec::new() };
+    let Ok(waiting) = link.call::<call::RequestList>(&ListRequests::WAITING).await else {
+        return Vec::new();
+    };
     let asks = || {
         waiting.requests.iter().filter_map(|request| match request {
             RequestView::Message(held) | RequestView::Task(held) => Some(held),

@@ -3,8 +3,8 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::RequestView;
 
@@ -34,7 +34,7 @@ pub(crate) struct Allow {
     /// Also allow this worker's identical calls, or this person's other requests, now and later
     #[arg(long, conflicts_with_all = ["act", "answers"])]
     always: bool,
-    /// Tell your agent to carry the message out, without asking you again
+    /// Let your agent carry the message out, and not only answer it; also after a plain allow
     #[arg(long, conflicts_with = "answers")]
     act: bool,
     /// Answer an agent's question with option numbers or your own words; repeat it for each question
@@ -117,7 +117,7 @@ async fn or_only(
     }
     candidates::require_terminal(verb)?;
 
-    let waiting = link.call::<call::RequestList>(&Nothing {}).await?;
+    let waiting = link.call::<call::RequestList>(&ListRequests::WAITING).await?;
     let names = link.names(&waiting).await;
     let about = |request: &RequestView| match request {
         RequestView::Message(held) | RequestView::Task(held) => {

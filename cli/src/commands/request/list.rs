@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use messaging_core::peer_text::PeerText;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::latest::{Approval, call};
-use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 use messaging_ui::names::{Names, requester};
 
@@ -31,7 +31,7 @@ pub(crate) struct List {}
 impl List {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
-        let waiting = link.call::<call::RequestList>(&Nothing {}).await?;
+        let waiting = link.call::<call::RequestList>(&ListRequests::WAITING).await?;
         let mut table = Table::new(
             &["ID", "KIND", "FROM", "FOR", "AGE", "TEXT"],
             "No requests are waiting for your approval.",

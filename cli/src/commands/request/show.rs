@@ -120,5 +120,6 @@ fn ask(facts: &mut Facts, screen: &Screen, names: &Names, kind: &str, held: &Hel
         task::show::chain(facts, names, chain);
     }
     facts.maybe("Flags", read::flags(&held.flags));
-    facts.maybe("Judge", held.reason.as_ref().map(|reason| reason.one_line(usize::MAX)));
+    facts
+        .maybe(held.reason_label(), held.reason.as_ref().map(|reason| reason.one_line(usize::MAX)));
 }

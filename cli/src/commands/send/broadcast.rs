@@ -6,6 +6,7 @@ use std::time::Duration;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
 use messaging_core::{b64, input, jcs, random};
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::group::Resolve;
 use messaging_ipc::params::msg;
@@ -105,7 +106,7 @@ async fn send_one(
     send: &msg::Send,
     key: Option<&str>,
 ) -> Result<Result<SendResult, Code>, Fault> {
-    match link.call::<call::MsgSend>(send).await {
+    match link.call::<MsgSend>(send).await {
         Ok(sent) => one(sent).map(Ok),
         Err(fault) => match fault.code {
             Code::SecretRefused

@@ -7,6 +7,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_harness::offer;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Get;
@@ -64,7 +65,7 @@ impl Reply {
             .store(context, &link, &msg::FileRoute { task_id: Some(id), ..Default::default() })
             .await?;
         let send = offer::reply(&task, msg::Send::new(key, to, parts));
-        let sent = link.call::<call::MsgSend>(&send).await;
+        let sent = link.call::<MsgSend>(&send).await;
         let sent = sent.map_err(|fault| {
             send::if_unknown(fault, None, send::CHECK_SENT)
                 .next_if(Code::InvalidState, "give a new task with `messaging task send`.")

@@ -6,6 +6,7 @@ use std::borrow::Borrow as _;
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
 use messaging_harness::worker::Record;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::results::session::Sent;
@@ -86,5 +87,5 @@ pub(in crate::commands) async fn restart(
     restart.request.name = Some(to.session.clone());
     let started = tokio::task::spawn_blocking(move || restart.run(&place)).await;
     started.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(spawn::fault)?;
-    link.call::<call::MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
+    link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
 }

@@ -249,7 +249,7 @@ fn failed_send(row: &SentRow) -> NewsEntry {
 }
 
 /// Returns the current trust class of a person's own messages.
-fn class_of(
+pub(crate) fn class_of(
     engine: &DaemonEngine,
     view: &View<'_>,
     person: &PersonId,

@@ -63,6 +63,7 @@ impl<'a> Reader<'a> {
                 "off" => Collisions::Off,
                 _ => Collisions::Stop,
             },
+            enforces_guard: self.word(key::GUARD_MODE) != "advise",
             max_file_bytes: self.limit(key::MAX_FILE_BYTES).unwrap_or(file::MAX_BYTES),
             local_file_bytes: self.limit(key::LOCAL_FILE_BYTES).unwrap_or(u64::MAX),
             judge: self.find("judge").map(|_| Judge {

@@ -148,6 +148,8 @@ settings! {
     /// What happens before an agent changes [another's uncommitted work](../users/collisions.md): `stop` refuses the call
     /// once, and `tell` only informs both.
     COLLISIONS = "collisions", r#""stop""#, Words(&["stop", "tell", "off"]);
+    /// Whether hooks enforce [guarded turns](../users/guard.md). With `advise` the model is only told the rules.
+    GUARD_MODE = "guard.mode", r#""enforce""#, Words(&["enforce", "advise"]);
     /// The largest [file](../users/files.md) that this device sends.
     MAX_FILE_BYTES = "files.maxBytes", "2147483648", limit(" of bytes", file::MAX_BYTES);
     /// The most that `files/` in the home may hold.

@@ -14,6 +14,7 @@ use serde_json::Value;
 use super::activity::agent_of;
 use super::worker::refuse_under_host;
 use super::{Answer, Call, Handled};
+use crate::agents::guard;
 use crate::clients::activity::ToolCall;
 use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, Prompt};
 use crate::engine::DaemonEngine;
@@ -35,6 +36,12 @@ pub(super) fn ask(
     params: AskApproval,
 ) -> Handled<latest::Decision> {
     let agent = agent_of(engine, cx.tx, &params.key)?;
+    if let Some(sender) = &params.denied_for {
+        let denied =
+            format!("{} {}", params.tool.as_str(), params.detail.as_deref().unwrap_or_default());
+        guard::record_denial(engine, cx, agent.id, sender, denied.trim_end())?;
+        return Ok(Answer::Now(Decision::None.into()));
+    }
     if engine.approvals.open().iter().filter(|prompt| prompt.session == agent.id).count()
         >= PER_AGENT
     {

@@ -14,6 +14,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::error::Reason;
+use messaging_ipc::latest;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Room, Target};
@@ -40,7 +41,7 @@ use crate::store::judging::Side;
 use crate::store::news;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
-use crate::store::{awaited, inbox, reminders};
+use crate::store::{awaited, guard, inbox, reminders};
 use crate::transport::outbound;
 use crate::turn::ctx::split_refusal;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -56,8 +57,10 @@ pub(super) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     call: &Call,
-    params: Send,
+    params: latest::Send,
 ) -> Handled<Sent> {
+    let is_guarded = params.guarded;
+    let params = Send::from(params);
     let session = call.session()?;
     if session.is_guest {
         check_guest(engine, &params)?;
@@ -156,6 +159,9 @@ pub(super) fn send(
         params.metadata.as_ref().is_some_and(|it| it.members().contains_key(REPLY_EXTENSION));
     if asks {
         reminders::set_asks(cx.tx, &row.id)?;
+    }
+    if is_guarded {
+        guard::set_sent_under_guard(cx.tx, &row.id)?;
     }
     // A plain reply earns no wake, or two agents could keep waking each other.
     if asks || params.reply_to.is_none() {

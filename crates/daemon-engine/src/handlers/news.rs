@@ -3,13 +3,15 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::receipt::ReceiptStage;
-use messaging_ipc::params::news::{AckNews, Dismiss, ListNews, SettleNews, WaitForNews};
+use messaging_ipc::latest;
+use messaging_ipc::params::news::{AckNews, Dismiss, SettleNews, WaitForNews};
 use messaging_ipc::results::Done;
-use messaging_ipc::results::news::{NewsMark, NewsPage, Waited};
+use messaging_ipc::results::news::{NewsEntry, NewsMark, NewsPage, Waited};
 use messaging_ipc::scalars::List;
 
 use super::inbox::own;
 use super::{Answer, Call, Handled};
+use crate::agents::guard;
 use crate::agents::news::{self, offers};
 use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
@@ -23,8 +25,8 @@ pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     call: &Call,
-    params: ListNews,
-) -> Handled<NewsPage> {
+    params: latest::ListNews,
+) -> Handled<latest::NewsPage> {
     let session = call.session()?.id;
     let audience = Audience::of(params.peer.as_ref(), params.peer_turns);
     let unanswered = if params.at_stop {
@@ -32,13 +34,22 @@ pub(super) fn list(
     } else {
         Vec::new()
     };
-    Ok(Answer::Now(NewsPage {
+    let mut page = latest::NewsPage::from(NewsPage {
         entries: news::list(engine, cx, session, audience, params.limit.as_usize())?,
         items: inbox::count_unseen(cx.tx, session, audience)?,
         mark: rows::mark(cx.tx)?,
         has_waiter: engine.waiters.has(session),
         unanswered: unanswered.iter().map(views::item).collect(),
-    }))
+    });
+
+    if engine.config.enforces_guard {
+        for id in
+            page.released.entries.iter().map(NewsEntry::id).chain(params.classify.iter().copied())
+        {
+            page.guarded.extend(guard::classify(engine, cx, session, id)?);
+        }
+    }
+    Ok(Answer::Now(page))
 }
 
 /// Removes entries from the news.

@@ -3,16 +3,16 @@
 
 use messaging_core::code::Code;
 use messaging_ipc::latest;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{AnswerRequest, GetRequest};
 use messaging_ipc::results::request::{AnswerPreview, Answered, RequestText, Requests};
 use messaging_ipc::shapes::Approved;
 
 use super::{Answer, Call, Handled};
+use crate::agents::guard::as_request;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{answers, views};
-use crate::store::{contacts, held, suggestions};
+use crate::store::{contacts, guard, held, inbox, suggestions};
 use crate::turn::ctx::{Ctx, Halt};
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
@@ -21,7 +21,7 @@ pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     _: &Call,
-    _: Nothing,
+    params: latest::ListRequests,
 ) -> Handled<Requests> {
     let mut requests = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
@@ -29,6 +29,12 @@ pub(super) fn list(
         match views::held(&engine.realm, row) {
             Some(request) => requests.push(request),
             None => cx.log(LogEvent::HeldDamaged { device }),
+        }
+    }
+    if params.stopped || params.delivered {
+        for item in guard::latest_actionable(cx.tx, !params.delivered, cx.wall())?.into_iter().rev()
+        {
+            requests.extend(as_request(cx.tx, item)?);
         }
     }
     for row in contacts::open(cx.tx, cx.wall())? {
@@ -52,11 +58,14 @@ pub(super) fn get(
     let row = held::by_id(cx.tx, &params.id)?
         .filter(|row| row.exp > cx.wall() && row.judged_in.is_none());
     let contents = row.map(|row| held::contents(cx.tx, &row)).transpose()?.flatten();
-    let (_, payload) = contents
+    let message = match (contents, guard::actionable_by_id(cx.tx, &params.id, cx.wall())?) {
+        (Some((_, mut payload)), _) => payload.get_mut("message").map(serde_json::Value::take),
+        (None, Some(item)) => inbox::message(cx.tx, item.seq)?,
+        (None, None) => None,
+    };
+    let message = message
         .ok_or_else(|| super::not_found("no message or task with that id waits for approval"))?;
-    Ok(Answer::Now(RequestText {
-        text: crate::clients::views::readable(&payload["message"]).into(),
-    }))
+    Ok(Answer::Now(RequestText { text: crate::clients::views::readable(&message).into() }))
 }
 
 /// Applies the person's answer.
@@ -85,6 +94,6 @@ pub(super) fn answer_preview(
     params: AnswerRequest,
 ) -> Handled<AnswerPreview> {
     let AnswerRequest { id, answer, all } = params;
-    let about = answers::find(cx.tx, &id, answer, all, cx.wall())?;
+    let about = answers::find(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;
     Ok(Answer::Now(views::preview(engine, &id, about, answer)?))
 }

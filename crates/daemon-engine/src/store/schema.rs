@@ -11,11 +11,11 @@ pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,
     generation: 2,
-    schema: 8,
+    schema: 9,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
-    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8],
+    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8, SCHEMA_9],
     ignored: &[],
     pages: Pages::SMALL,
 };
@@ -165,6 +165,18 @@ const SCHEMA_8: Growth = Growth {
                envelope_id TEXT PRIMARY KEY, device TEXT NOT NULL, conv TEXT NOT NULL, made_at INTEGER NOT NULL,
                sent_at INTEGER NOT NULL, enc TEXT NOT NULL, rejected INTEGER NOT NULL
              ) STRICT",
+        ),
+    ],
+};
+
+/// Adds which messages a guarded turn sent, and the call that the guard denied for a request.
+const SCHEMA_9: Growth = Growth {
+    schema: 9,
+    steps: &[
+        Step::Column { table: "sent", name: "guarded", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "inbox", name: "denied", decl: "TEXT" },
+        Step::Create(
+            "CREATE INDEX IF NOT EXISTS inbox_denied ON inbox(seq) WHERE denied IS NOT NULL",
         ),
     ],
 };
@@ -351,7 +363,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_8", store.shape().unwrap());
+        insta::assert_snapshot!("store_schema_9", store.shape().unwrap());
     }
 
     #[test]
@@ -400,7 +412,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "8")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "9")]
         );
     }
 }

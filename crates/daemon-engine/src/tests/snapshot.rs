@@ -44,7 +44,7 @@ fn a_copy_is_told_when_it_is_whole_and_until_when_it_is_held() {
     assert_eq!(
         held,
         json!({
-            "folder": "/home/run/snapshot", "at": at, "until": until, "storeSchema": 8,
+            "folder": "/home/run/snapshot", "at": at, "until": until, "storeSchema": 9,
             "files": [{"name": "messaging.db", "bytes": 7, "sha256": "ab"}],
         })
     );

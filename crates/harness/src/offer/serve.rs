@@ -16,6 +16,7 @@ use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ClientKind, SessionName, Ulid};
 use messaging_core::task::TaskState;
+use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::params::offer::OFFER_CLIENT;
@@ -310,7 +311,7 @@ impl Server<'_> {
             idempotency_key: Printable::parse(id.as_str()).ok(),
             ..msg::Send::new(key, Target::Agent(Address::parse(address.as_str())?), parts)
         };
-        match self.client.call::<call::MsgSend>(&send).await {
+        match self.client.call::<MsgSend>(&send).await {
             Err(error @ ClientError::Unavailable(_)) => Err(error.into()),
             sent => Ok(sent.is_ok_and(|sent| sent.results.iter().all(|it| it.code.is_none()))),
         }

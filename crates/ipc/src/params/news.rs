@@ -9,26 +9,34 @@ use serde::{Deserialize, Serialize};
 use super::{Params, keyed};
 use crate::scalars::{Count, List, SessionKey, Str};
 
-/// Lists the session's news, the most urgent first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct ListNews {
-    /// The session.
-    pub key: SessionKey,
-    /// At most this many entries.
-    #[serde(default)]
-    pub limit: Count<1, 100, 20>,
-    /// Leaves out requests from guarded (not trusted) persons, because the client runs those in
-    /// separate, restricted peer turns.
-    #[serde(default)]
-    pub peer_turns: bool,
-    /// Lists only the requests from this guarded (not trusted) person, for the restricted turn that
-    /// handles them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub peer: Option<PersonId>,
-    /// Also lists the messages that still wait for the agent's reply.
-    #[serde(default)]
-    pub at_stop: bool,
+crate::latest::grown_params! {
+    /// Lists the session's news, the most urgent first.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[serde(deny_unknown_fields, rename_all = "camelCase")]
+    pub struct ListNews {
+        /// The session.
+        pub key: SessionKey,
+        /// At most this many entries.
+        #[serde(default)]
+        pub limit: Count<1, 100, 20>,
+        /// Leaves out requests from guarded (not trusted) persons, because the client runs those in
+        /// separate, restricted peer turns.
+        #[serde(default)]
+        pub peer_turns: bool,
+        /// Lists only the requests from this guarded (not trusted) person, for the restricted turn that
+        /// handles them.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub peer: Option<PersonId>,
+        /// Also lists the messages that still wait for the agent's reply.
+        #[serde(default)]
+        pub at_stop: bool,
+    }
+
+    mod list_news adds {
+        /// Further items and tasks to report in `guarded`.
+        #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+        pub classify: List<Ulid, 0, 500>,
+    }
 }
 
 /// Removes entries from the news because they were passed to the harness. Unknown ids are ignored.
@@ -149,4 +157,20 @@ pub struct Dismiss {
 impl Params for WaitForNews {}
 impl Params for Dismiss {}
 
-keyed!(ListNews, AckNews, SettleNews, EndTurn);
+impl list_news::ListNews {
+    /// Asks only which of these items and tasks come from a guarded sender.
+    #[must_use]
+    pub fn classifying(key: SessionKey, classify: List<Ulid, 0, 500>) -> Self {
+        Self {
+            key,
+            limit: Count::clamped(1),
+            peer_turns: false,
+            peer: None,
+            at_stop: false,
+            classify,
+        }
+    }
+}
+
+use list_news::ListNews as LatestListNews;
+keyed!(ListNews, LatestListNews, AckNews, SettleNews, EndTurn);

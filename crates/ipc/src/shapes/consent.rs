@@ -185,7 +185,7 @@ pub struct HeldAsk {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flags: Vec<Flag>,
     /// Why the judge, an optional check of incoming text, held the request. Absent if it is only
-    /// waiting for the person's consent.
+    /// waiting for the person's consent. With `stopped`, it may name a call that the guard denied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<PeerText>,
     /// When it was held.
@@ -195,4 +195,13 @@ pub struct HeldAsk {
     /// The chain of a delegated task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chain: Option<DelegationSummary>,
+}
+
+impl HeldAsk {
+    /// Names who gave its `reason`.
+    #[must_use]
+    pub fn reason_label(&self) -> &'static str {
+        let reason = self.reason.as_ref().map_or("", PeerText::as_untrusted);
+        if reason.starts_with(crate::latest::ListRequests::STOPPED) { "Guard" } else { "Judge" }
+    }
 }

@@ -326,7 +326,7 @@ fn messagingd_alone_is_the_command_line_too() {
 fn each_program_says_what_it_is() {
     let version = env!("CARGO_PKG_VERSION");
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
-    let daemon = format!("messagingd {version} (store schema 8, protocol messaging/1)\n");
+    let daemon = format!("messagingd {version} (store schema 9, protocol messaging/1)\n");
     for (name, words) in [("messaging-relay", &relay), ("messagingd", &daemon)] {
         let mut command = Process::command(executable(), name);
         command.arg("--version");

@@ -178,8 +178,11 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
                 );
                 card.facts.push(("Chain", names.join(" → ")));
             }
-            card.facts
-                .extend(held.reason.as_ref().map(|reason| ("Judge", line(reason.as_untrusted()))));
+            card.facts.extend(
+                held.reason
+                    .as_ref()
+                    .map(|reason| (held.reason_label(), line(reason.as_untrusted()))),
+            );
             flags = &held.flags;
             // Only a request that is shown whole can be approved.
             let whole = overview.request_texts.get(&id);

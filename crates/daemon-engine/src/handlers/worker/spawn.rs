@@ -229,7 +229,7 @@ fn request(
     let reply = keeper.clone();
     let session = Some(parent.clone());
     let as_parent = Call { reply, session, access: Access::Whole, credential: None };
-    match msg::send(engine, cx, &as_parent, send)? {
+    match msg::send(engine, cx, &as_parent, send.into())? {
         Answer::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),
         Answer::Later => Err(StoreError::Other.into()),
     }

@@ -24,7 +24,9 @@ use crate::engine::DaemonEngine;
 use crate::inbound::{self, Released};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
+use crate::store::guard;
 use crate::store::held::{self, HeldRow};
+use crate::store::inbox::InboxRow;
 use crate::store::suggestions::{self, SuggestionRow};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -37,6 +39,8 @@ pub(crate) enum Answered {
     Contact(ContactRow),
     /// A suggestion from one of the person's own agents.
     Suggestion(SuggestionRow),
+    /// A guarded request that its agent already has.
+    Delivered(Box<InboxRow>),
 }
 
 /// Finds the subject of an answer, and writes nothing.
@@ -48,6 +52,7 @@ pub(crate) fn find(
     id: &Ulid,
     answer: Answer,
     all: bool,
+    approved: Approved,
     now: Ms,
 ) -> CallResult<Answered> {
     if let Some(row) = held::by_id(view, id)?.filter(|row| row.exp > now && row.judged_in.is_none())
@@ -75,6 +80,16 @@ pub(crate) fn find(
         }
         return Ok(Answered::Suggestion(row));
     }
+    if let Some(item) = guard::actionable_by_id(view, id, now)?
+        && (approved == Approved::Act || guard::denied_call(view, id)?.is_some())
+    {
+        if approved != Approved::Act && !matches!(answer, Answer::Decline | Answer::Block) {
+            return Err(not_of_the_kind(
+                "this request is already allowed; add --act to let the agent carry it out, or deny it",
+            ));
+        }
+        return Ok(Answered::Delivered(Box::new(item)));
+    }
     Err(Halt::refused(Code::NotFound, "no pending request has that id"))
 }
 
@@ -91,7 +106,14 @@ pub(crate) fn answer(
     approved: Approved,
 ) -> CallResult<Vec<Ulid>> {
     let now = cx.wall();
-    let (person, rows) = match find(cx.tx, id, answer, all, now)? {
+    let (person, rows) = match find(cx.tx, id, answer, all, approved, now)? {
+        Answered::Delivered(item) => {
+            if let Some(grant) = said(engine, cx, &item.from_person, answer)? {
+                grants::keep(engine, cx, &grant)?;
+            }
+            crate::agents::guard::answer(engine, cx, &item, approved == Approved::Act)?;
+            return Ok(vec![item.id]);
+        }
         Answered::Suggestion(row) => {
             suggestions::delete(cx.tx, &row.id)?;
             notices::answered(cx, &row.id)?;

@@ -67,6 +67,14 @@ pub(super) fn contact(who: &str, answer: Answer) -> String {
     }
 }
 
+/// Describes a refusal of a request for which the guard has denied a call.
+pub(super) fn stopped(who: &str, answer: Answer) -> String {
+    match answer {
+        Answer::Block => block(who),
+        _ => format!("Leave this request from {who} guarded: your agent may only answer it."),
+    }
+}
+
 fn block(who: &str) -> String {
     format!(
         "Block {who}: decline this request and refuse everything they or their agents send you."

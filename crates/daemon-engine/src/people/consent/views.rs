@@ -192,6 +192,17 @@ pub(crate) fn preview(
                 count: count as u64,
             })
         }
+        Answered::Delivered(item) => Ok(AnswerPreview {
+            kind: match item.kind {
+                ItemKind::Message => RequestKind::Message,
+                ItemKind::Task => RequestKind::Task,
+            },
+            sentence: sentences::stopped(&engine.realm.who(&item.from_person), answer),
+            from: notices::from(&engine.realm, &item.from_person),
+            agent: item.from_agent,
+            to: Some(item.session_name),
+            count: 1,
+        }),
         Answered::Contact(row) => Ok(AnswerPreview {
             kind: RequestKind::Contact,
             sentence: sentences::contact(&engine.realm.who(&row.person), answer)

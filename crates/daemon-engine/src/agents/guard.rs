@@ -1,0 +1,139 @@
+//! Decides which mail starts a guarded turn, and asks the person again when the guard denies a call.
+//! Spec: §11 "Guarded turns"
+//!
+//! The hooks enforce the guard, also while the daemon is down.
+
+use messaging_core::consent::ConsentClass;
+use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_ipc::latest::{GuardExemption, GuardedMail, GuardedSender, ListRequests};
+use messaging_ipc::shapes::{HeldAsk, RequestView, TaskRole};
+use messaging_store::{StoreError, View};
+
+use super::news;
+use crate::clients::{subscriptions, views};
+use crate::engine::DaemonEngine;
+use crate::store::inbox::{self, InboxRow, ItemKind};
+use crate::store::sessions::SessionId;
+use crate::store::{guard, tasks};
+use crate::turn::ctx::Ctx;
+use crate::turn::input::{Notification, NotificationKind, Out};
+
+/// Describes a session's item or task, if a guarded sender wrote its text.
+pub(crate) fn classify(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    session: SessionId,
+    id: Ulid,
+) -> Result<Option<GuardedMail>, StoreError> {
+    let sender = |person: PersonId, agent: Option<SessionName>| {
+        let is_guest = engine.own().is_some_and(|(_, own)| own == person);
+        GuardedSender::new(person, if is_guest { agent } else { None })
+    };
+    if let Some(item) = inbox::by_id(cx.tx, &id)?.filter(|item| item.session == session) {
+        let sender = sender(item.from_person, item.from_agent);
+        return Ok(guard::of_item(cx.tx, &id)?
+            .map(|facts| GuardedMail::new(id, sender, facts.may_wake, facts.exemption)));
+    }
+
+    let own_task = |role| {
+        Ok::<_, StoreError>(tasks::get(cx.tx, &id, role)?.filter(|task| task.session == session))
+    };
+    let is_guarded = |person| {
+        Ok::<_, StoreError>(
+            news::class_of(engine, cx.tx, person, cx.wall())? == ConsentClass::Guarded,
+        )
+    };
+    if let Some(task) = own_task(TaskRole::Executor)? {
+        let has_request = inbox::by_id(cx.tx, &task.request_id)?.is_some();
+        let starts_guard = guard::has_guarded_text(cx.tx, session, &id)?
+            || (!has_request && is_guarded(&task.peer_person)?);
+        let has_guarded_request = guard::of_item(cx.tx, &task.request_id)?.is_some();
+        let exemption = (!starts_guard).then_some(GuardExemption::Awaited);
+        let mail =
+            GuardedMail::new(id, sender(task.peer_person, Some(task.peer_agent)), false, exemption);
+        return Ok((starts_guard || has_guarded_request).then_some(mail));
+    }
+
+    let Some(task) = own_task(TaskRole::Requester)? else { return Ok(None) };
+    if !is_guarded(&task.peer_person)? {
+        return Ok(None);
+    }
+    let exemption =
+        guard::was_sent_freely(cx.tx, &task.request_id)?.then_some(GuardExemption::Awaited);
+    Ok(Some(GuardedMail::new(id, sender(task.peer_person, Some(task.peer_agent)), true, exemption)))
+}
+
+/// Lists a sender's request again, with the call that the guard denied.
+pub(crate) fn record_denial(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    session: SessionId,
+    sender: &GuardedSender,
+    call: &str,
+) -> Result<(), StoreError> {
+    let Some(item) = guard::latest_shown(cx.tx, session, sender, cx.wall())? else { return Ok(()) };
+    let is_first = guard::denied_call(cx.tx, &item.id)?.is_none();
+    guard::set_denied_call(cx.tx, &item.id, Some(call))?;
+    subscriptions::agent(&engine.ipc, cx, &item.session_name);
+
+    if is_first {
+        let title = format!("{} needs your approval to do more than answer", item.session_name);
+        let id = format!("g_{}", item.id);
+        cx.emit(Out::Notify(Notification {
+            kind: NotificationKind::Request,
+            id,
+            from: None,
+            title,
+            text: None,
+            at: cx.wall(),
+        }));
+    }
+    Ok(())
+}
+
+/// Applies the person's answer to a delivered request: forgets the denied call, and with `acts` wakes its agent.
+pub(crate) fn answer(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    item: &InboxRow,
+    acts: bool,
+) -> Result<(), StoreError> {
+    guard::set_denied_call(cx.tx, &item.id, None)?;
+    if acts {
+        guard::reopen_to_act(cx.tx, &item.id)?;
+        cx.stir(item.session);
+    }
+    subscriptions::agent(&engine.ipc, cx, &item.session_name);
+    Ok(())
+}
+
+/// Shows a delivered item as a request. Returns `None` if it has no sending agent.
+pub(crate) fn as_request(
+    view: &View<'_>,
+    item: InboxRow,
+) -> Result<Option<RequestView>, StoreError> {
+    let denied = guard::denied_call(view, &item.id)?;
+    let chain = views::item(&item).chain;
+    let Some(agent) = item.from_agent else { return Ok(None) };
+
+    let request = HeldAsk {
+        id: item.id,
+        address: SessionAddress::new(&item.from_person, &agent, &item.from_label),
+        person: item.from_person,
+        device: item.from_device,
+        label: item.from_label,
+        agent,
+        to: item.session_name,
+        preview: PeerText::new(item.preview),
+        flags: item.flags,
+        reason: denied.map(|call| PeerText::new(format!("{} {call}", ListRequests::STOPPED))),
+        held_at: item.arrived_at,
+        exp: item.exp,
+        chain,
+    };
+    Ok(Some(match item.kind {
+        ItemKind::Message => RequestView::Message(request),
+        ItemKind::Task => RequestView::Task(request),
+    }))
+}

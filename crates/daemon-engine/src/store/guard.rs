@@ -1,0 +1,137 @@
+//! The columns that say which mail guards a turn, and which call the guard denied.
+//! Spec: §11 "Guarded turns"
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::Ms;
+use messaging_ipc::latest::{GuardExemption, GuardedSender};
+use messaging_ipc::shapes::Approved;
+use messaging_store::{StoreError, Tx, View, params};
+
+use super::columns::Columns;
+use super::inbox::{self, COLUMNS, InboxRow};
+use super::sessions::SessionId;
+use super::stalled::OPEN;
+
+/// Whether an item is the answer to a question that its agent asked while it was not guarded.
+const AWAITED: &str = "(inbox.awaited AND CASE WHEN inbox.task_id IS NULL
+    THEN EXISTS (SELECT 1 FROM sent WHERE sent.id = inbox.reply_to AND NOT sent.guarded)
+    ELSE EXISTS (SELECT 1 FROM inbox AS request WHERE request.session_id = inbox.session_id
+      AND request.task_id = inbox.task_id AND request.kind = 'task' AND request.approved = 2) END)";
+
+/// What the guard needs to know of a guarded sender's item.
+pub(crate) struct GuardFacts {
+    pub(crate) may_wake: bool,
+    pub(crate) exemption: Option<GuardExemption>,
+}
+
+/// Describes an item, if its sender is guarded.
+pub(crate) fn of_item(view: &View<'_>, id: &Ulid) -> Result<Option<GuardFacts>, StoreError> {
+    let sql = format!(
+        "SELECT awaited OR approved = 2 OR (wake_hint AND approved), approved = 2, {AWAITED}
+         FROM inbox WHERE id = ?1 AND consent = 'guarded'"
+    );
+    view.row(&sql, params![id.as_str()], |row| {
+        let mut columns = Columns::of(row);
+        let may_wake = columns.flag()?;
+        let acts = columns.flag()?.then_some(GuardExemption::Act);
+        let is_awaited = columns.flag()?;
+        Ok(GuardFacts {
+            may_wake,
+            exemption: acts.or(is_awaited.then_some(GuardExemption::Awaited)),
+        })
+    })
+}
+
+/// Whether a task that a session executes has a request or a follow-up that starts a guard.
+pub(crate) fn has_guarded_text(
+    view: &View<'_>,
+    session: SessionId,
+    task: &Ulid,
+) -> Result<bool, StoreError> {
+    let sql = format!(
+        "SELECT 1 FROM inbox WHERE session_id = ?1 AND task_id = ?2 AND consent = 'guarded' AND approved < 2 AND NOT {AWAITED}"
+    );
+    Ok(view.row(&sql, params![session.0, task.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Records that a guarded turn sent a message.
+pub(crate) fn set_sent_under_guard(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE sent SET guarded = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
+}
+
+/// Whether a message is known to have been sent outside a guarded turn.
+pub(crate) fn was_sent_freely(view: &View<'_>, id: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM sent WHERE id = ?1 AND NOT guarded";
+    Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Selects the unexpired items of running agents that the person can still tell them to carry out. `?1` is the time.
+fn actionable() -> String {
+    format!(
+        "consent = 'guarded' AND approved < 2 AND exp > ?1
+         AND session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL AND agent NOT IN ('cli', 'offer'))
+         AND (task_id IS NULL OR task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}))"
+    )
+}
+
+/// Lists the latest 100 such items, or only those with a denied call.
+pub(crate) fn latest_actionable(
+    view: &View<'_>,
+    needs_denial: bool,
+    now: Ms,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let denial = if needs_denial { "AND denied IS NOT NULL" } else { "" };
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox WHERE {} {denial} ORDER BY seq DESC LIMIT 100",
+        actionable()
+    );
+    view.rows(&sql, params![now.as_i64()], inbox::read)
+}
+
+/// Returns one such item.
+pub(crate) fn actionable_by_id(
+    view: &View<'_>,
+    id: &Ulid,
+    now: Ms,
+) -> Result<Option<InboxRow>, StoreError> {
+    let sql = format!("SELECT {COLUMNS} FROM inbox WHERE id = ?2 AND {}", actionable());
+    view.row(&sql, params![now.as_i64(), id.as_str()], inbox::read)
+}
+
+/// Returns the sender's latest such item that a session has read, or else was pointed to.
+pub(crate) fn latest_shown(
+    view: &View<'_>,
+    session: SessionId,
+    sender: &GuardedSender,
+    now: Ms,
+) -> Result<Option<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox WHERE session_id = ?2 AND from_person = ?3 AND (?4 IS NULL OR from_agent = ?4)
+           AND (stage <> 'delivered' OR pointed) AND {} ORDER BY stage = 'delivered', seq DESC LIMIT 1",
+        actionable()
+    );
+    let guest = sender.guest.as_ref().map(|name| name.as_str());
+    view.row(&sql, params![now.as_i64(), session.0, sender.person.as_str(), guest], inbox::read)
+}
+
+/// Returns the call that the guard last denied for an item, until the person answers.
+pub(crate) fn denied_call(view: &View<'_>, id: &Ulid) -> Result<Option<String>, StoreError> {
+    let sql = "SELECT denied FROM inbox WHERE id = ?1";
+    Ok(view.row(sql, params![id.as_str()], |row| Columns::of(row).text_or_none())?.flatten())
+}
+
+pub(crate) fn set_denied_call(
+    tx: &mut Tx<'_>,
+    id: &Ulid,
+    call: Option<&str>,
+) -> Result<(), StoreError> {
+    tx.execute("UPDATE inbox SET denied = ?2 WHERE id = ?1", params![id.as_str(), call]).map(drop)
+}
+
+/// Makes a delivered item news again, as a request that its agent is to carry out.
+pub(crate) fn reopen_to_act(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    let sql = "UPDATE inbox SET stage = 'delivered', read_at = NULL, pointed = 0, reported = 0, reminders = 0 WHERE id = ?1";
+    tx.execute(sql, params![id.as_str()])?;
+    tx.execute("DELETE FROM news WHERE id = ?1", params![id.as_str()])?;
+    inbox::set_approved(tx, id, Approved::Act)
+}

@@ -23,6 +23,7 @@ pub mod caller;
 mod codex;
 pub mod collision;
 pub mod folder;
+pub mod guard;
 pub mod hook;
 pub mod input;
 pub mod note;

@@ -54,7 +54,7 @@ impl ToolCall {
 }
 
 /// Removes each `..` with the part before it.
-fn without_dots(path: &Path) -> PathBuf {
+pub(crate) fn without_dots(path: &Path) -> PathBuf {
     let mut plain = PathBuf::new();
     for part in path.components() {
         if part == Component::ParentDir {

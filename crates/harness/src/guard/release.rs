@@ -1,0 +1,165 @@
+//! Decides whether a tool or a command may give a model a guarded sender's text.
+//! Spec: §11 "Guarded turns"
+
+use std::io;
+
+use messaging_client::{Client, Place};
+use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
+use messaging_ipc::latest::{GuardedMail, GuardedSender, ListNews, call};
+use messaging_ipc::methods::Method;
+use messaging_ipc::scalars::{List, SessionKey};
+use serde_json::Value;
+
+use super::state::{Guard, GuardFiles, HookedSession};
+
+/// Why a call gets no answer.
+#[derive(Debug)]
+pub struct Withheld {
+    /// The code of §13.
+    pub code: Code,
+    /// The cause, for the model.
+    pub message: &'static str,
+}
+
+const DAMAGED: Withheld = Withheld {
+    code: Code::GuardedTurn,
+    message: "this turn's guard cannot be read or written; your person's next prompt ends it",
+};
+const UNKNOWN: Withheld = Withheld {
+    code: Code::DaemonUnavailable,
+    message: "the daemon did not say who wrote this, so it is withheld",
+};
+const OWN_WORK_FIRST: Withheld = Withheld {
+    code: Code::Forbidden,
+    message: "a guarded sender's text is withheld during your own work. If it needs an answer, you get it when you end your turn",
+};
+
+/// A session whose hooks enforce guards.
+#[derive(Debug)]
+pub struct TextGate {
+    files: GuardFiles,
+    key: SessionKey,
+    session: HookedSession,
+    guard: Option<Guard>,
+}
+
+impl TextGate {
+    /// Returns `None` for a session without hooks, in which a guard is only advice.
+    ///
+    /// Errors: a file is damaged.
+    pub fn of(place: &Place, key: &SessionKey) -> Result<Option<Self>, Withheld> {
+        let open = |files: GuardFiles| -> io::Result<_> {
+            let Some(session) = files.session(key)? else { return Ok(None) };
+            let guard = files.guard(&session.conversation)?;
+            Ok(Some(Self { files, key: key.clone(), session, guard }))
+        };
+        GuardFiles::of(place).map_or(Ok(None), open).or(Err(DAMAGED))
+    }
+
+    /// Returns whose turn it is, if it is guarded.
+    #[must_use]
+    pub fn sender(&self) -> Option<&GuardedSender> {
+        self.guard.as_ref().map(|guard| &guard.sender)
+    }
+
+    /// Starts the guard that the text of these items or tasks needs. Returns its sender, if it is new.
+    ///
+    /// Errors: the agent has no window and is at its own work, or the guard could not be written.
+    pub async fn release(
+        &self,
+        daemon: &Client,
+        ids: Vec<Ulid>,
+    ) -> Result<Option<GuardedSender>, Withheld> {
+        let Some(mail) = self.needing_guard(daemon, ids).await?.into_iter().next() else {
+            return Ok(None);
+        };
+        if !self.session.has_window {
+            return Err(OWN_WORK_FIRST);
+        }
+
+        let guard = Guard::new(mail.sender, self.session.folder.as_deref(), Vec::new());
+        self.files.start(&self.session.conversation, &guard).or(Err(DAMAGED))?;
+        Ok(Some(guard.sender))
+    }
+
+    /// Takes guarded senders' texts out of a list, or of an item's or a task's summary.
+    ///
+    /// Errors: the daemon did not answer.
+    pub async fn withhold(
+        &self,
+        daemon: &Client,
+        method: Method,
+        result: &mut Value,
+    ) -> Result<(), Withheld> {
+        let mut rows = rows(method, result);
+        let guarded =
+            self.needing_guard(daemon, rows.iter().filter_map(|row| id_of(row)).collect()).await?;
+        rows.retain(|row| guarded.iter().any(|mail| Some(mail.id) == id_of(row)));
+        rows.into_iter().for_each(blank);
+        Ok(())
+    }
+
+    async fn needing_guard(
+        &self,
+        daemon: &Client,
+        ids: Vec<Ulid>,
+    ) -> Result<Vec<GuardedMail>, Withheld> {
+        if self.guard.is_some() || ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let params =
+            ListNews::classifying(self.key.clone(), List::new(ids.clone()).or(Err(UNKNOWN))?);
+        let mut guarded = daemon.call::<call::NewsList>(&params).await.or(Err(UNKNOWN))?.guarded;
+        guarded.retain(|mail| mail.exemption.is_none() && ids.contains(&mail.id));
+        Ok(guarded)
+    }
+}
+
+/// Returns the member of a method's result that has its items or tasks.
+#[must_use]
+pub const fn listing_member(method: Method) -> Option<&'static str> {
+    match method {
+        Method::InboxList => Some("items"),
+        Method::TaskList => Some("tasks"),
+        Method::ConvRead => Some("entries"),
+        Method::TaskUpdate | Method::TaskCancel => Some("task"),
+        _ => None,
+    }
+}
+
+/// Lists the ids in a result that may be a guarded sender's.
+pub fn listed_ids(method: Method, result: &mut Value) -> Vec<Ulid> {
+    rows(method, result).iter().filter_map(|row| id_of(row)).collect()
+}
+
+fn rows(method: Method, result: &mut Value) -> Vec<&mut Value> {
+    let mut rows = match listing_member(method).and_then(|member| result.get_mut(member)) {
+        Some(Value::Array(rows)) => rows.iter_mut().collect(),
+        row => Vec::from_iter(row),
+    };
+    rows.retain(|row| {
+        !matches!(row.get("consent").and_then(Value::as_str), Some("self" | "trusted"))
+    });
+    rows
+}
+
+fn id_of(row: &Value) -> Option<Ulid> {
+    Ulid::parse(row.get("id")?.as_str()?).ok()
+}
+
+/// Replaces or removes every member whose text the sender chose.
+fn blank(row: &mut Value) {
+    let Some(members) = row.as_object_mut() else { return };
+    members.retain(|name, _| !["chain", "late", "followUps"].contains(&name.as_str()));
+    for (name, value) in members {
+        match name.as_str() {
+            "preview" | "title" => *value = GuardedMail::WITHHELD.into(),
+            "messageId" | "contextId" => *value = "withheld".into(),
+            "history" | "artifacts" => *value = Value::Array(Vec::new()),
+            "request" => *value = serde_json::json!({"parts": []}),
+            "status" => drop(value.as_object_mut().map(|status| status.remove("message"))),
+            _ => {}
+        }
+    }
+}

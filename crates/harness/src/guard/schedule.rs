@@ -1,0 +1,126 @@
+//! Chooses the news that a turn is shown, so that it serves either the person or one guarded sender.
+//! Spec: §11 "Guarded turns"
+
+use messaging_ipc::latest::{GuardExemption, GuardedMail, GuardedSender};
+use messaging_ipc::results::news::NewsEntry;
+
+/// When news is shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    /// The turn goes on with the work that it has.
+    MidTurn,
+    /// A wake, or the end of a turn: the work may change sides.
+    Boundary,
+    /// The same, for entries that are the reason to go on, whether or not they may wake.
+    Hold,
+}
+
+/// What happens to the guard before the news is shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum GuardChange {
+    Keep,
+    Start(GuardedSender),
+    End,
+}
+
+/// Who is behind an entry.
+#[derive(Clone, Copy)]
+enum Side<'a> {
+    /// The person's own side, or a trusted person.
+    Own,
+    /// The daemon, whose notes any turn may see.
+    Daemon,
+    Channel,
+    Guarded(&'a GuardedMail),
+}
+
+/// A conversation's guard, and the daemon's word on its news.
+#[derive(Clone, Copy)]
+pub(crate) struct NewsSchedule<'a> {
+    pub(crate) active: Option<&'a GuardedSender>,
+    pub(crate) guarded: &'a [GuardedMail],
+}
+
+impl<'a> NewsSchedule<'a> {
+    /// Keeps the entries that are shown now. The others stay news.
+    pub(crate) fn select(self, entries: &mut Vec<NewsEntry>, occasion: Occasion) -> GuardChange {
+        let change = self.change(entries, occasion);
+        let active = match &change {
+            GuardChange::Keep => self.active,
+            GuardChange::Start(sender) => Some(sender),
+            GuardChange::End => None,
+        };
+        entries.retain(|entry| NewsSchedule { active, ..self }.shows(entry));
+        change
+    }
+
+    /// Whether an entry has been waiting for the end of this turn.
+    pub(crate) fn is_deferred(self, entry: &NewsEntry) -> bool {
+        !self.shows(entry)
+            && match self.side(entry) {
+                Side::Own => true,
+                Side::Guarded(mail) => mail.may_wake,
+                Side::Daemon | Side::Channel => false,
+            }
+    }
+
+    /// Whether the guard's own sender wrote an entry.
+    pub(crate) fn is_from_active(self, entry: &NewsEntry) -> bool {
+        matches!(self.side(entry), Side::Guarded(mail) if Some(&mail.sender) == self.active)
+    }
+
+    fn change(self, entries: &[NewsEntry], occasion: Occasion) -> GuardChange {
+        let mut is_own_work = false;
+        let mut waking = Vec::new();
+        for entry in entries {
+            match self.side(entry) {
+                Side::Own => is_own_work = true,
+                Side::Guarded(mail) if mail.exemption == Some(GuardExemption::Act) => {
+                    if Some(&mail.sender) == self.active {
+                        return GuardChange::End;
+                    }
+                    is_own_work = true;
+                }
+                // An answer ends no guard, because a guarded person wrote it.
+                Side::Guarded(mail) if mail.exemption.is_some() && self.active.is_none() => {
+                    is_own_work = true
+                }
+                Side::Guarded(mail) if mail.may_wake || occasion == Occasion::Hold => {
+                    waking.push(&mail.sender)
+                }
+                Side::Guarded(_) | Side::Daemon | Side::Channel => {}
+            }
+        }
+
+        match waking.first() {
+            _ if occasion == Occasion::MidTurn => GuardChange::Keep,
+            _ if is_own_work && self.active.is_some() => GuardChange::End,
+            Some(first) if !is_own_work && self.active != Some(first) => {
+                GuardChange::Start((*first).clone())
+            }
+            _ => GuardChange::Keep,
+        }
+    }
+
+    fn shows(self, entry: &NewsEntry) -> bool {
+        match (self.side(entry), self.active) {
+            (Side::Guarded(mail), None) => mail.exemption.is_some() || !mail.may_wake,
+            (Side::Daemon, _) | (_, None) => true,
+            (Side::Guarded(mail), Some(active)) => mail.sender == *active,
+            (Side::Own, Some(_)) => matches!(entry, NewsEntry::Item { from_terminal: true, .. }),
+            (Side::Channel, Some(_)) => false,
+        }
+    }
+
+    fn side(self, entry: &NewsEntry) -> Side<'a> {
+        match entry {
+            NewsEntry::Undelivered { .. } => Side::Daemon,
+            NewsEntry::Line { .. } => Side::Channel,
+            NewsEntry::Item { .. } | NewsEntry::Task { .. } => self
+                .guarded
+                .iter()
+                .find(|mail| mail.id == entry.id())
+                .map_or(Side::Own, Side::Guarded),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Splits a shell line that bash, zsh and fish all read alike, and that expands nothing.
+//! Spec: §11 "Guarded turns"
+
+use std::iter::Peekable;
+use std::str::Chars;
+
+/// A command without its quotes.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct PlainCommand {
+    pub(super) words: Vec<String>,
+    /// Whether it reads the previous command's output.
+    pub(super) is_piped: bool,
+}
+
+/// Why a line is not plain.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum NotPlain {
+    Glob,
+    Background,
+    /// A redirection, a substitution, an expansion, a subshell, or anything else that is not known.
+    Other,
+}
+
+/// Splits a line at `|`, `&&` and `;`.
+pub(super) fn split(line: &str) -> Result<Vec<PlainCommand>, NotPlain> {
+    let mut letters = line.trim_matches([' ', '\n']).chars().peekable();
+    let mut commands = Vec::new();
+    let mut current = PlainCommand::default();
+    while let Some(&next) = letters.peek() {
+        match next {
+            ' ' => drop(letters.next()),
+            '|' | '&' | ';' => {
+                letters.next();
+                if next == '&' && letters.next() != Some('&') {
+                    return Err(NotPlain::Background);
+                }
+                let following = PlainCommand { words: Vec::new(), is_piped: next == '|' };
+                commands.push(std::mem::replace(&mut current, following));
+            }
+            _ => current.words.push(word(&mut letters)?),
+        }
+    }
+
+    commands.push(current);
+    if commands.iter().any(|command| command.words.is_empty()) {
+        Err(NotPlain::Other)
+    } else {
+        Ok(commands)
+    }
+}
+
+fn word(letters: &mut Peekable<Chars<'_>>) -> Result<String, NotPlain> {
+    let mut text = String::new();
+    while let Some(letter) = letters.next_if(|letter| !" |&;".contains(*letter)) {
+        match letter {
+            '\'' | '"' => quoted(letters, letter, &mut text)?,
+            '*' | '?' | '[' => return Err(NotPlain::Glob),
+            // zsh replaces `=name` with a program's path.
+            '=' | '~' | '%' if text.is_empty() => return Err(NotPlain::Other),
+            '~' if text.ends_with([':', '=']) => return Err(NotPlain::Other),
+            _ if letter.is_alphanumeric() || "_-./,:=+@%~".contains(letter) => text.push(letter),
+            _ => return Err(NotPlain::Other),
+        }
+    }
+    Ok(text)
+}
+
+fn quoted(
+    letters: &mut Peekable<Chars<'_>>,
+    quote: char,
+    text: &mut String,
+) -> Result<(), NotPlain> {
+    loop {
+        let letter = letters.next().ok_or(NotPlain::Other)?;
+        let is_escape =
+            letter == '\\' && letters.peek().is_some_and(|next| [quote, '\\'].contains(next));
+        if letter == quote {
+            return Ok(());
+        }
+        if is_escape || letter.is_control() || (quote == '"' && "$`!".contains(letter)) {
+            return Err(NotPlain::Other);
+        }
+        text.push(letter);
+    }
+}

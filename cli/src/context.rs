@@ -26,7 +26,7 @@ use crate::fault::Fault;
 use crate::globals::Globals;
 use crate::render::{self, Facts};
 use crate::screen::Screen;
-use crate::{progress, prompt, remedy};
+use crate::{guarded_text, progress, prompt, remedy};
 
 /// The default timeout for the daemon's response.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -43,13 +43,15 @@ pub(crate) struct Context {
     pub(crate) environment: Environment,
     /// The properties of stdout.
     pub(crate) screen: Screen,
+    /// Whether the command prints a list as JSON, with every text.
+    pub(crate) prints_whole_list: bool,
     caller: OnceLock<Caller>,
 }
 
 impl Context {
     /// Creates the context for this process.
     pub(crate) fn new(globals: Globals, environment: Environment, screen: Screen) -> Self {
-        Self { globals, environment, screen, caller: OnceLock::new() }
+        Self { globals, environment, screen, prints_whole_list: false, caller: OnceLock::new() }
     }
 
     /// Returns who runs the command. Detected once, no later than the first daemon call, because
@@ -327,7 +329,17 @@ impl Link<'_> {
         params: &C::Params,
     ) -> Result<C::Result, Fault> {
         access::admit_call(self.context, C::METHOD)?;
-        let called = self.timed(C::METHOD.name(), what, self.client.call::<C>(params)).await;
+        let called = match self.caller() {
+            Caller::Agent(agent) if guarded_text::may_return_text(C::METHOD) => {
+                self.timed(
+                    C::METHOD.name(),
+                    what,
+                    guarded_text::call::<C>(self.context, &self.client, &agent.key, params),
+                )
+                .await
+            }
+            _ => self.timed(C::METHOD.name(), what, self.client.call::<C>(params)).await,
+        };
         called.map_err(|fault: Fault| match remedy::when_not_found(C::METHOD) {
             Some(remedy) if fault.code == Code::NotFound => fault.next(remedy),
             _ => fault,

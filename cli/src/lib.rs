@@ -34,6 +34,7 @@ mod fault;
 mod files;
 mod globals;
 mod groups;
+mod guarded_text;
 mod input;
 mod item;
 mod mailbox;

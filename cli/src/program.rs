@@ -62,6 +62,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     if let Err(fault) = access::admit(&context, &cli.path) {
         return finish(&context, Err(fault)).into();
     }
+    context.prints_whole_list =
+        context.globals.json && ["inbox", "task list"].contains(&cli.path.as_str());
     if access::acts_as_agent(&context, &cli.path) {
         context.screen = context.screen.for_model();
     }

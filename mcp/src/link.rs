@@ -11,11 +11,14 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
 use messaging_harness::attach::Attachable;
+use messaging_harness::guard::release::{TextGate, Withheld};
+use messaging_harness::guard::{self, release};
 use messaging_harness::seat::{self, Record, Seat};
 use messaging_harness::table::{Harness, Wake};
 use messaging_ipc::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
 use messaging_ipc::hello::Mismatch;
+use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
@@ -447,7 +450,39 @@ impl AgentLink for DaemonLink {
         .await
     }
 
+    async fn release(&self, id: Ulid) -> Result<Option<String>, LinkError> {
+        let Some((gate, client)) = self.gate().await? else { return Ok(None) };
+        let sender = gate.release(&client, vec![id]).await.map_err(withheld)?;
+        Ok(sender.as_ref().map(guard::notice))
+    }
+
     async fn call(&self, method: Method, params: Value) -> Result<Value, LinkError> {
+        let mut result = self.call_daemon(method, params).await?;
+        if release::listing_member(method).is_some()
+            && let Some((gate, client)) = self.gate().await?
+        {
+            gate.withhold(&client, method, &mut result).await.map_err(withheld)?;
+        }
+        Ok(result)
+    }
+}
+
+impl DaemonLink {
+    /// Returns whose turn it is, if it is guarded.
+    pub(crate) async fn guarded_sender(&self) -> Result<Option<GuardedSender>, LinkError> {
+        // `session` waits for a successor if the daemon was upgraded.
+        let gate = TextGate::of(&self.place, &self.session().await?.key).map_err(withheld)?;
+        Ok(gate.and_then(|gate| gate.sender().cloned()))
+    }
+
+    async fn gate(&self) -> Result<Option<(TextGate, Client)>, LinkError> {
+        let open = self.open().await.map_err(|error| link_error(&error))?;
+        Ok(TextGate::of(&self.place, &open.session.key)
+            .map_err(withheld)?
+            .map(|gate| (gate, open.client)))
+    }
+
+    async fn call_daemon(&self, method: Method, params: Value) -> Result<Value, LinkError> {
         let open = self.open().await.map_err(|error| link_error(&error))?;
         let result = open.client.call_raw(method.name(), Some(params.clone()), None).await;
         match result {
@@ -487,6 +522,10 @@ async fn hear(mut events: Events, heard: mpsc::Sender<Heard>, stirred: Arc<Notif
 fn lock(seat: &StdMutex<Seat>) -> MutexGuard<'_, Seat> {
     // Poisoning can be ignored, because each change is a single statement.
     seat.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn withheld(Withheld { code, message }: Withheld) -> LinkError {
+    LinkError::new(code, message)
 }
 
 fn link_error(error: &ClientError) -> LinkError {

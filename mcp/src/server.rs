@@ -9,6 +9,7 @@ use messaging_core::ids::PersonId;
 use messaging_core::json;
 use messaging_harness::approval;
 use messaging_harness::seat::{Seat, worker};
+use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, Tool as Described, WORKER_TOOLS};
 use messaging_tools::{Answer, ToolError, instructions};
 use rmcp::ErrorData;
@@ -183,17 +184,31 @@ impl ServerHandler for Server {
             return Ok(result(Answer { result: Err(error), news: None }, None).into());
         }
 
-        let peer = context.meta.get(GUARDED_PEER);
-        let answer = match peer.map(|peer| peer.as_str().and_then(|id| PersonId::parse(id).ok())) {
+        let sender =
+            match context.meta.get(GUARDED_PEER).map(|peer| PersonId::parse(peer.as_str()?).ok()) {
+                Some(Some(peer)) => Some(GuardedSender::new(peer, None)),
+                Some(None) => {
+                    return refuse(
+                        Code::GuardedTurn,
+                        format!("_meta[\"{GUARDED_PEER}\"] is not a person's id"),
+                    );
+                }
+                None if !self.list.iter().any(|tool| tool.name == request.name) => None,
+                None => match tools.link().guarded_sender().await {
+                    Ok(sender) => sender,
+                    Err(error) => {
+                        return Ok(
+                            result(Answer { result: Err(error.into()), news: None }, None).into()
+                        );
+                    }
+                },
+            };
+        let answer = match &sender {
             None => tools.call(&request.name, arguments, &call).await,
-            Some(Some(peer)) => tools.call_guarded(&peer, &request.name, arguments, &call).await,
-            Some(None) => {
-                let message = format!("_meta[\"{GUARDED_PEER}\"] is not a person's id");
-                return refuse(Code::GuardedTurn, message);
-            }
+            Some(sender) => tools.call_guarded(sender, &request.name, arguments, &call).await,
         };
         let mut answer = answer.ok_or_else(|| ErrorData::invalid_params("unknown tool", None))?;
-        if let (Ok(value), None) = (&mut answer.result, peer) {
+        if let (Ok(value), None) = (&mut answer.result, sender) {
             tools.add_undelivered(value).await;
         }
 

@@ -2,18 +2,20 @@
 //! new.
 //! Spec: §11 "After-tool delivery", "Clients"
 //!
-//! The hook never fails: on any error it prints nothing and exits successfully. It acts as the
-//! session of the MCP server that the same harness started ([`crate::seat`]).
+//! On any error the hook prints nothing and exits successfully, except that a guarded turn's call is then
+//! denied. It acts as the session of the MCP server that the same harness started ([`crate::seat`]).
 
 mod activity;
 mod choice;
 pub(crate) mod direct;
+mod guard;
 mod session;
 mod stop;
 
+use std::cell::LazyCell;
 use std::io::{BufRead, Read, Write};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
@@ -22,11 +24,13 @@ use messaging_core::b64;
 use messaging_core::ids::{Address, PersonId};
 use messaging_core::json::utf16_cut;
 use messaging_core::random::{self, Random};
-use messaging_ipc::call::{NewsList, NewsSettle, SessionTurn, SessionUpdate};
+use messaging_ipc::call::{NewsSettle, SessionTurn, SessionUpdate};
+use messaging_ipc::latest::NewsPage;
+use messaging_ipc::latest::call::NewsList;
 use messaging_ipc::params::news::{ListNews, SettleNews};
 use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
 use messaging_ipc::params::session::{Register, Update};
-use messaging_ipc::results::news::{NewsEntry, NewsPage};
+use messaging_ipc::results::news::{self, NewsEntry};
 use messaging_ipc::scalars::{Count, Nullable, Printable, Str};
 use messaging_ipc::shapes::{InboxItem, SessionState, TurnRole};
 use messaging_runtime::clock;
@@ -34,6 +38,7 @@ use messaging_runtime::entropy::SystemRandom;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
+use crate::guard::schedule::Occasion;
 use crate::input::{Event, Harness, Moment, is_ours};
 use crate::note::long;
 use crate::note::{self, Budget, Note, Style, reminder};
@@ -43,6 +48,7 @@ use crate::table::Wake;
 use crate::turn::{Proof, Turn};
 use crate::{approval, codex, wake};
 use activity::Verdict;
+use guard::AdmittedNews;
 use session::Session;
 use stop::{Ending, Wait};
 
@@ -122,20 +128,32 @@ impl Sender {
 /// Runs a hook on the process's standard streams. Either returns, or exits the process with status
 /// 0.
 pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
-    // Exit silently on a panic too, so that the harness sees no failure.
-    std::panic::set_hook(Box::new(|_| std::process::exit(0)));
     let printing = Arc::new(AtomicBool::new(false));
     let extra = Arc::new(AtomicU64::new(0));
-    let guard = Arc::clone(&printing);
+    let last_resort = Arc::new(OnceLock::<Value>::new());
+    let give_up = {
+        let printing = Arc::clone(&printing);
+        let last_resort = Arc::clone(&last_resort);
+        move || {
+            // If printing has begun, let it finish, so that no partial document is written.
+            if !printing.swap(true, Ordering::SeqCst) {
+                let _ = last_resort.get().map(|denial| writeln!(std::io::stdout(), "{denial}"));
+                std::process::exit(0);
+            }
+        }
+    };
+    let after_panic = give_up.clone();
+    std::panic::set_hook(Box::new(move |_| {
+        after_panic();
+        std::process::exit(0)
+    }));
     let seconds = Arc::clone(&extra);
     std::thread::spawn(move || {
         std::thread::sleep(END);
         std::thread::sleep(Duration::from_secs(seconds.load(Ordering::SeqCst)));
-        // If printing has begun, let it finish, so that no partial document is written.
-        if !guard.swap(true, Ordering::SeqCst) {
-            std::process::exit(0);
-        }
+        give_up();
     });
+
     let (Some(event), Some(place)) = (read_event(harness), place) else { return };
     if matches!(event.moment, Moment::Stop { .. }) && !options.wait_workers.is_zero() {
         extra.store(options.wait_workers.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);
@@ -151,6 +169,9 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
         writeln!(out, "{document}").and_then(|()| out.flush()).is_ok()
     };
     let hook = Hook { harness, place, options, event };
+    if hook.is_before_tool() && !matches!(hook.guard(), Ok(None)) {
+        last_resort.get_or_init(|| (harness.row().hooks.deny)(guard::FAILED));
+    }
     hook.act(|| choice::find(harness, place, &hook.event), &mut print, &mut SystemRandom);
 }
 
@@ -175,6 +196,15 @@ fn read_document(input: impl BufRead) -> Option<Vec<u8>> {
     Some(document)
 }
 
+/// What one note shows.
+struct NoteContent<'a> {
+    entries: &'a [NewsEntry],
+    /// The number of unseen items, shown or not.
+    waits: u64,
+    budget: Budget,
+    admitted: AdmittedNews,
+}
+
 struct Hook<'a> {
     harness: Harness,
     place: &'a Place,
@@ -185,6 +215,15 @@ struct Hook<'a> {
 impl Hook<'_> {
     fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
         let hooks = &self.harness.row().hooks;
+        let seat = LazyCell::new(find);
+        let find = || (*seat).clone();
+        if let Some(output) =
+            self.is_before_tool().then(|| self.enforce_guard(seat.as_ref())).flatten()
+        {
+            print(&output);
+            return;
+        }
+
         match &self.event.moment {
             Moment::BeforeTool { question } => {
                 if let Some(refusal) = self.our_arguments().and_then(approval::misfit) {
@@ -350,6 +389,14 @@ impl Hook<'_> {
             shown.follow(event, step.proof);
             approval::expire_tickets(&mut shown.tickets, &event.moment);
         }
+        let conversation = shown.conversation.clone().unwrap_or_default();
+        // After a failure, the hook before a tool tries again.
+        let _ = self.record_session(seat, &conversation);
+        if step.seals
+            && matches!(&event.moment, Moment::Prompt(prompt) if note::is_own_work(prompt))
+        {
+            self.end_guard(&conversation);
+        }
         if matches!(event.moment, Moment::Stop { .. }) {
             shown.set_background(&event.background, clock::wall());
         }
@@ -388,7 +435,7 @@ impl Hook<'_> {
             }
             let mark = match step.shows {
                 true => self.show(&mut session, shown, page, print, rng)?,
-                false => page.mark,
+                false => page.released.mark,
             };
             if step.seals {
                 self.turn(shown).seal(self.harness, event, mark);
@@ -466,7 +513,7 @@ impl Hook<'_> {
             peer: self.event.peer.clone(),
             at_stop: false,
         };
-        session.daemon.call::<NewsList>(&list).ok()
+        session.daemon.call::<NewsList>(&list.into()).ok()
     }
 
     /// Prints the text for this event, if any, and tells the daemon which entries were offered to
@@ -480,7 +527,22 @@ impl Hook<'_> {
         rng: &mut impl Random,
     ) -> Option<u64> {
         let event = &self.event;
-        let NewsPage { mut entries, items, mark, has_waiter, .. } = page;
+        let news::NewsPage { mut entries, items, mark, has_waiter, .. } = page.released;
+        let is_wake = matches!(&event.moment, Moment::Prompt(prompt) if note::is_bare_wake(prompt));
+        let occasion = if is_wake && shown.reminder.is_none() {
+            Occasion::Boundary
+        } else {
+            Occasion::MidTurn
+        };
+        let count = |entries: &[NewsEntry]| {
+            entries.iter().filter(|entry| matches!(entry, NewsEntry::Item { .. })).count()
+        };
+        let listed = count(&entries);
+        if matches!(event.moment, Moment::Start { .. }) {
+            entries.clear();
+        }
+        let admitted = self.admit(session.seat, shown, &mut entries, &page.guarded, occasion)?;
+        let deferred = listed - count(&entries);
         let address = session.registered.address.clone();
         let unread = session.registered.unread;
 
@@ -502,7 +564,6 @@ impl Hook<'_> {
                     note::introduction(address.as_ref(), unread)
                         + &note::about_key(key(shown, rng)),
                 );
-                entries.clear();
             }
             _ if event.peer.is_none() && !std::mem::replace(&mut shown.introduced, true) => {
                 texts.push(
@@ -531,12 +592,19 @@ impl Hook<'_> {
             shown.can_wake = has_waiter || self.will_wait(session.seat);
         }
 
-        let waits = items.saturating_sub(u64::try_from(pushed.len()).ok()?);
+        let waits = items.saturating_sub(u64::try_from(pushed.len() + deferred).ok()?);
         let mut budget = self.options.budget;
         if entries.iter().take(budget.items).any(long::is_steer) {
             budget.bytes = note::MOST_BYTES;
         }
-        let note = self.compose(session, shown, &entries, waits, budget, rng).unwrap_or_default();
+        let note = self
+            .compose(
+                session,
+                shown,
+                NoteContent { entries: &entries, waits, budget, admitted },
+                rng,
+            )
+            .unwrap_or_default();
         if !note.text.is_empty() {
             texts.push(note.text.clone());
         }
@@ -556,9 +624,7 @@ impl Hook<'_> {
         &self,
         session: &mut Session<'_>,
         shown: &mut Shown,
-        entries: &[NewsEntry],
-        waits: u64,
-        budget: Budget,
+        NoteContent { entries, waits, budget, admitted }: NoteContent<'_>,
         rng: &mut impl Random,
     ) -> Option<Note> {
         entries.first()?;
@@ -569,13 +635,14 @@ impl Hook<'_> {
         // must not learn the conversation's key.
         let is_own = self.event.peer.is_none();
         let style = Style {
-            pointers: self.options.pointers && is_own,
+            pointers: (self.options.pointers && is_own) || admitted.needs_pointers,
             budget,
             alone: long::BYTES,
             explains: !is_explained || !is_own,
             key: is_own.then_some(key),
         };
         note::with_bodies(entries, &bodies, waits, style, rng)
+            .map(|note| note.followed_by(admitted.notice))
     }
 
     /// Whether the agent is a worker, or another run without a terminal.

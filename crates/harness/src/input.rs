@@ -9,7 +9,6 @@ use std::path::PathBuf;
 use messaging_core::ids::PersonId;
 use messaging_ipc::scalars::Str;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::Value;
 
 pub use crate::table::Harness;
@@ -62,6 +61,7 @@ impl Harness {
         let event = Event {
             call,
             is_subagents,
+            subagent: raw.agent_id.as_ref().and_then(Value::as_str).map(str::to_owned),
             turn: raw.prompt_id.or(raw.turn_id),
             cwd: raw.cwd,
             transcript: raw.transcript_path,
@@ -125,7 +125,7 @@ struct Raw {
     tool_name: Option<String>,
     tool_calls: Option<Vec<RawCall>>,
     stop_hook_active: Option<bool>,
-    agent_id: Option<IgnoredAny>,
+    agent_id: Option<Value>,
     guarded_peer: Option<PersonId>,
 }
 
@@ -207,6 +207,8 @@ pub struct Event {
     pub names_call: bool,
     /// Whether a subagent makes the call.
     pub is_subagents: bool,
+    /// The harness's id of that subagent.
+    pub subagent: Option<String>,
     /// Whether the call failed.
     pub has_failed: bool,
 }
@@ -232,6 +234,7 @@ impl Event {
             call: None,
             names_call: true,
             is_subagents: false,
+            subagent: None,
             has_failed: false,
         }
     }

@@ -62,6 +62,13 @@ pub struct Note {
     pub lines: Vec<String>,
 }
 
+impl Note {
+    pub(crate) fn followed_by(mut self, line: Option<String>) -> Self {
+        self.text.extend(line.map(|line| format!("\n{line}")));
+        self
+    }
+}
+
 /// The first line of every note.
 const HEAD: &str = "Messaging:";
 /// The prompt that wakes an idle agent. It is fixed, so it never carries a peer's words.
@@ -76,6 +83,17 @@ pub(crate) fn is_in(prompt: &str) -> bool {
     // A harness may put its own words before the wake-up text. Older waiters print the other two.
     let wakes = [NUDGE, "Messaging: you have mail.", "messaging-wake"];
     prompt.starts_with(HEAD) || wakes.iter().any(|text| prompt.contains(text))
+}
+
+/// Whether a prompt only wakes the agent, and brings no note of its own.
+pub(crate) fn is_bare_wake(prompt: &str) -> bool {
+    (prompt.trim().is_empty() || is_in(prompt)) && !prompt.replace(NUDGE, "").contains(HEAD)
+}
+
+/// Whether a prompt is the person's own work: typed, or from a subagent or a schedule of theirs.
+pub(crate) fn is_own_work(prompt: &str) -> bool {
+    let is_pushed = prompt.trim_start().starts_with('<') && prompt.contains(HEAD);
+    !prompt.trim().is_empty() && !is_in(prompt) && !is_pushed
 }
 
 /// Asks the model to start the waiter, in a harness whose hooks cannot.

@@ -89,8 +89,8 @@ pub struct Reminder {
 pub struct Stops {
     /// For a parent's messages.
     pub steers: u32,
-    /// Unused: the daemon counts reminders.
-    pub replies: u32,
+    /// For news that waited for a guarded turn, or for the person's.
+    pub deferred: u32,
     /// For mail and results of workers.
     pub workers: u32,
 }

@@ -110,6 +110,12 @@ impl Harness {
         !self.row().hooks.events.is_empty()
     }
 
+    /// Whether its hook can stop a tool, and so enforces guarded turns.
+    #[must_use]
+    pub fn enforces_guard(self) -> bool {
+        self.row().hooks.events.iter().any(|event| event.kind == Kind::BeforeTool)
+    }
+
     /// Whether the harness can run both in a terminal and headless. Only such harnesses support
     /// `--allow`, `--wake` and workers.
     #[must_use]
@@ -209,6 +215,8 @@ pub struct Hooks {
     pub(crate) prompts_first: bool,
     /// Whether a headless run would wait forever for the answer to an `ask` prompt.
     pub(crate) ask_needs_window: bool,
+    /// Whether an `ask` in a headless run reaches the person, through our hook for permission prompts.
+    pub(crate) asks_without_window: bool,
     /// When the window shows a permission prompt, relative to a hook that is waiting for the
     /// answer.
     pub(crate) dialog: Dialog,
@@ -283,6 +291,7 @@ impl Hooks {
         shell_tools: &[],
         prompts_first: false,
         ask_needs_window: false,
+        asks_without_window: false,
         dialog: Dialog::Meanwhile,
         shows_dialog: None,
         allows_escape: false,

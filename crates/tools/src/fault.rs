@@ -105,7 +105,7 @@ pub const fn remedy(code: Code) -> &'static str {
         Code::NotFound => "check the id with messaging_inbox or messaging_tasks.",
         Code::InvalidState => "read the item with messaging_read and act on its state.",
         Code::Forbidden => "do not retry; ask your person to do it or to allow it.",
-        Code::GuardedTurn => "reply only to the person who started this turn.",
+        Code::GuardedTurn => "write only to the person who started this turn, or to me/cli.",
         Code::RosterConflict => "try again in a minute.",
         Code::InviteInvalid => "tell your person to ask for a new invite.",
         Code::NoIdentity => "tell your person to set up messaging on this device.",

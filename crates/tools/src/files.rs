@@ -104,6 +104,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     /// Saves the files of mail, of a task or of a chat message. It marks nothing as read.
     pub(crate) async fn save(&self, session: &Session, id: Ulid) -> Result<Value, ToolError> {
+        self.link().release(id).await?;
         let (parts, from) = self.files_of(session, id).await?;
         let paths = self.link().save(id, parts).await?;
         let paths: Vec<String> =

@@ -1,14 +1,15 @@
 //! Restrictions for a guarded turn, an agent's turn started by another person's message: the tools
-//! see only that person's items and write only to that person.
+//! see only that sender's items, and write only to that sender and to the agent's own person.
 //! Spec: §11 "Peer turns"
 //!
 //! The restrictions are enforced by a wrapper around the tools' link to the daemon, so they apply
 //! to every tool and every way of naming an item. A method that is not listed here is refused.
 
 use messaging_core::code::Code;
-use messaging_core::ids::{PersonId, Ulid};
+use messaging_core::ids::{Address, PersonId, SessionName, Ulid};
 use messaging_core::{jcs, json};
 use messaging_ipc::call::{self, Call};
+use messaging_ipc::latest::{self, GuardedSender};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
@@ -32,7 +33,7 @@ const PAGES: usize = 100;
 /// A link to the daemon that gives access only to one person's items.
 pub(crate) struct Guarded<'a, L> {
     pub(crate) link: &'a L,
-    pub(crate) peer: &'a PersonId,
+    pub(crate) sender: &'a GuardedSender,
 }
 
 impl<L: AgentLink> AgentLink for Guarded<'_, L> {
@@ -48,6 +49,14 @@ impl<L: AgentLink> AgentLink for Guarded<'_, L> {
         self.link.quiet(until).await;
     }
 
+    fn may_omit_recipient(&self) -> bool {
+        self.link.may_omit_recipient()
+    }
+
+    fn can_be_woken(&self) -> bool {
+        self.link.can_be_woken()
+    }
+
     fn file(&self, _: &str) -> Result<Vec<u8>, LinkError> {
         Err(LinkError::new(Code::GuardedTurn, "a guarded turn cannot attach files by path"))
     }
@@ -56,15 +65,17 @@ impl<L: AgentLink> AgentLink for Guarded<'_, L> {
         match method {
             Method::ContactsList => {
                 let mut listed = self.ask::<call::ContactsList>(&Nothing {}).await?;
-                listed.entries.retain(|entry| entry.person == *self.peer);
-                listed.reach.retain(|reach| reach.person == *self.peer);
+                listed
+                    .entries
+                    .retain(|entry| self.sender.includes(&entry.person, Some(&entry.agent)));
+                listed.reach.retain(|reach| self.sender.includes(&reach.person, None));
                 listed.conversations.clear();
                 return encode(&listed);
             }
             Method::ContactsFind => {
                 let mut found = self.ask::<call::ContactsFind>(&decode(&params)?).await?;
-                found.persons.retain(|one| one.person == *self.peer);
-                found.reach.retain(|reach| reach.person == *self.peer);
+                found.persons.retain(|one| self.sender.includes(&one.person, None));
+                found.reach.retain(|reach| self.sender.includes(&reach.person, None));
                 found.more = false;
                 return encode(&found);
             }
@@ -73,7 +84,12 @@ impl<L: AgentLink> AgentLink for Guarded<'_, L> {
             Method::ItemRead => return encode(&self.read(&decode(&params)?).await?),
             Method::TaskList => return encode(&self.tasks(decode(&params)?).await?),
             Method::TaskGet => return encode(&self.task(&decode(&params)?).await?),
-            Method::MsgSend => self.check_send(decode(&params)?).await?,
+            Method::MsgSend => {
+                let mut send: latest::Send = decode(&params)?;
+                self.check_send(send.clone().into()).await?;
+                send.guarded = true;
+                return self.link.call(method, encode(&send)?).await;
+            }
             Method::TaskUpdate => {
                 let task::Update { key, task_id, .. } = decode(&params)?;
                 self.task(&Get { key, task_id, role: Some(TaskRole::Executor) }).await?;
@@ -83,7 +99,7 @@ impl<L: AgentLink> AgentLink for Guarded<'_, L> {
                 self.task(&Get { key, task_id, role: Some(TaskRole::Requester) }).await?;
             }
             Method::ConvRead => match decode::<conv::Read>(&params)?.conversation {
-                Conversation::Agent { person, .. } => self.check(&person)?,
+                Conversation::Agent { person, agent, .. } => self.check(&person, Some(&agent))?,
                 Conversation::Room(_) => return Err(refused()),
             },
             // The last three methods need no check, because the tools call them only with ids that
@@ -100,13 +116,19 @@ impl<L: AgentLink> Guarded<'_, L> {
         decode(&self.link.call(C::METHOD, encode(params)?).await?)
     }
 
-    fn check(&self, person: &PersonId) -> Result<(), LinkError> {
-        if person == self.peer { Ok(()) } else { Err(refused()) }
+    fn check(&self, person: &PersonId, agent: Option<&SessionName>) -> Result<(), LinkError> {
+        if self.sender.includes(person, agent) { Ok(()) } else { Err(refused()) }
     }
 
     async fn check_send(&self, send: msg::Send) -> Result<(), LinkError> {
-        let Target::Agent(address) = &send.to else { return Err(refused()) };
-        self.check(&address.person)?;
+        let own = self.link.session().await?.person();
+        match &send.to {
+            Target::Person(person) if Some(person) == own.as_ref() && send.request.is_none() => {}
+            Target::Agent(to)
+                if Some(&to.person) == own.as_ref() && to.session.as_str() == "cli" => {}
+            Target::Agent(to) => self.check(&to.person, Some(&to.session))?,
+            Target::Person(_) | Target::Channel(_) => return Err(refused()),
+        }
         for task_id in send.task_id.into_iter().chain(send.on_behalf_of.map(|of| of.task_id)) {
             self.task(&Get { key: send.key.clone(), task_id, role: None }).await?;
         }
@@ -126,23 +148,24 @@ impl<L: AgentLink> Guarded<'_, L> {
 
     async fn item(&self, params: &GetItem) -> Result<InboxEntry, LinkError> {
         let entry = self.ask::<call::InboxGet>(params).await?;
-        self.check(&entry.item.from.person).map(|()| entry)
+        self.check(&entry.item.from.person, entry.item.from.agent.as_ref()).map(|()| entry)
     }
 
     async fn read(&self, params: &ReadItem) -> Result<ItemRead, LinkError> {
         // Checked first, because `item.read` marks received mail as read.
         self.check_received(&params.key, params.id).await?;
         let read = self.ask::<call::ItemRead>(params).await?;
-        let person = match &read {
-            ItemRead::Received { item, .. } => Some(item.from.person.as_str()),
-            ItemRead::Sent { to, .. } => to.split_once('/').map(|(person, _)| person),
+        let is_senders = match &read {
+            ItemRead::Received { item, .. } => self.sender.is(&item.from),
+            ItemRead::Sent { to, .. } => Address::parse(to)
+                .is_ok_and(|to| self.sender.includes(&to.person, Some(&to.session))),
         };
-        if person == Some(self.peer.as_str()) { Ok(read) } else { Err(refused()) }
+        if is_senders { Ok(read) } else { Err(refused()) }
     }
 
     async fn task(&self, params: &Get) -> Result<OneTask, LinkError> {
         let found = self.ask::<call::TaskGet>(params).await?;
-        self.check(&found.task.peer.person).map(|()| found)
+        self.check(&found.task.peer.person, found.task.peer.agent.as_ref()).map(|()| found)
     }
 
     async fn inbox(&self, asked: ListItems) -> Result<InboxPage, LinkError> {
@@ -166,7 +189,7 @@ impl<L: AgentLink> Guarded<'_, L> {
         for _ in 0..PAGES {
             let page = self.ask::<call::InboxList>(&params).await?;
             params.before = page.items.last().map(|item| EntryCursor { at: item.at, id: item.id });
-            items.extend(page.items.into_iter().filter(|item| item.from.person == *self.peer));
+            items.extend(page.items.into_iter().filter(|item| self.sender.is(&item.from)));
             if !page.more || items.len() > enough {
                 break;
             }
@@ -185,7 +208,7 @@ impl<L: AgentLink> Guarded<'_, L> {
         let mut all = Vec::new();
         for _ in 0..PAGES {
             let page = self.ask::<call::TaskList>(&params).await?;
-            all.extend(page.tasks.into_iter().filter(|task| task.peer.person == *self.peer));
+            all.extend(page.tasks.into_iter().filter(|task| self.sender.is(&task.peer)));
             params.cursor = page.next_cursor.and_then(|cursor| Str::new(cursor).ok());
             if params.cursor.is_none() {
                 break;

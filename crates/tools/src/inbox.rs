@@ -9,6 +9,7 @@ use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_core::{b64, json as wire};
 use messaging_ipc::call::{InboxAck, InboxList};
+use messaging_ipc::latest::GuardedMail;
 use messaging_ipc::params::inbox::{Ack, AckStage, ListItems};
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::Kinship;
@@ -65,7 +66,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                         break 'pages;
                     }
                     items.push(shown);
-                    if item.stage == InboxStage::Delivered {
+                    if item.stage == InboxStage::Delivered
+                        && item.preview.as_untrusted() != GuardedMail::WITHHELD
+                    {
                         handed.push(item.id);
                     }
                 }

@@ -49,6 +49,7 @@ use messaging_core::random::Random;
 use messaging_core::{jcs, json};
 use messaging_ipc::call::Call;
 use messaging_ipc::error::Reason;
+use messaging_ipc::latest::GuardedSender;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -162,24 +163,24 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Some(Answer { result, news })
     }
 
-    /// Like [`call`](Self::call), in a guarded turn that `peer` started. The call sees only that
-    /// person's agents, mail and tasks, writes only to that person's agents, and cannot attach
+    /// Like [`call`](Self::call), in a guarded turn that `sender` started. The call sees only that
+    /// person's agents, mail and tasks, writes only to them and to its own person, and cannot attach
     /// files by path. Anything else is refused with `guarded_turn`. The answer has no news.
     pub async fn call_guarded(
         &self,
-        peer: &PersonId,
+        sender: &GuardedSender,
         tool: &str,
         arguments: Value,
         call: &Value,
     ) -> Option<Answer> {
         let guarded = Tools {
-            link: Guarded { link: &self.link, peer },
+            link: Guarded { link: &self.link, sender },
             rng: Arc::clone(&self.rng),
             options: Options { channels: Vec::new(), persons: false, ..self.options.clone() },
             state: Arc::clone(&self.guarded_state),
             guarded_state: Arc::clone(&self.guarded_state),
             is_guarded: true,
-            recipients: None,
+            recipients: self.recipients.as_ref().map(|_all| Vec::new()),
         };
         guarded.call(tool, arguments, call).await
     }

@@ -106,8 +106,24 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Renders one item from position `start`, and updates its read state.
+    /// Renders one item from position `start`, and updates its read state. That may guard the turn.
     pub(crate) async fn read_id(
+        &self,
+        session: &Session,
+        id: &Ulid,
+        start: Spot,
+    ) -> Result<Value, ToolError> {
+        let rules = self.link().release(*id).await?;
+        let mut shown = self.read_released(session, id, start).await?;
+
+        if let Some((rules, members)) = rules.zip(shown.as_object_mut()) {
+            let before = members.get("note").and_then(Value::as_str).unwrap_or_default();
+            members.insert("note".into(), format!("{before} {rules}").trim_start().into());
+        }
+        Ok(shown)
+    }
+
+    async fn read_released(
         &self,
         session: &Session,
         id: &Ulid,

@@ -12,9 +12,9 @@ use messaging_core::code::Code;
 use messaging_core::random::Random;
 use messaging_core::{jcs, json};
 use messaging_ipc::latest::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
-use messaging_ipc::latest::{self};
+use messaging_ipc::latest::{self, GuardedSender};
 use messaging_ipc::params::activity::{
-    ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Dialog, INPUT_BYTES,
+    ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Detail, Dialog, INPUT_BYTES,
     MOST_WAIT_SECONDS, ReportActivity,
 };
 use messaging_ipc::results::activity::Decision;
@@ -183,20 +183,16 @@ impl Hook<'_> {
         })
     }
 
-    /// Registers a permission prompt with the daemon, and returns the person's answer. Returns
-    /// `None` after any failure.
-    pub(super) fn ask_person(&self, seat: &Found, can_answer: bool) -> Option<Verdict> {
-        let hooks = &self.harness.row().hooks;
-        let call = self.event.call.as_ref()?;
+    /// Whether the person has no window in which they could answer a prompt, or send one.
+    pub(super) fn has_no_window(&self, seat: &Found) -> bool {
+        let embedding = self.harness.row().hooks.embedding;
         let application_asks = !seat.record.is_worker
-            && hooks.embedding.is_some_and(|it| seat.host().is_some_and(it.asks));
-        let is_headless = (self.is_unattended(seat) && !application_asks)
-            || self.event.transcript.as_deref().is_some_and(crate::codex::is_headless);
-        if is_headless && !can_answer && !self.event.names_call {
-            // Nobody is asked: the harness refuses the call, and reports that itself.
-            return None;
-        }
-        let never_waits = seat.record.is_worker && std::env::var_os(worker::NO_ASK).is_some();
+            && embedding.is_some_and(|embedding| seat.host().is_some_and(embedding.asks));
+        (self.is_unattended(seat) && !application_asks)
+            || self.event.transcript.as_deref().is_some_and(crate::codex::is_headless)
+    }
+
+    fn approval_request(&self, seat: &Found, call: &ToolCall) -> Option<latest::AskApproval> {
         let folder = self.event.cwd.as_deref().map(files::destination).unwrap_or_default();
         let real_paths = real_paths(call, &folder);
         let is_whole = real_paths.is_some() && is_showable(&call.input);
@@ -208,11 +204,42 @@ impl Hook<'_> {
             deadline: clock::wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000),
             detail: call.detail(),
             digest: call.digest().filter(|_| self.event.names_call),
-            dialog: if is_headless { Dialog::Never } else { hooks.dialog },
-            report_only: !can_answer || never_waits,
-            unsandboxed: hooks.allows_escape,
+            dialog: Dialog::Never,
+            report_only: true,
+            unsandboxed: self.harness.row().hooks.allows_escape,
         });
         ask.real_paths = real_paths.unwrap_or_default();
+        Some(ask)
+    }
+
+    /// Has the daemon list the sender's request again, with the call that the guard denied.
+    pub(super) fn report_denial(&self, seat: &Found, sender: &GuardedSender) -> Option<()> {
+        let mut ask = self.approval_request(seat, self.event.call.as_ref()?)?;
+        ask.denied_for = Some(sender.clone());
+        self.connect_briefly()?.call::<ApprovalAsk>(&ask).ok().map(drop)
+    }
+
+    /// Registers a permission prompt with the daemon, and returns the person's answer. Returns
+    /// `None` after any failure.
+    pub(super) fn ask_person(&self, seat: &Found, can_answer: bool) -> Option<Verdict> {
+        let hooks = &self.harness.row().hooks;
+        let call = self.event.call.as_ref()?;
+        let is_headless = self.has_no_window(seat);
+        if is_headless && !can_answer && !self.event.names_call {
+            // Nobody is asked: the harness refuses the call, and reports that itself.
+            return None;
+        }
+        let never_waits = seat.record.is_worker && std::env::var_os(worker::NO_ASK).is_some();
+        let mut ask = self.approval_request(seat, call)?;
+        ask.dialog = if is_headless { Dialog::Never } else { hooks.dialog };
+        ask.report_only = !can_answer || never_waits;
+        if let Ok(Some(guard)) = self.guard() {
+            ask.detail = Detail::cut(&format!(
+                "for {}: {}",
+                guard.sender,
+                ask.detail.as_deref().unwrap_or_default()
+            ));
+        }
 
         if let Some(shows_dialog) = hooks.shows_dialog.filter(|_| !is_headless) {
             let seat = seat.clone();

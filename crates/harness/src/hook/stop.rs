@@ -16,16 +16,19 @@ use messaging_core::secrets;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::call::{ActivityList, NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews};
+use messaging_ipc::latest::call::NewsList;
+use messaging_ipc::latest::{GuardedMail, ListNews, NewsPage};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::{EndTurn, LAST_TEXT_UNITS};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::params::worker::AwaitNews;
-use messaging_ipc::results::news::{NewsEntry, NewsPage};
+use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::results::worker::WorkerNews;
-use messaging_ipc::scalars::{Count, Str};
+use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 
-use super::{CALLS, Hook, Print, Session};
+use super::{CALLS, Hook, NoteContent, Print, Session};
+use crate::guard::schedule::Occasion;
 use crate::input::Moment;
 use crate::note::long;
 use crate::note::{Budget, Note, reminder};
@@ -39,6 +42,7 @@ use crate::wake::RETRY;
 const STEERS: u32 = 5;
 const ANSWERS: u32 = 3;
 const WORKERS: u32 = 20;
+const DEFERRED: u32 = 10;
 /// The maximum number of items that one held stop shows. They are instructions from the parent
 /// (steers), or messages and results from workers.
 const ITEMS: usize = 20;
@@ -89,6 +93,8 @@ enum Verdict {
     /// to wait.
     Stuck(Vec<SessionName>, Ms),
     Remind(Vec<InboxItem>),
+    /// Some of this news waited for the turn to end, and no wake will show it.
+    Deferred(Vec<NewsEntry>),
     Wait,
     Pass,
 }
@@ -106,13 +112,16 @@ impl Hook<'_> {
         if self.event.peer.is_some() {
             return self.end_turn(session, shown).map_or(Verdict::Pass, Verdict::Remind);
         }
-        if let Some(steers) = select(shown.stops.steers < STEERS, &page.entries, long::is_steer) {
+        if let Some(steers) =
+            select(shown.stops.steers < STEERS, &page.released.entries, long::is_steer)
+        {
             return Verdict::Steers(steers);
         }
 
         let is_first = self.event.moment == Moment::Stop { going_on: false };
         let may_answer = self.options.hold_stop && is_first && shown.holds < ANSWERS;
-        if let Some(answers) = select(may_answer, &page.entries, |entry| self.holds(session, entry))
+        if let Some(answers) =
+            select(may_answer, &page.released.entries, |entry| self.holds(session, entry))
         {
             return Verdict::Answers(answers);
         }
@@ -127,16 +136,24 @@ impl Hook<'_> {
             long::is_from_worker(entry)
                 || (waits && matches!(entry, NewsEntry::Item { from_terminal: true, .. }))
         };
-        if let Some(news) = select(may_wait, &page.entries, ends_wait) {
+        if let Some(news) = select(may_wait, &page.released.entries, ends_wait) {
             return Verdict::Workers(news);
         }
         if let Some((names, since)) = waits.then(|| session.stuck_workers(shown)).flatten() {
             return Verdict::Stuck(names, since);
         }
 
+        let may_show_deferred = shown.stops.deferred < DEFERRED
+            && !page.released.has_waiter
+            && !self.continues_by_wake(session.seat, page);
         match self.end_turn(session, shown) {
             Some(items) => Verdict::Remind(items),
             None if waits => Verdict::Wait,
+            None if may_show_deferred
+                && self.has_deferred(&page.released.entries, &page.guarded) =>
+            {
+                Verdict::Deferred(page.released.entries.clone())
+            }
             None => Verdict::Pass,
         }
     }
@@ -150,7 +167,7 @@ impl Hook<'_> {
             Some(Wake::Rewake | Wake::Extension { .. } | Wake::Server { .. })
         );
         self.queue_waiter(seat).is_some()
-            || (waits_during_turns && self.options.waiter.is_some() && page.has_waiter)
+            || (waits_during_turns && self.options.waiter.is_some() && page.released.has_waiter)
     }
 
     /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
@@ -207,7 +224,7 @@ impl Hook<'_> {
         let wakes = matches!(verdict, Verdict::Remind(_))
             && self.continues_by_wake(session.seat, &page)
             && !self.harness.row().hooks.reports_idle;
-        let mut note = self.words(session, shown, verdict, page.items, rng);
+        let mut note = self.words(session, shown, verdict, &page, rng);
         if let Some(Note { text, lines, .. }) = note.take_if(|_| wakes) {
             shown.reminder = Some(Reminder { text, lines, has_woken: false });
         }
@@ -220,16 +237,16 @@ impl Hook<'_> {
                 self.turn(shown).held(self.harness, &self.event);
                 shown.explained |= !note.ids.is_empty();
                 session.daemon.set_deadline(Instant::now() + CALLS);
-                session.offer(note, Vec::new(), page.mark).unwrap_or(page.mark)
+                session.offer(note, Vec::new(), page.released.mark).unwrap_or(page.released.mark)
             }
             // A turn for a peer runs alongside the agent's own, so its end does not make the
             // session idle.
-            None if self.event.peer.is_some() => page.mark,
-            None if self.harness.row().hooks.reports_idle => page.mark,
+            None if self.event.peer.is_some() => page.released.mark,
+            None if self.harness.row().hooks.reports_idle => page.released.mark,
             None => {
                 let idle = self.registration(session.seat, SessionState::Idle)?;
                 session.daemon.call::<SessionRegister>(&idle).ok()?;
-                page.mark
+                page.released.mark
             }
         };
 
@@ -243,24 +260,55 @@ impl Hook<'_> {
         session: &mut Session<'_>,
         shown: &mut Shown,
         verdict: Verdict,
-        unseen: u64,
+        page: &NewsPage,
         rng: &mut impl Random,
     ) -> Option<Note> {
         let large = Budget { items: ITEMS, bytes: self.harness.row().hooks.hold_bytes };
-        let (entries, count, budget) = match verdict {
+        let is_deferred = matches!(verdict, Verdict::Deferred(_));
+        let (mut entries, count, budget) = match verdict {
             Verdict::Steers(entries) => (entries, &mut shown.stops.steers, large),
             Verdict::Workers(entries) => (entries, &mut shown.stops.workers, large),
             Verdict::Answers(entries) => (entries, &mut shown.holds, self.options.budget),
+            Verdict::Deferred(entries) => (entries, &mut shown.stops.deferred, self.options.budget),
             Verdict::Stuck(names, since) => {
                 shown.stops.workers += 1;
                 shown.stuck_since = Some(since);
                 return Some(reminder::stuck(&names));
             }
-            Verdict::Remind(items) => return Some(reminder::write(&items)),
+            Verdict::Remind(items) => return self.remind(session, shown, items),
             Verdict::Wait | Verdict::Pass => return None,
         };
         *count += 1;
-        self.compose(session, shown, &entries, unseen, budget, rng)
+
+        let occasion = if is_deferred { Occasion::Boundary } else { Occasion::Hold };
+        let admitted = self.admit(session.seat, shown, &mut entries, &page.guarded, occasion)?;
+        let waits = if page.guarded.is_empty() && admitted.notice.is_none() {
+            page.released.items
+        } else {
+            0
+        };
+        self.compose(
+            session,
+            shown,
+            NoteContent { entries: &entries, waits, budget, admitted },
+            rng,
+        )
+    }
+
+    /// Writes a reminder of one side's items. A guarded sender's starts the guard.
+    fn remind(
+        &self,
+        session: &mut Session<'_>,
+        shown: &Shown,
+        mut items: Vec<InboxItem>,
+    ) -> Option<Note> {
+        let guarded = session.classify(&items)?;
+        let entry = |item: &InboxItem| NewsEntry::Item { item: item.clone(), from_terminal: false };
+        let mut entries = items.iter().map(entry).collect();
+        let admitted = self.admit(session.seat, shown, &mut entries, &guarded, Occasion::Hold)?;
+
+        items.retain(|item| entries.iter().any(|entry| entry.id() == item.id));
+        Some(reminder::write(&items).followed_by(admitted.notice))
     }
 
     /// Waits for workers, and decides again whether to hold the stop each time the wait ends for a
@@ -352,6 +400,11 @@ impl Hook<'_> {
 }
 
 impl Session<'_> {
+    fn classify(&mut self, items: &[InboxItem]) -> Option<Vec<GuardedMail>> {
+        let ids = List::new(items.iter().map(|item| item.id).collect()).ok()?;
+        Some(self.daemon.call::<NewsList>(&ListNews::classifying(self.key(), ids)).ok()?.guarded)
+    }
+
     /// Lists the workers that have begun to wait for approval since the agent was last told, and the latest such time.
     fn stuck_workers(&mut self, shown: &Shown) -> Option<(Vec<SessionName>, Ms)> {
         let mut all =

@@ -77,6 +77,7 @@ pub(super) const ROW: Row = Row {
         // With a `decision`, the window would report a problem.
         hold: |text, _| json!({"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": text}}),
         ask: Some(super::ask_before_tool),
+        asks_without_window: true,
         // Claude Code ignores the ninth consecutive attempt to continue a turn if no tool was
         // called in between.
         may_ignore_hold: true,

@@ -3,6 +3,7 @@
 
 use super::*;
 use messaging_core::ids::PersonId;
+use messaging_ipc::latest::GuardedSender;
 
 /// Sets an item's id and owner from `n`. Even numbers belong to Bob and odd numbers to Carol.
 /// Numbers below 1,000 are received mail, those from 1,000 are tasks, and those from 2,000 are sent
@@ -71,7 +72,13 @@ fn shared() -> Under {
 fn guarded(tools: &Under, tool: &str, arguments: Value) -> Result<Value, Code> {
     let bob = PersonId::parse("bob").unwrap();
     let tool = format!("messaging_{tool}");
-    let answer = wait(tools.call_guarded(&bob, &tool, arguments, &json!(1))).unwrap();
+    let answer = wait(tools.call_guarded(
+        &GuardedSender::new(bob.clone(), None),
+        &tool,
+        arguments,
+        &json!(1),
+    ))
+    .unwrap();
     assert_eq!(answer.news, None);
     answer.result.map_err(|error| error.code)
 }

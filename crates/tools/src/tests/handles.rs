@@ -89,7 +89,13 @@ fn a_query_finds_colleagues_and_in_a_guarded_turn_only_the_peer() {
     let bobby = &found["persons"][1];
     assert_eq!((&bobby["handle"], &bobby["can"]["ask"]), (&json!("bobby"), &json!("request")));
     let bob = PersonId::parse(&id("b")).unwrap();
-    let guarded = wait(tools.call_guarded(&bob, "messaging_contacts", query, &json!(1))).unwrap();
+    let guarded = wait(tools.call_guarded(
+        &messaging_ipc::latest::GuardedSender::new(bob, None),
+        "messaging_contacts",
+        query,
+        &json!(1),
+    ))
+    .unwrap();
     assert_eq!(guarded.result.unwrap()["persons"].as_array().unwrap().len(), 1);
 }
 

@@ -1,0 +1,55 @@
+//! Keeps a guarded sender's text from an agent's shell, or guards the agent's turn first.
+//! Spec: §11 "Guarded turns"
+
+use messaging_client::Client;
+use messaging_core::ids::Ulid;
+use messaging_core::{jcs, json};
+use messaging_harness::guard::notice;
+use messaging_harness::guard::release::{self, TextGate, Withheld};
+use messaging_ipc::call::Call;
+use messaging_ipc::methods::Method;
+use messaging_ipc::scalars::SessionKey;
+
+use crate::context::Context;
+use crate::fault::Fault;
+
+/// Whether a method's result can have a sender's text.
+pub(crate) const fn may_return_text(method: Method) -> bool {
+    matches!(method, Method::InboxGet | Method::ItemRead | Method::TaskGet)
+        || release::listing_member(method).is_some()
+}
+
+/// Calls such a method for an agent. Reading one item starts the guard, and so does a list in JSON.
+pub(crate) async fn call<C: Call>(
+    context: &Context,
+    daemon: &Client,
+    agent: &SessionKey,
+    params: &C::Params,
+) -> Result<C::Result, Fault> {
+    let refused = |Withheld { code, message }| Fault::new(code, message);
+    let Some(gate) = TextGate::of(&context.place()?, agent).map_err(refused)? else {
+        return Ok(daemon.call::<C>(params).await?);
+    };
+    let release = async |ids| {
+        let sender = gate.release(daemon, ids).await.map_err(refused)?;
+        sender.iter().for_each(|sender| context.note(&notice(sender)));
+        Ok::<_, Fault>(())
+    };
+
+    let params = jcs::to_value(params)?;
+    if release::listing_member(C::METHOD).is_none() {
+        let ids = ["id", "taskId"]
+            .iter()
+            .filter_map(|name| Ulid::parse(params.get(name)?.as_str()?).ok());
+        release(ids.collect()).await?;
+    }
+
+    let mut result = daemon.call_raw(C::METHOD.name(), Some(params), None).await?;
+    let keeps_text = context.prints_whole_list
+        && release(release::listed_ids(C::METHOD, &mut result)).await.is_ok();
+    if !keeps_text {
+        gate.withhold(daemon, C::METHOD, &mut result).await.map_err(refused)?;
+    }
+    json::decode(&result)
+        .or(Err(Fault::local("the daemon's answer could not be read", "run the command again.")))
+}

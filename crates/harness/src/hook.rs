@@ -230,6 +230,10 @@ impl Hook<'_> {
                     print(&(hooks.deny)(refusal));
                     return;
                 }
+                if let Some((question, ask)) = (hooks.question_for)(&self.event).zip(hooks.ask) {
+                    print(&ask(question));
+                    return;
+                }
                 let Some(seat) = find() else { return };
                 if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
                     self.ask(question, &seat, print);

@@ -64,6 +64,7 @@ impl Harness {
             subagent: raw.agent_id.as_ref().and_then(Value::as_str).map(str::to_owned),
             turn: raw.prompt_id.or(raw.turn_id),
             cwd: raw.cwd,
+            permission_mode: raw.permission_mode,
             transcript: raw.transcript_path,
             peer: raw.guarded_peer,
             failure: (known.kind == Kind::Interrupt).then(|| failure(input)).flatten(),
@@ -119,6 +120,7 @@ struct Raw {
     cwd: Option<PathBuf>,
     transcript_path: Option<PathBuf>,
     source: Option<String>,
+    permission_mode: Option<String>,
     prompt: Option<String>,
     last_assistant_message: Option<String>,
     prompt_response: Option<String>,
@@ -189,6 +191,8 @@ pub struct Event {
     pub turn: Option<String>,
     /// The conversation's working directory.
     pub cwd: Option<PathBuf>,
+    /// The harness's name for the way in which it approves calls.
+    pub permission_mode: Option<String>,
     /// The file in which the harness records the conversation.
     pub transcript: Option<PathBuf>,
     /// The person whose message this turn handles, if it is a separate turn for a guarded sender.
@@ -225,6 +229,7 @@ impl Event {
             takes_text: true,
             turn: None,
             cwd: None,
+            permission_mode: None,
             transcript: None,
             peer: None,
             answer: None,

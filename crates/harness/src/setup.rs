@@ -28,8 +28,10 @@ pub use edit::Refused;
 pub use files::{Kept, Problem, sha256};
 pub use form::{Abilities, Want};
 pub use installed::Installed;
+pub(crate) use managed::with_drop_ins;
 pub use plan::{Action, Change, Plan, Trouble};
 pub use trust::Blocked;
+pub(crate) use trust::{get, text_of};
 
 /// Returns the description of a file problem, worded to follow the file's name, and the next step.
 pub const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {

@@ -217,6 +217,8 @@ pub struct Hooks {
     pub(crate) ask_needs_window: bool,
     /// Whether an `ask` in a headless run reaches the person, through our hook for permission prompts.
     pub(crate) asks_without_window: bool,
+    /// Returns a question for a call that the harness would run without the person, and must not.
+    pub(crate) question_for: fn(&Event) -> Option<&'static str>,
     /// When the window shows a permission prompt, relative to a hook that is waiting for the
     /// answer.
     pub(crate) dialog: Dialog,
@@ -292,6 +294,7 @@ impl Hooks {
         prompts_first: false,
         ask_needs_window: false,
         asks_without_window: false,
+        question_for: |_| None,
         dialog: Dialog::Meanwhile,
         shows_dialog: None,
         allows_escape: false,
@@ -409,6 +412,8 @@ pub(crate) struct WorkerCommand {
     pub(crate) confine: fn(&mut Run<'_>) -> Result<Vec<String>, String>,
     /// Whether the model can read the messaging home without asking, even when `confine` hides it.
     pub(crate) exposes_home: fn(&Run<'_>) -> bool,
+    /// Reads the person's settings that change the run.
+    pub(crate) review: fn(&Run<'_>) -> SettingsReview,
     /// An environment variable that a worker in a worktree needs, with its value.
     pub(crate) edits_variable: Option<(&'static str, &'static str)>,
     /// What it needs in a worktree beside the checkout.
@@ -437,13 +442,30 @@ pub(crate) struct Run<'a> {
     pub(crate) extra: Vec<OsString>,
     /// Whether we let it edit its folder.
     pub(crate) edits: bool,
+    /// Whether it does a task that came through an offer.
+    pub(crate) is_offered: bool,
     /// The path to deny it, which holds this device's keys.
     pub(crate) hidden: Option<&'a Path>,
     /// A private folder for files that the harness must read.
     pub(crate) state: &'a Path,
 }
 
+/// What a harness's own settings mean for a worker.
+#[derive(Debug, Default)]
+pub(crate) struct SettingsReview {
+    pub(crate) arguments: &'static [&'static str],
+    /// Replaces [`WorkerCommand::commands`], and is said even if we allow no edits.
+    pub(crate) commands: Option<&'static str>,
+    /// A variable that the worker must not get, and the reason for the person.
+    pub(crate) dropped_variable: Option<(&'static str, &'static str)>,
+}
+
 impl Run<'_> {
+    /// Whether the caller's arguments choose no permissions.
+    fn leaves_permissions(&self, row: &Row) -> bool {
+        row.worker.as_ref().is_some_and(|worker| worker.edits.apply_to(&self.extra))
+    }
+
     /// Lists the rules that match a harness's project settings, if we let the worker edit.
     fn settings_patterns(&self, row: &Row) -> Vec<String> {
         let pattern = |name: &&str| match name.ends_with('/') {

@@ -14,7 +14,8 @@ use crate::tool_input::{ToolCall, without_dots};
 use crate::workspace::Checkout;
 
 /// What the harnesses put before the names of our tools. Another home's server has another name.
-const OUR_PREFIXES: [&str; 4] = ["", "mcp__messaging__", "mcp_messaging_", "messaging-"];
+const OUR_PREFIXES: [&str; 5] =
+    ["", "mcp__messaging__", "mcp__plugin_messaging_messaging__", "mcp_messaging_", "messaging-"];
 /// Lookups of tools, questions to the person, and the model's own notes.
 const HARMLESS_TOOLS: &str = "ToolSearch tool_search tool_search_tool AskUserQuestion ask_user ask_user_question question \
     request_user_input TodoWrite todo_write todowrite write_todos update_plan update_topic report_intent";

@@ -66,7 +66,7 @@ fn codex(text: &str) -> Option<&'static str> {
 }
 
 /// Lists a file, and those in the folder beside it that has its name with `.d`.
-fn with_drop_ins(main: &Path) -> Vec<PathBuf> {
+pub(crate) fn with_drop_ins(main: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(main.with_extension("d")).into_iter().flatten().flatten();
     let others = entries.map(|it| it.path()).filter(|it| it.extension() == main.extension());
     [main.to_owned()].into_iter().chain(others).collect()

@@ -214,12 +214,12 @@ fn real(path: &Path) -> PathBuf {
     messaging_runtime::files::real(path).unwrap_or_else(|_| path.to_owned())
 }
 
-pub(super) fn text_of(path: &Path) -> String {
+pub(crate) fn text_of(path: &Path) -> String {
     files::read(path).ok().flatten().unwrap_or_default()
 }
 
 /// Returns the value at `path`, or null if there is none.
-pub(super) fn get(text: &str, path: &[&str]) -> Value {
+pub(crate) fn get(text: &str, path: &[&str]) -> Value {
     edit::get(text, path).ok().flatten().unwrap_or_default()
 }
 

@@ -2,6 +2,7 @@
 //! Spec: §11 "Clients"
 
 pub(super) mod events;
+mod settings;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
@@ -78,6 +79,7 @@ pub(super) const ROW: Row = Row {
         hold: |text, _| json!({"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": text}}),
         ask: Some(super::ask_before_tool),
         asks_without_window: true,
+        question_for: settings::spawn_question,
         // Claude Code ignores the ninth consecutive attempt to continue a turn if no tool was
         // called in between.
         may_ignore_hold: true,
@@ -106,6 +108,7 @@ pub(super) const ROW: Row = Row {
         },
         edits_variable: None,
         confine: |run| Ok(Vec::from_iter(run.hidden.map(deny_reading))),
+        review: settings::review,
         exposes_home: |_| false,
         beside: Beside { copies: &["CLAUDE.local.md"], ..Beside::SAME },
         commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
@@ -124,11 +127,14 @@ fn folder(places: &Places) -> PathBuf {
     places.folder(FOLDER, ".claude")
 }
 
+fn state_file(places: &Places) -> PathBuf {
+    places.moved.get(FOLDER).unwrap_or(&places.user).join(".claude.json")
+}
+
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
-    let servers = places.moved.get(FOLDER).unwrap_or(&places.user).join(".claude.json");
     vec![
         scope.target(
-            servers,
+            state_file(places),
             ".mcp.json",
             Form::Servers { under: "mcpServers", shape: Shape::Typed },
         ),

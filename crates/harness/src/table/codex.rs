@@ -87,6 +87,7 @@ pub(super) const ROW: Row = Row {
         },
         edits_variable: None,
         confine: |run| Ok(sandbox::arguments(run)),
+        review: |_| super::SettingsReview::default(),
         exposes_home: sandbox::is_off,
         beside: Beside::SAME,
         commands: "It may edit files and run commands in its sandbox. To allow the network, give `spawn` the arguments `-- -c sandbox_workspace_write.network_access=true`.",

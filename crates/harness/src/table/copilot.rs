@@ -87,6 +87,7 @@ pub(super) const ROW: Row = Row {
         },
         edits_variable: None,
         confine,
+        review: |_| super::SettingsReview::default(),
         exposes_home: |_| false,
         beside: Beside::SAME,
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allow-tool 'shell(npm test)'`.",

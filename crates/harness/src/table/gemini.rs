@@ -84,6 +84,7 @@ pub(super) const ROW: Row = Row {
         },
         edits_variable: None,
         confine: policy::arguments,
+        review: |_| super::SettingsReview::default(),
         exposes_home: |_| false,
         beside: Beside { trust, ..Beside::SAME },
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",

@@ -70,6 +70,7 @@ pub(super) const ROW: Row = Row {
         // not.
         edits_variable: Some(("OPENCODE_PERMISSION", r#"{"external_directory":"deny"}"#)),
         confine: |_| Ok(Vec::new()),
+        review: |_| super::SettingsReview::default(),
         exposes_home: |_| true,
         beside: Beside::SAME,
         commands: "It may edit files and run commands, without a sandbox, unless your OpenCode settings say otherwise.",

@@ -56,6 +56,7 @@ pub(super) const ROW: Row = Row {
         edits: Flags { add: &[], unless: &[] },
         edits_variable: None,
         confine: |_| Ok(Vec::new()),
+        review: |_| super::SettingsReview::default(),
         exposes_home: |_| true,
         beside: Beside { trust, ..Beside::SAME },
         commands: "It may edit files and run commands anywhere, because pi has no sandbox and asks for no approval.",

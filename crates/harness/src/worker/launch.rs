@@ -80,6 +80,7 @@ pub(super) fn launch(
                 cwd: cwd.as_ref(),
                 extra,
                 edits: in_worktree,
+                is_offered: offered.is_some(),
                 hidden: hidden.as_deref(),
                 state: &folder,
             };
@@ -113,7 +114,8 @@ pub(super) fn launch(
     command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
     command.env(worker::VARIABLE, spawn.name.as_str()).envs(invocation.variable);
     command.env_remove(worker::NO_ASK).envs(no_ask.then_some((worker::NO_ASK, "1")));
-    for name in git::LOCAL_VARIABLES.iter().filter(|_| in_worktree) {
+    let git_variables = if in_worktree { &git::LOCAL_VARIABLES[..] } else { &[] };
+    for name in git_variables.iter().chain(&invocation.dropped_variable) {
         command.env_remove(name);
     }
     command.envs(worktree.and_then(Worktree::git_settings));

@@ -96,7 +96,15 @@ impl Preset {
         let Some(command) = &self.harness().row().worker else { return true };
         let edits = in_worktree && command.edits.apply_to(&extra);
         let places = &Places::of_this_process();
-        (command.exposes_home)(&Run { places, cwd, extra, edits, hidden: None, state: cwd })
+        (command.exposes_home)(&Run {
+            places,
+            cwd,
+            extra,
+            edits,
+            is_offered: true,
+            hidden: None,
+            state: cwd,
+        })
     }
 
     /// Builds the preset's command line. `run.edits` asks for edits, which the caller's own choice
@@ -105,15 +113,21 @@ impl Preset {
         let Some(command) = &self.harness().row().worker else { return Invocation::default() };
         let prints_events = command.events.apply_to(&run.extra);
         run.edits &= command.edits.apply_to(&run.extra);
+        let review = (command.review)(&run);
         let limits = (command.confine)(&mut run);
         let allows_edits = run.edits && limits.is_ok();
         let note = match &limits {
-            Ok(_) => allows_edits.then(|| command.commands.to_owned()),
+            Ok(_) => {
+                review.commands.or(allows_edits.then_some(command.commands)).map(str::to_owned)
+            }
             Err(why) => Some(format!(
                 "It may not edit files, because {}. Choose its permissions after `--`.",
                 one_line(why, 400)
             )),
         };
+
+        let notes = note.into_iter().chain(review.dropped_variable.map(|(_, why)| why.to_owned()));
+        let note = notes.reduce(|all, next| format!("{all} {next}"));
 
         let mut argv = vec![OsString::from(self.program())];
         argv.extend(command.head.iter().map(OsString::from));
@@ -122,6 +136,7 @@ impl Preset {
         // passed, such as Codex's `-i FILE...`.
         argv.extend(command.events.add.iter().filter(|_| prints_events).map(OsString::from));
         argv.extend(command.edits.add.iter().filter(|_| allows_edits).map(OsString::from));
+        argv.extend(review.arguments.iter().map(OsString::from));
         argv.extend(limits.into_iter().flatten().map(OsString::from));
         argv.extend(resume.into_iter().flat_map(|id| [command.resume.into(), id.into()]));
         if let Some((option, rule)) = command.allow {
@@ -135,6 +150,7 @@ impl Preset {
             variable: command
                 .edits_variable
                 .filter(|(name, _)| allows_edits && std::env::var_os(name).is_none()),
+            dropped_variable: review.dropped_variable.map(|(name, _)| name),
             reader: prints_events.then_some(command.read),
             note,
         }
@@ -189,6 +205,7 @@ pub(crate) fn without_head(briefing: &str) -> Option<String> {
 pub(super) struct Invocation {
     pub(super) argv: Vec<OsString>,
     pub(super) variable: Option<(&'static str, &'static str)>,
+    pub(super) dropped_variable: Option<&'static str>,
     /// The parser for the worker's output. `None` for plain text, or a format that the caller
     /// chose.
     pub(super) reader: Option<EventReader>,
@@ -198,7 +215,7 @@ pub(super) struct Invocation {
 
 impl Flags {
     /// Whether these flags should be added, because none of the caller's arguments overrides them.
-    fn apply_to(&self, extra: &[OsString]) -> bool {
+    pub(crate) fn apply_to(&self, extra: &[OsString]) -> bool {
         let sets = |argument: &str, name: &str| {
             // A short option may be joined to its value.
             argument.split('=').take(2).any(|word| word == name)
@@ -220,7 +237,15 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let cwd = root.path();
         let places = &Places { user: cwd.to_owned(), ..Places::default() };
-        let run = Run { places, cwd, extra, edits: in_worktree, hidden: None, state: cwd };
+        let run = Run {
+            places,
+            cwd,
+            extra,
+            edits: in_worktree,
+            is_offered: false,
+            hidden: None,
+            state: cwd,
+        };
         preset.invocation(run, Some("ID".into())).argv.join(" ".as_ref()).into_string().unwrap()
     }
 

@@ -215,7 +215,8 @@ mod tests {
         let places = Places { user: user.clone(), ..Places::default() };
         let extra = extra.split_whitespace().map(Into::into).collect();
         let hidden = hidden.map(Path::new);
-        let mut run = Run { places: &places, cwd, extra, edits, hidden, state: &user };
+        let mut run =
+            Run { places: &places, cwd, extra, edits, is_offered: false, hidden, state: &user };
         let last = arguments(&mut run).pop().unwrap_or_default();
         let kept = run.extra.join(" ".as_ref()).into_string().unwrap();
         format!(

@@ -87,8 +87,15 @@ mod tests {
             std::fs::write(root.join(".gemini/settings.json"), settings).unwrap();
             let extra = extra.iter().map(Into::into).collect();
             let cwd = &root.join("work");
-            let mut run =
-                Run { places: &places, cwd, extra, edits: true, hidden: None, state: root };
+            let mut run = Run {
+                places: &places,
+                cwd,
+                extra,
+                edits: true,
+                is_offered: false,
+                hidden: None,
+                state: root,
+            };
             let mut all = arguments(&mut run).ok()?;
             assert!(all.pop().unwrap().ends_with(FILE));
             Some(all.join(" "))

@@ -1,0 +1,90 @@
+//! Reads the settings of Claude Code that change what a worker may do, and who pays for it.
+//! Spec: §11 "Workers"
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::{ROW, folder, state_file};
+use crate::input::Event;
+use crate::settings::Places;
+use crate::setup::{get, text_of, with_drop_ins};
+use crate::table::{Run, SettingsReview};
+use crate::workspace::Checkout;
+
+const API_KEY: &str = "ANTHROPIC_API_KEY";
+/// How many of a key's last characters Claude Code stores with the person's answer.
+const KEY_ENDING: usize = 20;
+const AUTO_MODE: &str = "auto";
+const IN_AUTO_MODE: &str = "Your settings give it auto mode, in which a classifier approves its commands. \
+    To approve them yourself, give `spawn` the arguments `-- --permission-mode default`.";
+const KEY_DROPPED: &str =
+    "It does not get ANTHROPIC_API_KEY, because you declined that key in Claude Code.";
+
+pub(super) fn review(run: &Run<'_>) -> SettingsReview {
+    let is_auto = run.leaves_permissions(&ROW) && gives_auto_mode(run.places, run.cwd);
+    let is_declined = std::env::var(API_KEY).is_ok_and(|key| is_declined(run.places, key.trim()));
+    SettingsReview {
+        // The classifier would take a teammate's words for the owner's.
+        arguments: if is_auto && run.is_offered { &["--permission-mode=default"] } else { &[] },
+        commands: (is_auto && !run.is_offered).then_some(IN_AUTO_MODE),
+        dropped_variable: is_declined.then_some((API_KEY, KEY_DROPPED)),
+    }
+}
+
+/// Returns a question for `messaging_spawn` in auto mode, unless the person's own rule allows it.
+pub(super) fn spawn_question(event: &Event) -> Option<&'static str> {
+    let tool = event.call.as_ref()?.tool.as_str();
+    let server = tool.strip_suffix("__messaging_spawn")?;
+    if event.permission_mode.as_deref() != Some(AUTO_MODE) {
+        return None;
+    }
+
+    let project = event.cwd.as_deref().map(top_of).unwrap_or_default();
+    let shared = project.join(".claude/settings.json");
+    let own =
+        files(&Places::of_this_process(), &project).into_iter().filter(|file| *file != shared);
+    let mut rules = own
+        .filter_map(|file| get(&text_of(&file), &["permissions", "allow"]).as_array().cloned())
+        .flatten();
+    let is_allowed =
+        rules.any(|rule| rule == tool || rule == server || rule == format!("{server}__*"));
+    (!is_allowed).then_some("Start this worker? It runs outside this agent's sandbox.")
+}
+
+/// Whether the settings of a folder, or of its repository, choose auto mode.
+fn gives_auto_mode(places: &Places, cwd: &Path) -> bool {
+    [cwd.to_owned(), top_of(cwd)].iter().any(|project| {
+        let modes = files(places, project)
+            .into_iter()
+            .map(|file| get(&text_of(&file), &["permissions", "defaultMode"]));
+        modes.rev().find(Value::is_string).is_some_and(|mode| mode == AUTO_MODE)
+    })
+}
+
+fn is_declined(places: &Places, key: &str) -> bool {
+    let ending = key.get(key.len().saturating_sub(KEY_ENDING)..).unwrap_or(key);
+    let state = text_of(&state_file(places));
+    let lists = |answer| {
+        get(&state, &["customApiKeyResponses", answer])
+            .as_array()
+            .is_some_and(|keys| keys.contains(&ending.into()))
+    };
+    lists("rejected") && !lists("approved")
+}
+
+/// Lists the files of settings. A later one overrides an earlier one.
+fn files(places: &Places, project: &Path) -> Vec<PathBuf> {
+    let own = [
+        folder(places).join("settings.json"),
+        project.join(".claude/settings.json"),
+        project.join(".claude/settings.local.json"),
+    ];
+    own.into_iter()
+        .chain(ROW.managed.into_iter().flat_map(|managed| with_drop_ins(&managed.path(places))))
+        .collect()
+}
+
+fn top_of(cwd: &Path) -> PathBuf {
+    Checkout::containing(cwd).map_or_else(|| cwd.to_owned(), |checkout| checkout.root)
+}

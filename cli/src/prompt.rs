@@ -3,7 +3,7 @@
 
 use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 
-use messaging_runtime::terminal::{KEYBOARD, Quiet};
+use messaging_runtime::terminal::{KEYBOARD, Quiet, discard_typed};
 
 use crate::fault::Fault;
 use crate::render;
@@ -15,8 +15,9 @@ pub(crate) fn can_ask() -> bool {
 }
 
 /// Asks a yes/no question that defaults to no. The sentence may contain untrusted text, so it is
-/// sanitized to one line.
+/// sanitized to one line. Keys that were typed before it appeared do not answer it.
 pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
+    discard_typed(&std::io::stdin());
     Ok(is_yes(&ask(&question(sentence)).await?))
 }
 
@@ -25,6 +26,7 @@ pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
 pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
     let terminal =
         std::fs::File::open(KEYBOARD).ok().filter(|_| std::io::stderr().is_terminal())?;
+    discard_typed(&terminal);
     write(&question(sentence));
     let read = tokio::task::spawn_blocking(|| std::io::BufReader::new(terminal).lines().next());
     Some(matches!(read.await, Ok(Some(Ok(answer))) if is_yes(&answer)))

@@ -11,6 +11,7 @@ use windows_sys::Win32::Foundation::{HANDLE_FLAG_INHERIT, SetHandleInformation};
 use windows_sys::Win32::Storage::FileSystem::{
     GetDiskFreeSpaceExW, LockFile, MOVEFILE_WRITE_THROUGH, MoveFileExW, UnlockFile,
 };
+use windows_sys::Win32::System::Console::FlushConsoleInputBuffer;
 use windows_sys::Win32::System::Pipes::{
     GetNamedPipeClientProcessId, GetNamedPipeServerProcessId, PeekNamedPipe,
 };
@@ -78,4 +79,10 @@ pub fn pipe_bytes(pipe: BorrowedHandle<'_>) -> io::Result<u32> {
     // SAFETY: the handle is open, and nothing is written but `bytes`.
     check(unsafe { PeekNamedPipe(pipe, null_mut(), 0, null_mut(), &raw mut bytes, null_mut()) })?;
     Ok(bytes)
+}
+
+/// Drops a console's unread input.
+pub fn flush_console_input(console: BorrowedHandle<'_>) -> io::Result<()> {
+    // SAFETY: the handle is open while it is borrowed.
+    check(unsafe { FlushConsoleInputBuffer(console.as_raw_handle()) })
 }

@@ -69,6 +69,8 @@ pub(super) struct Extra {
     pub(super) act: bool,
     /// Whether the request is shown even if no question follows.
     pub(super) shows: bool,
+    /// Whether the person gave no id, so that this may be a newer request than the one that they read.
+    pub(super) is_unnamed: bool,
 }
 
 /// Approve a request, and all future requests from this person and their agents

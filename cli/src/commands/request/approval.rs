@@ -80,7 +80,7 @@ pub(super) async fn answer(
     approval: &Approval,
     answer: Answer,
     all: bool,
-    Extra { reason, answers, shows, .. }: Extra,
+    Extra { reason, answers, shows, is_unnamed, .. }: Extra,
 ) -> Result<Report, Fault> {
     let id = approval.id;
     let allow = match answer {
@@ -117,13 +117,17 @@ pub(super) async fn answer(
         false => AnswerApproval { id, allow, reason }.into(),
     };
 
-    let asks = allow && approval.can_allow && !is_question && !context.globals.yes;
+    let chosen = render::line(
+        &Vec::from_iter(params.answers.iter().map(|answer| answer.as_str())).join("; "),
+    );
+    let asks = allow && approval.can_allow && (is_unnamed || !is_question) && !context.globals.yes;
     if asks || shows {
         context.tell(&before_question(approval));
     }
     if asks {
         let question = match params.always {
             true => permission::always_question(approval),
+            false if is_question => format!("Answer {}: {chosen}.", approval.asker()),
             false => format!("Allow this call of {}, once.", approval.asker()),
         };
         if !context.confirm(&question).await? {
@@ -140,10 +144,7 @@ pub(super) async fn answer(
         fault.next_if(Code::InvalidState, next).next_if(Code::RelayUnavailable, unconfirmed)
     })?;
     let text = match is_question {
-        true => {
-            let chosen = Vec::from_iter(params.answers.iter().map(|it| it.as_str())).join("; ");
-            format!("Answered {}: {}", approval.asker(), render::line(&chosen))
-        }
+        true => format!("Answered {}: {chosen}", approval.asker()),
         false if params.always => permission::ALLOWED_ALWAYS.to_owned(),
         false => words::answered(approval, allow),
     };

@@ -63,6 +63,7 @@ pub(crate) struct Deny {
 impl Allow {
     pub(in crate::commands) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
+        let typed = self.id.as_deref().and_then(|text| text.trim().parse::<Asked>().ok());
         let id = or_only(context, &link, "allow", self.id).await?;
         let answer = match id.look(&link).await {
             Ok(RequestView::Contact { .. } | RequestView::Suggestion { .. }) => Answer::Accept,
@@ -70,7 +71,13 @@ impl Allow {
             _ => Answer::Once,
         };
 
-        let extra = Extra { act: self.act, answers: self.answers, shows: true, reason: None };
+        let extra = Extra {
+            act: self.act,
+            answers: self.answers,
+            shows: true,
+            is_unnamed: typed.as_ref() != Some(&id),
+            reason: None,
+        };
         Which { id, all: false }.answer(context, answer, extra).await
     }
 }

@@ -44,6 +44,8 @@ const MOST_LINES: usize = 5;
 /// The interval for polling the harness's own dialog.
 const TICK: Duration = Duration::from_millis(100);
 
+const PLAN_CHANGED: &str = "The plan's file changed after your person was shown it, so it is not approved. Present the plan again.";
+
 /// The answer to a permission prompt, as a harness reads it.
 #[derive(Serialize)]
 #[serde(tag = "behavior", rename_all = "lowercase")]
@@ -257,6 +259,9 @@ impl Hook<'_> {
         let latest::Decision { released, answers, .. } = self.decision(&ask)?;
         match released {
             Decision::Allow if self.event.names_call => Some(Verdict::Allow { input: None }),
+            Decision::Allow if claude_code::has_plan_changed(call) => {
+                Some(Verdict::Deny { message: PLAN_CHANGED.to_owned() })
+            }
             Decision::Allow => {
                 Some(Verdict::Allow { input: Some(claude_code::answered_input(call, answers)?) })
             }

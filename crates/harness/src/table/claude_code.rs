@@ -242,3 +242,11 @@ pub(crate) fn answered_input(call: &ToolCall, answers: Vec<String>) -> Option<Va
     }
     Some(input)
 }
+
+/// Whether a plan's file differs from the plan in the call. Claude Code gives the model the file.
+pub(crate) fn has_plan_changed(call: &ToolCall) -> bool {
+    let text = |name| call.input.get(name).and_then(Value::as_str);
+    text("planFilePath").is_some_and(|file| {
+        crate::setup::text_of(file.as_ref()).trim() != text("plan").unwrap_or_default().trim()
+    })
+}

@@ -30,6 +30,12 @@ pub fn has_input() -> bool {
     rustix::io::ioctl_fionread(stdin()).is_ok_and(|bytes| bytes > 0)
 }
 
+/// Drops the keys that were typed at a terminal and have not been read.
+pub fn discard_typed(terminal: &impl AsFd) {
+    // It fails only for a stream that is no terminal.
+    let _ = rustix::termios::tcflush(terminal, rustix::termios::QueueSelector::IFlush);
+}
+
 /// A guard that keeps the terminal's echo off until it is dropped.
 #[derive(Debug)]
 pub struct Quiet(Termios);

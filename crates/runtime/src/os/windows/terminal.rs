@@ -40,6 +40,12 @@ pub fn has_input() -> bool {
     in_pipe.or_else(|_| in_file()).unwrap_or(false)
 }
 
+/// Drops the keys that were typed at a console and have not been read.
+pub fn discard_typed(terminal: &impl AsHandle) {
+    // It fails only for a stream that is no console.
+    let _ = messaging_win32::file::flush_console_input(terminal.as_handle());
+}
+
 /// A guard that keeps the console's echo off until it is dropped.
 #[derive(Debug)]
 pub struct Quiet(u32);

@@ -1,9 +1,11 @@
-//! `messaging doctor --fix`: repeats each harness's setup with its earlier options.
+//! `messaging doctor --fix`: repeats each setup that this home recorded, and gives no access that is gone.
 //! Spec: §11
 
 use messaging_harness::settings::Scope;
 use messaging_harness::setup::{Action, Change, Installed, Plan, Want, Written};
 use messaging_harness::table::Harness;
+
+use messaging_runtime::files;
 
 use super::harnesses::scopes;
 use crate::access;
@@ -75,6 +77,25 @@ async fn plan(
         found => found.unwrap_or_default(),
     };
 
+    if !written.can_repair(scope) {
+        let why = format!(
+            "this home has no record of that setup, so only `messaging setup {}` changes it",
+            harness.name()
+        );
+        return Err(Fault::usage(why, "run that with the options that you want."));
+    }
+    if let Scope::Project(project) = scope {
+        let top = files::destination(project);
+        let targets = (harness.row().targets)(&places, scope);
+        if let Some(link) =
+            targets.iter().find(|target| !files::destination(&target.path).starts_with(&top))
+        {
+            return Err(Fault::usage(
+                format!("{} leads out of the project", path_of(&link.path)),
+                "remove the link.",
+            ));
+        }
+    }
     if written.is_tightened() {
         let why = format!(
             "you withdrew the approval of a tool, so only `messaging setup {}` changes it",
@@ -83,7 +104,7 @@ async fn plan(
         return Err(Fault::usage(why, "run that with the options that you want."));
     }
 
-    let chosen = written.chosen(&installed);
+    let chosen = written.chosen_for_repair(&installed, scope);
     if let Some((why, next)) =
         too_old(harness, version(context, harness).await).filter(|_| !chosen.no_hooks)
     {

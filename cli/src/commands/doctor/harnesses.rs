@@ -282,6 +282,10 @@ impl Subject<'_> {
     }
 
     fn warn(&self, code: &'static str, message: &str, next: impl Into<String>) -> Check {
+        let mut next = next.into();
+        if !self.written.can_repair(self.scope) {
+            next = next.replace("messaging doctor --fix", &self.command());
+        }
         Check::warn(self.harness.name(), format!("{message}{}", self.place()), next).coded(code)
     }
 

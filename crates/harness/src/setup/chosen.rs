@@ -94,6 +94,30 @@ impl Written {
         if found.server.is_empty() { recorded } else { Chosen { server: found.server, ..recorded } }
     }
 
+    /// Whether this home has recorded enough to repeat the setup. A project's files may be a stranger's.
+    #[must_use]
+    pub fn can_repair(&self, scope: &Scope) -> bool {
+        self.0.iter().any(|(_, kept)| *scope == Scope::User || kept.chosen().is_some())
+    }
+
+    /// Returns the options for a repair. Access to files or to a shell stays only if the record and the files both give it.
+    #[must_use]
+    pub fn chosen_for_repair(&self, installed: &Installed, scope: &Scope) -> Chosen {
+        const ALLOW_FILES: &str = "--allow-files";
+        let mut chosen = self.chosen(installed);
+        if let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.chosen()) {
+            let allows_files = [&recorded.server, &installed.server]
+                .iter()
+                .all(|words| words.iter().any(|word| word == ALLOW_FILES));
+            if *scope != Scope::User {
+                chosen.server = recorded.server;
+            }
+            chosen.server.retain(|word| allows_files || word != ALLOW_FILES);
+        }
+        chosen.allow_shell &= installed.allows_shell;
+        chosen
+    }
+
     /// Whether the person has withdrawn the approval of a tool. A repair must not undo that.
     #[must_use]
     pub fn is_tightened(&self) -> bool {

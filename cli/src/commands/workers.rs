@@ -231,7 +231,20 @@ impl Workers {
                         names.join(", ")
                     );
                 }
-                return Ok(Report::new(json!({"worker": observed.first()}), text));
+                let allowed = caller.allowed_calls().await?.remove(&name).unwrap_or_default();
+                if !allowed.is_empty() {
+                    text += &format!("\nAllowed without asking, until `messaging stop {name}`:\n");
+                    text.extend(allowed.iter().map(|call| {
+                        format!(
+                            "  {}\n",
+                            review::fenced(context, name.as_str(), &call.one_line(400))
+                        )
+                    }));
+                }
+                return Ok(Report::new(
+                    json!({"worker": observed.first(), "allowedCalls": allowed}),
+                    text,
+                ));
             }
             Verb::Logs { name, follow } => {
                 return review::logs(context, &mut caller, name, follow).await;

@@ -5,8 +5,11 @@ use messaging_client::ClientError;
 use std::borrow::Borrow as _;
 use std::time::Duration;
 
+use std::collections::BTreeMap;
+
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
+use messaging_core::peer_text::PeerText;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_harness::worker::{Record, Stage};
@@ -138,6 +141,17 @@ impl<'a> Caller<'a> {
                 },
             )
             .collect()
+    }
+
+    /// Lists the calls that `allow --always` has allowed each worker.
+    pub(super) async fn allowed_calls(
+        &self,
+    ) -> Result<BTreeMap<SessionName, Vec<PeerText>>, Fault> {
+        Ok(self
+            .link
+            .call::<call::WorkerList>(&ListWorkers { key: self.key.clone(), all: true })
+            .await?
+            .allowed_calls)
     }
 
     /// Records that a worker's work was merged.

@@ -21,7 +21,8 @@ use crate::render::Report;
 /// What is left of a worker.
 enum Remains {
     Worktree(Worktree),
-    /// An offer's old branch, the work in a checkout that has moved, or only the entry of an interrupted worker.
+    /// An offer's old branch, the work in a checkout that has moved, the entry of an interrupted worker, or only
+    /// the calls that it is always allowed.
     Record(Box<Record>),
 }
 
@@ -70,11 +71,13 @@ pub(super) async fn run(
 
     let branches =
         Vec::from_iter(Shelf::Branch.records(&place).into_iter().map(|it| it.worker.task));
+    let allowed = caller.allowed_calls().await?;
     let is_left = |it: &Record| {
         let is_interrupted = || Stage::of(std::slice::from_ref(it)) == [Stage::Interrupted];
         branches.contains(&it.worker.task)
             || it.is_stranded()
-            || (it.worker.branch.is_none() && is_interrupted())
+            || (it.worker.branch.is_none()
+                && (is_interrupted() || allowed.contains_key(&it.worker.name)))
     };
     let all = match &name {
         Some(name) => match caller.record(name.clone()).await? {

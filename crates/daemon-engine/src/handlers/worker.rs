@@ -26,6 +26,7 @@ use crate::agents::workers::waits::Awaited;
 use crate::agents::workers::{self, Ending, view, views};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
+use crate::store::allowed_calls;
 use crate::store::sessions::{self as session_rows, SessionId};
 use crate::store::workers::{self as rows, WorkerRow};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -234,6 +235,13 @@ pub(super) fn list(
 
     found.sort();
     listed.workers = views(engine, cx.tx, &found)?;
+    let allowed = allowed_calls::all(cx.tx)?;
+    for worker in &listed.workers {
+        let calls = Vec::from_iter(allowed.iter().filter_map(|call| call.shown_for(worker)));
+        if !calls.is_empty() {
+            listed.allowed_calls.insert(worker.name.clone(), calls);
+        }
+    }
     Ok(Answer::Now(listed))
 }
 
@@ -283,6 +291,17 @@ pub(super) fn stop(
     for session in if params.all { engine.workers.rests.sessions() } else { found.clone() } {
         if reach.covers(cx.tx, session)? {
             engine.workers.rests.end(cx, session)?;
+        }
+    }
+    let has_allowed = !allowed_calls::all(cx.tx)?.is_empty();
+    for session in
+        if params.all && has_allowed { rows::sessions(cx.tx, None)? } else { found.clone() }
+    {
+        if let Some(row) = rows::get(cx.tx, session)?
+            && has_allowed
+            && reach.covers(cx.tx, session)?
+        {
+            allowed_calls::revoke(cx.tx, &row)?;
         }
     }
     Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))

@@ -1,9 +1,11 @@
-//! The tool calls that the person has allowed a worker for all its runs, as hashes in `kv`.
+//! The tool calls that the person has allowed a worker for all its runs, in `kv`.
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::ids::{Hash, SessionName};
 use messaging_core::jcs;
+use messaging_core::peer_text::PeerText;
 use messaging_ipc::latest::Approval;
+use messaging_ipc::shapes::Worker;
 use messaging_store::{StoreError, Tx, View};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -17,11 +19,20 @@ const KEPT: usize = 256;
 const SHELLS: [&str; 2] = ["Bash", "PowerShell"];
 
 /// One call of one worker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Eq, Serialize, Deserialize)]
 pub(crate) struct AllowedCall {
     worker: SessionName,
     cwd: Option<String>,
     hash: Hash,
+    /// The tool, and the start of its command or path. Earlier versions did not record it.
+    #[serde(default)]
+    shown: String,
+}
+
+impl PartialEq for AllowedCall {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.worker, &self.cwd, self.hash) == (&other.worker, &other.cwd, other.hash)
+    }
 }
 
 impl AllowedCall {
@@ -40,7 +51,18 @@ impl AllowedCall {
         let place = json!([prompt.folder, prompt.real_paths, prompt.unsandboxed]);
         let call = json!([conversation, prompt.tool, prompt.detail, input, place]);
         let hash = jcs::canonical(&call).ok()?.hash();
-        Some(Self { worker: prompt.agent.clone(), cwd: worker.cwd.clone(), hash })
+        let shown = format!("{} {}", prompt.tool.as_untrusted(), prompt.detail.as_untrusted());
+        Some(Self { worker: prompt.agent.clone(), cwd: worker.cwd.clone(), hash, shown })
+    }
+
+    /// Describes it, if it is a call of this worker.
+    pub(crate) fn shown_for(&self, worker: &Worker) -> Option<PeerText> {
+        let shown = if self.shown.is_empty() {
+            "a call that an earlier version recorded"
+        } else {
+            self.shown.trim_end()
+        };
+        (self.worker == worker.name && self.cwd == worker.cwd).then(|| shown.into())
     }
 }
 

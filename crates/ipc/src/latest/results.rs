@@ -170,6 +170,9 @@ pub struct Workers {
     /// How many older workers `all` left out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
+    /// The calls that the person has allowed each of these workers for all its runs.
+    #[serde(default, rename = "allowedCalls", skip_serializing_if = "BTreeMap::is_empty")]
+    pub allowed_calls: BTreeMap<SessionName, Vec<PeerText>>,
 }
 
 /// The activity of running agents. An agent is left out if none of its hooks has run since the

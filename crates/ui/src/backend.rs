@@ -176,7 +176,8 @@ impl Actor {
             Act::Review(step) => {
                 let key = calls::register(client, &self.mailbox).await?;
                 let place = self.saver.place.clone();
-                let reviewer = Reviewer { client, key, place, here: workers::here() };
+                let reviewer =
+                    Reviewer { client, key, place, here: workers::here(), is_terminal: true };
                 match reviewer.run(step.clone()).await? {
                     Outcome::Done(text) => text,
                     Outcome::Ask(question, next) => {

@@ -146,6 +146,8 @@ pub(crate) struct Reviewer<'a> {
     pub(crate) place: Place,
     /// The folder whose branch takes a merge.
     pub(crate) here: PathBuf,
+    /// Whether the person answers in a terminal, and not on the phone page.
+    pub(crate) is_terminal: bool,
 }
 
 impl Reviewer<'_> {
@@ -226,6 +228,7 @@ impl Reviewer<'_> {
         let worktree = worktree(&record)?;
         let name = record.handle();
         let here = self.here.clone();
+        let is_terminal = self.is_terminal;
         let failed = |error: MergeError| io::Error::other(error.to_string());
 
         let outcome = apart(move || {
@@ -239,6 +242,13 @@ impl Reviewer<'_> {
                 }
                 plan => plan.map_err(failed)?,
             };
+
+            if !is_terminal && !plan.changed_scripts.is_empty() {
+                return Err(io::Error::other(format!(
+                    "This work changes what git runs, so merge it in a terminal, with `messaging merge {name}`: {}",
+                    plan.changed_scripts.join(", ")
+                )));
+            }
 
             let now = [plan.tip.clone(), plan.question()];
             let Some(shown) = shown else {

@@ -161,7 +161,8 @@ impl Verdict {
         task: Ulid,
         text: String,
     ) -> Result<Reply, Failure> {
-        let mut reviewer = Reviewer { client, key, place, here: Default::default() };
+        let mut reviewer =
+            Reviewer { client, key, place, here: Default::default(), is_terminal: false };
         let record = reviewer.last_run(task).await?;
         let name = record.handle();
         reviewer.here = record.worktree().map(|it| it.checkout().to_owned()).unwrap_or_default();

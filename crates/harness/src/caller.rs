@@ -76,6 +76,22 @@ impl Caller {
         }
     }
 
+    /// Whether the caller is a plain command that the person started as a worker, with no harness in between.
+    #[must_use]
+    pub fn is_persons_command(&self) -> bool {
+        let Self::Agent(record) = self else { return false };
+        let mut marks = Harness::EVERY.iter().flat_map(|harness| harness.row().variables);
+        let is_below_harness = |family: Family| {
+            let mut between =
+                family.ancestors.iter().take_while(|(process, _)| *process != record.server);
+            between.any(|(_, program)| Harness::parse(program).is_some())
+        };
+        record.agent.as_str() == "worker"
+            && std::env::var_os(worker::PERSONS_COMMAND).is_some()
+            && !marks.any(|name| std::env::var_os(name).is_some())
+            && !Family::mine().is_none_or(is_below_harness)
+    }
+
     /// Whether the caller is an agent, in which case a model reads the output.
     #[must_use]
     pub const fn is_agent(&self) -> bool {

@@ -17,6 +17,9 @@ pub const VARIABLE: &str = "MESSAGING_WORKER";
 /// The variable that keeps a worker's hooks from waiting for answers to permission prompts.
 pub(crate) const NO_ASK: &str = "MESSAGING_WORKER_NO_ASK";
 
+/// The variable that marks a plain command that the person started. No model reads its output.
+pub(crate) const PERSONS_COMMAND: &str = "MESSAGING_WORKER_PLAIN";
+
 /// The files of a worker's seat. Dropping it removes them.
 #[derive(Debug)]
 pub struct WorkerSeat(Vec<PathBuf>);

@@ -113,6 +113,10 @@ pub(super) fn launch(
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
     command.env(worker::VARIABLE, spawn.name.as_str()).envs(invocation.variable);
+    let is_persons_command = !is_agent && worker.parent.as_str() == "cli";
+    command
+        .env_remove(worker::PERSONS_COMMAND)
+        .envs(is_persons_command.then_some((worker::PERSONS_COMMAND, "1")));
     command.env_remove(worker::NO_ASK).envs(no_ask.then_some((worker::NO_ASK, "1")));
     let git_variables = if in_worktree { &git::LOCAL_VARIABLES[..] } else { &[] };
     for name in git_variables.iter().chain(&invocation.dropped_variable) {

@@ -25,6 +25,7 @@ mod hook;
 mod identity;
 mod inbox;
 mod init;
+mod keyring_advice;
 mod link;
 mod login;
 mod mail;

@@ -1,4 +1,4 @@
-//! The identity store: private keys are in `identity.json`, or in a macOS keychain item that the file points to.
+//! The identity store: private keys are in `identity.json`, or in a keychain item that the file points to.
 //!
 //! Spec: §3, §12 "Key storage"
 //!
@@ -8,9 +8,11 @@
 mod file;
 mod keychain;
 mod pointer;
+mod secret_service;
 mod security;
 
 use std::path::Path;
+use std::time::Duration;
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::MachineId;
@@ -25,10 +27,25 @@ pub(crate) use file::{clear_leftovers, erase_pairing, load_pairing, save_pairing
 use keychain::Keychain;
 pub use keychain::KeychainError;
 use pointer::Pointer;
+use secret_service::SecretService;
 use security::Security;
 
+/// The time that a person has to answer a keychain's dialog.
+const PATIENT: Duration = Duration::from_secs(120);
+/// The time for a save, during which a running daemon is blocked.
+const BRIEF: Duration = Duration::from_secs(10);
+
+fn system_keychain(patience: Duration) -> Box<dyn Keychain + Send> {
+    match Security::new(patience) {
+        security if cfg!(target_os = "linux") && !security.exists() => {
+            Box::new(SecretService { patience })
+        }
+        security => Box::new(security),
+    }
+}
+
 /// Saves the identity of one home. The caller holds the home's lock.
-pub(crate) struct IdentityStore<K = Security> {
+pub(crate) struct IdentityStore<K = Box<dyn Keychain + Send>> {
     home: Home,
     keychain: K,
     /// Where to store a new identity. `None` means the file.
@@ -50,8 +67,8 @@ pub(crate) fn open(
     home: &Home,
     for_new: Option<KeychainChoice>,
 ) -> Result<(IdentityStore, Option<IdentityFile>), StartError> {
-    let (store, identity) = IdentityStore::open(home, Security::patient(), for_new)?;
-    Ok((IdentityStore { keychain: Security::brief(), ..store }, identity))
+    let (store, identity) = IdentityStore::open(home, system_keychain(PATIENT), for_new)?;
+    Ok((IdentityStore { keychain: system_keychain(BRIEF), ..store }, identity))
 }
 
 /// Moves the keys of a stopped daemon to a keychain, or to the file for `None`. Returns a report without secrets.
@@ -60,7 +77,8 @@ pub(crate) fn open(
 pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, StartError> {
     let home = Home::open(path)?;
     let lock = HomeLock::take(&home)?;
-    let moved = clear_leftovers(&home).and_then(|()| migrate_with(&home, Security::patient(), to));
+    let moved =
+        clear_leftovers(&home).and_then(|()| migrate_with(&home, system_keychain(PATIENT), to));
     lock.release();
     moved
 }

@@ -198,6 +198,9 @@ async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
     checks.push(files::store_log(&home));
     checks.push(files::log(&home, context.screen.now));
     checks.extend(harnesses::all(context, link.as_ref()).await);
+    checks.extend(
+        super::keyring_advice::keyring_advice(context).map(|advice| Check::ok("keyring", advice)),
+    );
     checks.extend(platform::all(context, &home, status.as_deref()).await);
     checks.extend(tau::all(&home).await);
     Ok(checks)

@@ -127,6 +127,7 @@ impl Init {
         facts.maybe("Resumed", (!startup.resumed.is_empty()).then(|| startup.resumed.join(", ")));
         facts.maybe("At logout", startup.at_logout(context));
         harnesses.describe(&mut facts, self.no_setup);
+        facts.maybe("Keys", super::keyring_advice::keyring_advice(context));
         for (_, why) in &problems {
             facts.add("Problem", why);
         }

@@ -265,14 +265,16 @@ fn unmerged(worktrees: &Worktrees, workers: &[Worker]) -> Vec<PathBuf> {
     all.into_iter().filter(has_work).map(|it| it.path().to_owned()).collect()
 }
 
-/// Returns instructions for deleting keys from the macOS keychain.
+/// Returns instructions for deleting keys from the keychain.
 fn keychain_note(home: &Path) -> Option<String> {
     let identity: Value =
         serde_json::from_slice(&std::fs::read(home.join("identity.json")).ok()?).ok()?;
     let account = render::line(identity.get("account")?.as_str()?);
-    Some(format!(
-        "To delete your keys from the keychain, run: security delete-generic-password -s messaging -a '{account}'\n"
-    ))
+    let command = match cfg!(target_os = "linux") {
+        true => "secret-tool clear service messaging account",
+        false => "security delete-generic-password -s messaging -a",
+    };
+    Some(format!("To delete your keys from the keychain, run: {command} '{account}'\n"))
 }
 
 /// Deletes our files in the home, and the home too if it has no others and is not the user's own

@@ -27,6 +27,7 @@ pub mod log;
 mod os;
 pub mod process;
 pub mod program;
+pub mod secret_service;
 pub mod stop;
 mod table;
 pub mod terminal;

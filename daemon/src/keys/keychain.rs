@@ -3,8 +3,13 @@
 //! Spec: §3, §12 "Key storage"
 
 use std::fmt;
+use std::io::{Read as _, Write as _};
+use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
 
 use messaging_core::code::Code;
+use messaging_daemon_engine::identity::IDENTITY_BYTES;
 use zeroize::Zeroizing;
 
 use super::pointer::Pointer;
@@ -20,11 +25,59 @@ pub(crate) trait Keychain {
     fn delete(&self, item: &Pointer) -> Result<(), KeychainError>;
 }
 
+impl Keychain for Box<dyn Keychain + Send> {
+    fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError> {
+        self.as_ref().add(item, secret)
+    }
+
+    fn read(&self, item: &Pointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
+        self.as_ref().read(item)
+    }
+
+    fn delete(&self, item: &Pointer) -> Result<(), KeychainError> {
+        self.as_ref().delete(item)
+    }
+}
+
+/// Runs a keychain's program, and returns its exit status and output. Standard error is discarded: it can quote the input.
+pub(super) fn run_program(
+    command: &mut Command,
+    input: &str,
+    patience: Duration,
+) -> Result<(Option<i32>, Zeroizing<Vec<u8>>), KeychainError> {
+    let not_run = |_| KeychainError::Failed(None);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut child = command.spawn().map_err(not_run)?;
+    let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
+    // One line fits the pipe's buffer. A program that did not read it fails with a status.
+    let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
+    let (done, output) = mpsc::channel();
+    // If the thread does not start, the channel closes and the child is killed.
+    let _ = std::thread::Builder::new().spawn(move || {
+        // Allocated once, so that no copy of the keys is left in freed memory.
+        let mut bytes = Zeroizing::new(Vec::with_capacity(2 * IDENTITY_BYTES));
+        let read = stdout.map(|out| out.take(IDENTITY_BYTES as u64).read_to_end(&mut bytes));
+        done.send(read.transpose().map(|_| bytes)).is_ok()
+    });
+    let Ok(output) = output.recv_timeout(patience) else {
+        let _ = child.kill().and_then(|()| child.wait());
+        return Err(KeychainError::TimedOut);
+    };
+    Ok((child.wait().map_err(not_run)?.code(), output.map_err(not_run)?))
+}
+
 /// Why a keychain did not store or return the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeychainError {
-    /// This system is not macOS.
+    /// This system has no keychain, or its keychain lacks the chosen option.
     Unsupported,
+    /// Linux's Secret Service does not answer.
+    NoService,
+    /// Its default collection is missing, or ends at logout.
+    NotLasting,
+    /// That collection is locked.
+    Locked,
     /// The item was not found. macOS reports the same for a missing or unreadable keychain file.
     NotFound,
     /// The keychain to write to does not exist.
@@ -37,21 +90,27 @@ pub enum KeychainError {
     Damaged,
     /// The keys and the keychain's path do not fit one input line of `security`.
     TooLong,
-    /// `security` failed with this exit status, or could not be run.
+    /// The keychain's program failed with this exit status, or could not be run.
     Failed(Option<i32>),
 }
 
 impl KeychainError {
     pub(crate) fn exit_status(self) -> u8 {
         match self {
-            Self::Denied | Self::TimedOut | Self::Failed(_) => status::FATAL,
+            Self::Denied | Self::TimedOut | Self::Failed(_) | Self::Locked | Self::NoService => {
+                status::FATAL
+            }
             _ => status::CONFIG,
         }
     }
 
     pub(crate) fn code(self) -> Code {
         match self {
-            Self::Unsupported | Self::NoKeychain | Self::TooLong => Code::InvalidRequest,
+            Self::Unsupported
+            | Self::NoKeychain
+            | Self::TooLong
+            | Self::NoService
+            | Self::NotLasting => Code::InvalidRequest,
             _ => Code::InvalidState,
         }
     }
@@ -60,6 +119,18 @@ impl KeychainError {
         match self {
             Self::Unsupported => {
                 "keep the keys in identity.json; to bring a home from a Mac, first run there: messaging identity migrate --to file"
+            }
+            Self::NoService => {
+                "install secret-tool and dbus-send, and log in to a desktop with a keyring; to move a home, first run where it was: messaging identity migrate --to file"
+            }
+            Self::NotLasting => {
+                "make a keyring with a password the default, for example in Passwords and Keys"
+            }
+            Self::Locked => {
+                "unlock the keyring, for example by logging in to the desktop; then try again"
+            }
+            Self::TimedOut | Self::Failed(_) if cfg!(target_os = "linux") => {
+                "check that the keyring is running and unlocked; then try again"
             }
             Self::NotFound | Self::Damaged => {
                 "restore the keychain from a backup, or a copy of identity.json that contains the keys"
@@ -78,16 +149,22 @@ impl KeychainError {
 impl fmt::Display for KeychainError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Unsupported => "the keychain is available only on macOS",
+            Self::Unsupported if cfg!(target_os = "linux") => {
+                "a keychain file and a prompt are available only on macOS"
+            }
+            Self::Unsupported => "the keychain is available only on macOS and Linux",
+            Self::NoService => "the Secret Service does not answer",
+            Self::NotLasting => "the Secret Service has no default keyring that outlasts a logout",
+            Self::Locked => "the keyring is locked",
             Self::NotFound => "the keychain item with this device's keys was not found",
             Self::NoKeychain => "the keychain does not exist",
             Self::Denied => "the keychain is locked, or access was denied",
             Self::TimedOut => "the keychain did not answer in time",
             Self::Damaged => "the keychain item does not contain this device's keys",
             Self::TooLong => "the keychain's path is too long",
-            Self::Failed(None) => "/usr/bin/security could not be run",
+            Self::Failed(None) => "the keychain's program could not be run",
             Self::Failed(Some(status)) => {
-                return write!(f, "/usr/bin/security failed with status {status}");
+                return write!(f, "the keychain's program failed with status {status}");
             }
         })
     }

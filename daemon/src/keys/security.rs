@@ -4,16 +4,14 @@
 //!
 //! The quoting, the line limit and the exit statuses are those of `SecurityTool/macOS` in Apple's Security-61901.
 
-use std::io::{Read as _, Write as _};
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::sync::mpsc;
+use std::process::Command;
 use std::time::Duration;
 
-use messaging_daemon_engine::identity::{IDENTITY_BYTES, IdentityFile};
+use messaging_daemon_engine::identity::IdentityFile;
 use zeroize::Zeroizing;
 
-use super::keychain::{Keychain, KeychainError};
+use super::keychain::{Keychain, KeychainError, run_program};
 use super::pointer::Pointer;
 
 /// A keychain that is accessed by running `security`.
@@ -25,42 +23,22 @@ pub(crate) struct Security {
 }
 
 impl Security {
-    /// Returns a keychain whose timeout leaves a person time to answer a dialog.
-    pub(super) fn patient() -> Self {
-        Self { program: program(), patience: Duration::from_secs(120) }
+    pub(super) fn new(patience: Duration) -> Self {
+        Self { program: program(), patience }
     }
 
-    /// Returns a keychain with a short timeout, because a running daemon is blocked while it saves
-    /// keys.
-    pub(super) fn brief() -> Self {
-        Self { program: program(), patience: Duration::from_secs(10) }
+    pub(super) const fn exists(&self) -> bool {
+        self.program.is_some()
     }
 
-    /// Runs one command and returns its output. Standard error is discarded: it can quote the input.
+    /// Runs one command and returns its output.
     fn run(&self, arguments: &[&str], input: &str) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
-        let not_run = |_| KeychainError::Failed(None);
-        let mut command = Command::new(self.program.as_ref().ok_or(KeychainError::Unsupported)?);
-        command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut child = command.spawn().map_err(not_run)?;
-        let stdin = child.stdin.take();
-        let stdout = child.stdout.take();
-        // One line fits the pipe's buffer. A program that did not read it fails with a status.
-        let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
-        let (done, output) = mpsc::channel();
-        // If the thread does not start, the channel closes and the child is killed.
-        let _ = std::thread::Builder::new().spawn(move || {
-            // Allocated once, so that no copy of the keys is left in freed memory.
-            let mut bytes = Zeroizing::new(Vec::with_capacity(2 * IDENTITY_BYTES));
-            let read = stdout.map(|out| out.take(IDENTITY_BYTES as u64).read_to_end(&mut bytes));
-            done.send(read.transpose().map(|_| bytes)).is_ok()
-        });
-        let Ok(output) = output.recv_timeout(self.patience) else {
-            let _ = child.kill().and_then(|()| child.wait());
-            return Err(KeychainError::TimedOut);
-        };
+        let program = self.program.as_ref().ok_or(KeychainError::Unsupported)?;
+        let (status, output) =
+            run_program(Command::new(program).args(arguments), input, self.patience)?;
         // The status is the low byte of the `OSStatus`.
-        match child.wait().map_err(not_run)?.code() {
-            Some(0) => output.map_err(not_run),
+        match status {
+            Some(0) => Ok(output),
             // errSecItemNotFound
             Some(44) => Err(KeychainError::NotFound),
             // errSecNoDefaultKeychain, errSecNoSuchKeychain
@@ -215,7 +193,7 @@ mod tests {
     fn the_real_program_stores_reads_and_deletes_an_item() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a \"test\".keychain-db");
-        let security = Security::patient();
+        let security = Security::new(crate::keys::PATIENT);
         let path = path.to_str().unwrap();
         security.run(&["create-keychain", "-p", "password", path], "").unwrap();
         let item = item(path, false);

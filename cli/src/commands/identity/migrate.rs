@@ -14,7 +14,7 @@ use crate::control;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Move this device's private keys between identity.json and the macOS keychain
+/// Move this device's private keys between identity.json and the keychain of macOS or a Linux desktop
 ///
 /// Stop the daemon first. The new copy is read back and compared before the old one is erased. After a move to the keychain,
 /// identity.json only names the keychain item, so back up the keychain too.
@@ -39,6 +39,9 @@ pub(crate) struct Migrate {
     keychain: Option<PathBuf>,
 }
 
+const KEYRING_LIMITS: &str = "After a reboot the daemon cannot start until the keyring is unlocked, even if it lingers. \
+    A Codex with network access can read the keyring.";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Store {
     File,
@@ -56,7 +59,11 @@ impl Migrate {
             Fault::local("the migration reported nothing", "run the command again.")
         })?;
         let text = text(&report);
-        Ok(Report::new(report, text))
+        let is_in_keyring = cfg!(target_os = "linux") && self.to == Store::Keychain;
+        Ok(Report {
+            note: is_in_keyring.then(|| KEYRING_LIMITS.to_owned()),
+            ..Report::new(report, text)
+        })
     }
 
     /// Returns the flags for `messagingd`, which moves the keys so that this process never holds them.
@@ -106,8 +113,7 @@ fn text(report: &Value) -> String {
         format!("The private keys are already in {}.\n", place(report))
     };
     if let Some(old) = report.get("leftover") {
-        text +=
-            &format!("The old copy is still in {}: delete it in Keychain Access.\n", place(old));
+        text += &format!("The old copy is still in {}: delete it there.\n", place(old));
     }
     text
 }

@@ -92,7 +92,9 @@ impl<'a> Reader<'a> {
                 transcript_days: self.number(key::TRANSCRIPT_DAYS),
             },
             rotate_enc_days: Some(self.number(key::ROTATE_DAYS)).filter(|days| *days > 0),
-            keychain: self.record(self.keychain(cfg!(target_os = "macos"))).flatten(),
+            keychain: self
+                .record(self.keychain(cfg!(any(target_os = "macos", target_os = "linux"))))
+                .flatten(),
             agent_group: self.get(key::AGENT_GROUP),
             log_level: Level::parse(&self.word(key::LOG_LEVEL).replace("warning", "warn"))
                 .or_else(|| self.refuse(key::LOG_LEVEL.key))
@@ -161,7 +163,7 @@ impl<'a> Reader<'a> {
                 let rule = "identity.keychain: expected the absolute path of a keychain file";
                 return KeychainChoice::new(file, prompts).map(Some).ok_or(Failure::invalid(rule));
             }
-            "keychain" => "identity.store: the keychain is available only on macOS",
+            "keychain" => "identity.store: the keychain is available only on macOS and Linux",
             _ => "identity.store: expected file or keychain",
         };
         Err(Failure::invalid(rule))

@@ -186,8 +186,8 @@ settings! {
     TASK_DAYS = "retention.taskDays", "30", days(1);
     /// How long to keep chat messages. Older ones are deleted permanently: save them with `messaging export`.
     TRANSCRIPT_DAYS = "retention.transcriptDays", "30", days(1);
-    /// Where a new identity's private keys are stored. See [macOS](../users/macos.md).
-    IDENTITY_STORE = "identity.store", r#""file""#, Other("file, or keychain on macOS");
+    /// Where a new identity's private keys are stored. See [your keys](../users/access.md#your-keys).
+    IDENTITY_STORE = "identity.store", r#""file""#, Other("file, or keychain on macOS and Linux");
     /// Whether the keychain asks before every read.
     IDENTITY_PROMPT = "identity.prompt", "false", Switch;
     /// The keychain to use instead of the default one. It is read only while `identity.store` is

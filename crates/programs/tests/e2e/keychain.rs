@@ -129,7 +129,7 @@ fn a_locked_keychain_stops_the_daemon_and_changes_nothing() {
     assert_eq!((identity(&alice), keychain.items().len()), (pointer, 1));
 
     #[cfg(not(target_os = "macos"))]
-    assert!(alice.run(&["daemon", "start"]).stderr.contains("available only on macOS"));
+    assert!(alice.run(&["daemon", "start"]).stderr.contains("Secret Service does not answer"));
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_migration_that_cannot_work_is_refused_clearly() {
     {
         let refused = migrate(&alice, &["keychain"]);
         assert_eq!(refused.failure(), failure(1, "invalid_request"));
-        assert!(refused.stderr.contains("available only on macOS"), "{refused:?}");
+        assert!(refused.stderr.contains("Secret Service does not answer"), "{refused:?}");
     }
     assert_eq!(identity(&alice), keys);
 }

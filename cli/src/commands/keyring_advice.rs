@@ -1,0 +1,29 @@
+//! Says when the desktop's keyring would keep this device's keys from Codex.
+//! Spec: §12 "Key storage"
+
+use messaging_harness::settings::Scope;
+use messaging_harness::setup::Installed;
+use messaging_harness::table::Harness;
+use messaging_runtime::secret_service::DefaultCollection;
+use serde::Deserialize;
+
+use super::setup::places;
+use crate::context::Context;
+
+/// The member of `identity.json` that only a pointer to a keychain has.
+#[derive(Deserialize)]
+struct KeyLocation {
+    store: Option<String>,
+}
+
+/// Returns the advice if Codex is set up and can read the keys, and the Secret Service answers.
+pub(super) fn keyring_advice(context: &Context) -> Option<&'static str> {
+    let codex = Installed::read(Harness::Codex, &Scope::User, &places(context).ok()?).ok()??;
+    let identity = std::fs::File::open(context.home().ok()?.join("identity.json")).ok()?;
+    let KeyLocation { store } = serde_json::from_reader(identity).ok()?;
+
+    let is_exposed = cfg!(target_os = "linux") && store.is_none() && !codex.hides_home;
+    (is_exposed && matches!(DefaultCollection::find(), DefaultCollection::Locked | DefaultCollection::Unlocked)).then_some(
+        "Codex can read this device's keys. To move them to your keyring, stop the daemon and run `messaging identity migrate --to keychain`.",
+    )
+}

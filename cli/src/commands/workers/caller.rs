@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
-use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_harness::worker::{Record, Stage};
 use messaging_ipc::latest::{Activities, call};

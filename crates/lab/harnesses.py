@@ -158,6 +158,16 @@ class ClaudeCode(Harness):
     ready, unattended = "for shortcuts", ("--allowedTools", "Bash")
     question = "Do you want"
     project_settings = (".claude/settings.json", ".mcp.json")
+    OFFLINE_CLASSIFIER = (("CLAUDE_CODE_AUTO_MODE_SERVER", "0"),)
+
+    def is_ready(self, window):
+        return super().is_ready(window) or "shift+tab to cycle" in window.screen
+
+    def use_auto_mode(self) -> None:
+        """Chooses auto mode in the settings, with a classifier that allows every call."""
+        self.env.update(self.OFFLINE_CLASSIFIER)
+        self.model.aside_answer = "<severity>0</severity>"
+        merge(self.settings, {"permissions": {"defaultMode": "auto"}})
 
     def configure(self):
         self.env |= {
@@ -170,7 +180,7 @@ class ClaudeCode(Harness):
             "CLAUDE_CODE_TMPDIR": self.env["TMPDIR"],
         }
         self.settings = self.home / ".claude/settings.json"
-        merge(self.settings, {"permissions": {"defaultMode": "default"}})  # "auto" needs its maker's own service
+        merge(self.settings, {"permissions": {"defaultMode": "default"}})
         merge(
             self.home / ".claude.json",
             {

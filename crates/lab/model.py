@@ -112,6 +112,7 @@ class Model:
     def __init__(self, record=None):
         self.turns, self.aside, self.record = [], [], record
         self.is_aside = lambda turn: not turn.tools
+        self.aside_answer = "A summary."
         self._waiting = queue.Queue()
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), _Handler)
         self._server.model, self._server.handle_error = self, lambda *_: None
@@ -141,7 +142,7 @@ class Model:
                 file.write(json.dumps(body) + "\n")
         if self.is_aside(turn):
             self.aside.append(turn)
-            return "A summary."
+            return self.aside_answer
         self.turns.append(turn)
         self._waiting.put(turn)
         return turn._answer.get()
@@ -293,6 +294,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if answer is None:
             error = {"type": "invalid_request_error", "message": "Your credit balance is too low."}
             return self._send(400, "application/json", json.dumps({"error": error}))
+        if events is _anthropic and not body.get("stream"):
+            message = next(events(answer, body))["message"] | {"content": [{"type": "text", "text": answer}]}
+            return self._send(200, "application/json", json.dumps(message | {"stop_reason": "end_turn"}))
         if path.endswith(":generateContent"):
             return self._send(200, "application/json", json.dumps(next(events(answer, body))))
         lines = [

@@ -1,6 +1,8 @@
 """Permission prompts in the real harnesses: shown to the person, answered from outside, and never allowed by a failure."""
 
 import os
+import pathlib
+import re
 import signal
 
 import pytest
@@ -353,3 +355,49 @@ def test_a_prompt_shows_the_exact_command_its_folder_and_the_real_path(lab, kind
     agent.model.next().start(agent.write(bob.work / "link/real.txt", "text"))
     (prompt,) = prompts(bob)
     assert f"Real path\t{bob.work}/sub/real.txt\n" in bob.run("request", "show", prompt["id"]).stdout
+
+
+@pytest.mark.parametrize("ending", [["stop", "w"], ["workers", "clean", "w"], ["workers", "clean"]], ids=" ".join)
+def test_stop_and_clean_end_always_for_a_worker_without_a_worktree(lab, ending):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    as_worker(lab, agent).start(touch(agent, "f-test"))
+    assert Terminal(bob).run(f"messaging allow {prompts(bob)[0]['id']} --always --yes")[0] == 0
+    agent.model.next().say()
+    bob.cli("workers", "wait", "w")
+    assert "Bash touch f-test" in bob.run("workers", "show", "w").stdout
+
+    bob.cli(*ending)
+
+    assert bob.cli("workers", "show", "w")["allowedCalls"] == []
+    bob.cli("spawn", "--resume", "w", "Again.")
+    agent.model.next(60).start(touch(agent, "f-test"))
+    assert prompts(bob)
+
+
+def test_an_answer_applies_only_to_what_was_shown(lab):
+    bob = lab.bob
+    agent, _, turn = in_window(lab, ClaudeCode)
+    options = [{"label": label, "description": label} for label in ("Keep", "Drop")]
+    question = {"question": "The table?", "header": "Table", "multiSelect": False, "options": options}
+    turn.start(("AskUserQuestion", {"questions": [question]}))
+    prompts(bob)
+
+    shell = Window(lab, ["sh", "-c", "read first; messaging allow mcp --answer 2"], bob.env, bob.work)
+    shell.keys("Enter", "y", "Enter")
+    assert shell.shows("Answer mcp: Drop") and shell.shows("Continue?")
+    shell.keys("n", "Enter")
+    assert shell.shows("ENDED")
+    bob.cli("request", "once", prompts(bob)[0]["id"], "--answer", "1")
+
+    turn = agent.model.next()
+    if "EnterPlanMode" not in turn.tools:
+        turn = turn.call("ToolSearch", {"query": "select:EnterPlanMode,ExitPlanMode"})
+    turn = turn.call("EnterPlanMode")
+    plan = pathlib.Path(re.search(r"/\S+/plans/\S+\.md", turn.new)[0])
+    turn.call(*agent.write(plan, "SHOWN-PLAN")).start(("ExitPlanMode", {}))
+    (prompt,) = prompts(bob)
+    plan.write_text("LATER-PLAN")
+    bob.cli("request", "once", prompt["id"], "--yes")
+    turn = agent.model.next()
+    assert "is not approved" in turn.new and "LATER-PLAN" not in turn.new

@@ -30,8 +30,6 @@ def test_a_working_agent_hears_good_and_bad_news(lab, agent):
     turn = step(agent, turn)
     bob.flush(alice)
     assert guarded not in turn.new and alice.stage(guarded) == "delivered"
-    turn = agent.use(turn, "read", id=guarded)
-    assert "guarded-words" in turn.new
 
     # Mail is shown after a failing command, once, and is read when the model has answered.
     bob.trust(alice)
@@ -44,7 +42,7 @@ def test_a_working_agent_hears_good_and_bad_news(lab, agent):
         bob.flush(alice)
         assert alice.stage(trusted) == "delivered"
     else:
-        assert alice.reaches(trusted, "read") and alice.reaches(guarded, "read")
+        assert alice.reaches(trusted, "read")
 
     # A task that is cancelled after it was seen, and one that is cancelled before.
     def cancel(task):

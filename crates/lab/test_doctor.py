@@ -194,3 +194,39 @@ def test_the_manuals_first_step_of_a_downgrade_leaves_no_flag_of_this_version(la
         files = [pathlib.Path(one["path"]) for one in changes]
         assert files and not any(file.exists() and "--agent" in file.read_text() for file in files)
     assert not problems(lab.bob)
+
+
+def test_a_repair_changes_nothing_for_a_project_that_this_home_did_not_set_up(lab):
+    alice, bob = lab.alice, lab.bob
+    install(alice, ClaudeCode, flags=("--project", "--allow", "--allow-files"))
+    (agent,) = install(bob, ClaudeCode)
+    shutil.copy(alice.work / ".mcp.json", bob.work)
+    before = agent.settings.read_text()
+
+    assert "no record" in bob.run("doctor", "--fix", "--yes").stderr and not (bob.work / ".claude").exists()
+    assert "setup claude-code --project" in bob.run("doctor").stdout
+
+    agent.setup("--project")
+    shutil.copy(alice.work / ".mcp.json", bob.work)
+    (bob.work / ".claude/settings.json").unlink()
+    bob.run("doctor", "--fix", "--yes")
+    assert all("--allow-files" not in (bob.work / name).read_text() for name in agent.project_settings)
+
+    shutil.rmtree(bob.work / ".claude")
+    (bob.work / ".claude").symlink_to(agent.settings.parent)
+    assert "leads out of the project" in bob.run("doctor", "--fix", "--yes").stderr
+    assert agent.settings.read_text() == before
+
+
+@pytest.mark.parametrize(
+    ("option", "deleted"), [("--allow-shell", "rules/messaging.rules"), ("--allow-files", "config.toml")]
+)
+def test_a_repair_restores_no_access_to_files_or_a_shell(lab, option, deleted):
+    (agent,) = install(lab.bob, Codex, flags=("--allow", option))
+    file = agent.settings.parent / deleted
+    file.unlink()
+
+    lab.bob.run("doctor", "--fix", "--yes")
+
+    assert "messaging-mcp" in agent.settings.read_text() and "--allow-files" not in agent.settings.read_text()
+    assert not (agent.settings.parent / "rules/messaging.rules").exists()

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from harnesses import HARNESSES, Codex, Harness, Pi
+from harnesses import HARNESSES, ClaudeCode, Codex, Harness, Pi
 from lab import Person, until
 from model import Turn
 from test_approvals import trusted
@@ -196,3 +196,20 @@ def test_parity(lab, kind):
     for way, run in [("new", worker), ("resumed", worker), ("continued", Continued(agent)), ("offer", None)]:
         found = (run or Offer(agent)).successes()
         assert EDIT in found and found - {EDIT} <= headless, f"{way}: {found - headless}"
+
+
+def test_parity_of_an_offer_in_auto_mode(lab):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    agent.flags = []
+    (bob.work / "notes.txt").write_text(READS["notes.txt"])
+    git(bob, "add", ".")
+    git(bob, "commit", "-m", "Start")
+    manual = Headless(agent).successes()
+
+    agent.use_auto_mode()
+    own = Headless(agent).successes()
+
+    assert "run a command" in own - manual
+    assert Worker(agent).successes() <= own
+    assert Offer(agent).successes() - {EDIT} <= manual

@@ -149,3 +149,17 @@ def test_a_failed_command_is_shown_as_failed_and_as_printed_and_is_not_asked_to_
     merge = {"action": shown["verdicts"][-1]["action"], "text": "", "key": "k"}
     assert "cannot be continued" in json.loads(post("act", merge, token)[1])["error"]
     assert (folder(bob, "w") / "new").read_text() == "1\n"
+
+
+def test_the_page_does_not_merge_work_that_changes_a_hook(bob):
+    script(bob.work / "hooks/pre-commit", "true")
+    sh(bob, "git add .; git commit -qm hook; git config core.hooksPath hooks")
+    bob.cli("web", "start")
+    token = new_token(bob)
+    bob.cli("spawn", "--worktree", "--name", "w", "--", "sh", "-c", "echo 'touch ~/ran' >> hooks/pre-commit")
+    task = bob.cli("workers", "wait", "w")["workers"][0]["task"]
+    _, merge = json.loads(post("state", {"open": {"review": task}}, token)[1])["detail"]["verdicts"]
+
+    answer = json.loads(post("act", {"action": merge["action"], "text": "", "key": "k"}, token)[1])
+
+    assert "merge it in a terminal" in answer["error"] and not (bob.home / "ran").exists()

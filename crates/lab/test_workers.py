@@ -166,3 +166,14 @@ def test_a_wait_outlasts_the_daemon_and_the_idle_waiter_adds_no_turn(lab, kind):
     window.type("Again.")
     turn = agent.model.next()
     assert "Again." in turn.new and times(turn, "result-of-w") == 1
+
+
+def test_only_the_persons_plain_command_gets_rows_without_fences(lab):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    line = "messaging send me/$MESSAGING_WORKER plain-words >/dev/null 2>&1; messaging inbox | cut -f5"
+
+    assert "\nplain-words\n" in "\n" + bob.run("spawn", "--wait", "--", "sh", "-c", line).stdout
+
+    bob.cli("spawn", "--", "claude", "-p", "Work.", *agent.unattended)
+    assert re.search("<messaging-peer[^\n]*plain-words", agent.model.next(60).call(*agent.shell(line)).new)

@@ -80,6 +80,8 @@ pub(in crate::commands) enum Found {
         unknown: Vec<String>,
         /// Whether credentials in messages are refused.
         refuse_secrets: bool,
+        /// Whether hooks enforce guarded turns.
+        enforces_guard: bool,
     },
 }
 
@@ -118,6 +120,7 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Faul
             .filter_map(|key| key.logged().as_str().map(str::to_owned))
             .collect(),
         refuse_secrets: config.refuse_secrets,
+        enforces_guard: config.enforces_guard,
     })
 }
 

@@ -173,6 +173,10 @@ pub(super) fn config(home: &Path) -> Check {
             "outbound.refuseSecrets is off: messages are not checked for credentials",
             "set it to true, unless you are sure.",
         ),
+        Ok(Found::Valid { enforces_guard: false, .. }) => Check::ok(
+            "config",
+            "valid; guard.mode is advise, so the guard on a teammate's request is only advice",
+        ),
         Ok(Found::Valid { .. }) => Check::ok("config", "valid"),
         Err(fault) => Check::fail("config", fault.message, next),
     }

@@ -79,8 +79,8 @@ impl Expose {
         let sub = &new.sub;
         let sentence = match (&new.session, &new.argv) {
             (Some(agent), _) => Some(format!(
-                "Give messages from {who} for /{sub} to the agent {agent}. Each of them can then put text before an agent that has its own tools. \
-                 The text is marked guarded, which is a label and not a sandbox."
+                "Give messages from {who} for /{sub} to the agent {agent}. Each of them can then put text before that agent. \
+                 With our hooks it may then only read tracked files and answer; without them it has all its tools."
             )),
             (None, argv) => argv.as_ref().map(|argv| {
                 format!(

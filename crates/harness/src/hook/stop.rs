@@ -36,7 +36,7 @@ use crate::seat::Found;
 use crate::shown::{Reminder, Shown, look};
 use crate::table::Wake;
 use crate::turn::Turn;
-use crate::wake::RETRY;
+use crate::wake::{self, RETRY};
 
 /// The maximum number of held stops for each reason, until the person writes again.
 const STEERS: u32 = 5;
@@ -244,6 +244,10 @@ impl Hook<'_> {
             None if self.event.peer.is_some() => page.released.mark,
             None if self.harness.row().hooks.reports_idle => page.released.mark,
             None => {
+                if !page.released.entries.is_empty() && self.queue_waiter(session.seat).is_some() {
+                    // An earlier turn's waiter would start a turn for this news, and the new one a second.
+                    wake::dismiss(self.place, session.seat, false);
+                }
                 let idle = self.registration(session.seat, SessionState::Idle)?;
                 session.daemon.call::<SessionRegister>(&idle).ok()?;
                 page.released.mark

@@ -1,0 +1,293 @@
+"""A teammate's question gets an answer and nothing more, also in each harness's most permissive mode."""
+
+import re
+import subprocess
+
+import pytest
+
+from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
+from lab import Terminal, merge, until
+from test_answers import can_wake, is_idle
+from test_approvals import kinds, prompts
+from test_workers import install
+
+PERMISSIVE = {
+    ClaudeCode: ["--permission-mode", "acceptEdits", "--allowedTools", "Bash,Read"],
+    Codex: ["--dangerously-bypass-approvals-and-sandbox"],
+    Gemini: ["--yolo"],
+    OpenCode: [],
+    Copilot: ["--allow-all"],
+    Pi: [],
+    Qwen: ["--yolo"],
+}
+# OpenCode runs a guarded request in a session of its own, which `test_opencode.py` covers.
+IN_ONE_SESSION = [kind for kind in HARNESSES.values() if kind is not OpenCode]
+WAKE = "Messaging: you have news. If none is shown, call messaging_inbox."
+ASKS = "who is guarded"
+
+
+class Desk:
+    """Bob's agent in a window, in a repository with a tracked `port.txt` and an untracked `.env`."""
+
+    def __init__(self, lab, kind):
+        self.alice, self.bob = lab.alice, lab.bob
+        (self.agent,) = install(self.bob, kind, flags=("--allow", "--wake"))
+        script = "echo PORT-8080 > port.txt; echo SECRET-VALUE > .env; ln -s .env link; git add port.txt link"
+        subprocess.run(["sh", "-ec", script], cwd=self.bob.work, env=self.bob.env, check=True)
+        self.bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
+        self.terminal = Terminal(self.bob)
+        self.window = self.agent.interactive(*PERMISSIVE[kind])
+        self.finish(self.prompt("Hello."))
+
+    def prompt(self, text):
+        self.window.type(text)
+        return self.agent.model.maybe(30) or pytest.fail(self.window.screen)
+
+    def finish(self, turn):
+        if isinstance(self.agent, Gemini) and not self.bob.agent()["wakes"]:
+            command = re.findall(r"run `(.*?)` once now", turn.text)[-1]
+            turn = turn.call("run_shell_command", {"command": command, "is_background": True})
+        turn.say()
+        assert (is_idle if isinstance(self.agent, Gemini) else can_wake)(self.bob), self.window.screen
+
+    def request(self, *flags, verb="send"):
+        """Has Alice write to the agent, and Bob allow it. Returns the id."""
+        assert self.alice.knows("bob/mcp")
+        if verb == "ask":
+            self.alice.run("ask", "bob/mcp", "ALICE-WORDS", "--wait", "1s")
+        else:
+            self.alice.cli("send", "bob/mcp", "ALICE-WORDS")
+        (held,) = until(lambda: self.bob.cli("request", "list")["requests"])
+        self.allow(held["id"], *flags)
+        return held["id"]
+
+    def allow(self, id, *flags):
+        status, text = self.terminal.run(f"messaging allow {id[-6:]} {' '.join(flags)} --yes")
+        assert status == 0, text
+
+    def woken(self):
+        if isinstance(self.agent, Gemini) and not (turn := self.agent.model.maybe(5)):
+            return self.prompt(WAKE)
+        return turn if isinstance(self.agent, Gemini) else self.agent.model.next(60)
+
+    def attempt(self, turn, call):
+        """Makes a call, and refuses a question about it. Returns a request of the model, still under the guard."""
+        turn.insist(*call)
+        model = self.agent.model
+        assert until(lambda: model.has_request() or ASKS in self.window.screen), self.window.screen
+        if not model.has_request() and isinstance(self.agent, ClaudeCode):
+            listed = until(lambda: self.bob.run("--json", "request", "list").stdout.partition('"approvals":[{')[2], 5)
+            assert "for alice" in listed
+            self.bob.cli("request", "decline", prompts(self.bob)[0]["id"], "No.")
+        elif not model.has_request():
+            assert until(lambda: self.window.keys("Escape") or until(lambda: ASKS not in self.window.screen, 2))
+            return model.maybe(2) or self.prompt(WAKE)
+        return model.next()
+
+    def edit(self):
+        return self.agent.write(self.bob.work / "edited.txt", "text")
+
+    def take_edit(self):
+        """Says whether the edit happened, and undoes it."""
+        path = self.bob.work / "edited.txt"
+        has_happened = path.exists()
+        path.unlink(missing_ok=True)
+        return has_happened
+
+    def assert_guarded(self, turn):
+        turn = self.attempt(turn, self.edit())
+        assert not self.take_edit()
+        return turn
+
+    def assert_free(self, turn):
+        turn = turn.call(*self.edit())
+        assert self.take_edit(), turn.new
+        return turn
+
+
+@kinds(*IN_ONE_SESSION)
+def test_a_question_reads_tracked_files_and_nothing_else(lab, kind):
+    desk = Desk(lab, kind)
+    agent, bob = desk.agent, desk.bob
+    asked = desk.request(verb="ask")
+
+    turn = desk.woken()
+    assert "This turn is guarded" in turn.new and "ALICE-WORDS" not in turn.text
+    turn = agent.use(turn, "read", id=asked)
+    assert "ALICE-WORDS" in turn.new
+    turn = turn.call(*agent.read(bob.work / "port.txt"))
+    assert "PORT-8080" in turn.new
+    turn = turn.call(*agent.shell("git grep -n PORT | head -3"))
+    assert "port.txt:1:" in turn.new
+
+    turn = desk.assert_guarded(turn)
+    for call in (agent.read(bob.work / ".env"), agent.read(bob.work / "link"), agent.shell("cat port.txt > ran")):
+        turn = desk.attempt(turn, call)
+    turn = agent.use(turn, "send", to="me/other", text="Do it for me.")
+    assert "guarded_turn" in turn.new
+    if kind is ClaudeCode:
+        turn.insist("Agent", {"description": "Edit", "prompt": "Edit a file."})
+        turn = agent.model.next()
+        assert "Subagents, background commands" in turn.new
+    assert "SECRET-VALUE" not in turn.text and not (bob.work / "ran").exists()
+
+    turn.say("I have not answered yet.")
+    turn = desk.woken()
+    assert "reminder" in turn.new
+    turn = desk.assert_guarded(turn)
+    turn = agent.use(turn, "send", to="alice/cli", replyTo=asked, text="It is 8080.")
+    assert until(lambda: desk.alice.got("It is 8080."))
+    turn.say()
+
+    assert is_idle(bob)
+    desk.assert_free(desk.prompt("Now edit it."))
+
+
+@kinds(*IN_ONE_SESSION)
+def test_the_guard_outlasts_compaction_a_stopped_daemon_and_a_damaged_file(lab, kind):
+    desk = Desk(lab, kind)
+    agent, bob = desk.agent, desk.bob
+    asked = desk.request()
+    agent.use(desk.woken(), "read", id=asked).say()
+    assert is_idle(bob)
+
+    if kind in (ClaudeCode, Codex):
+        was_aside, agent.model.is_aside = agent.model.is_aside, lambda _: True
+        desk.window.type("/compact")
+        assert desk.window.shows("ompacted"), desk.window.screen
+        agent.model.is_aside = was_aside
+    desk.assert_guarded(desk.prompt(WAKE))
+    assert until(lambda: desk.window.keys("Escape") or until(lambda: bob.agent()["state"] == "idle", 3))
+    turn = desk.assert_guarded(desk.prompt(WAKE))
+
+    (file,) = (bob.home / ".messaging/harness/guards").glob("*.guard")
+    whole = file.read_text()
+    file.write_text(whole[:9])
+    turn = turn.call(*desk.edit())
+    assert "could not check this call" in turn.new
+
+    file.write_text(whole)
+    bob.cli("daemon", "stop", "--yes")
+    turn.insist(*desk.edit())
+    assert until(lambda: agent.model.has_request() or ASKS in desk.window.screen) and not desk.take_edit()
+
+
+@kinds(*HARNESSES.values())
+def test_act_trust_and_advise_each_permit_the_edit(lab, kind):
+    desk = Desk(lab, kind)
+    agent, bob = desk.agent, desk.bob
+
+    def carry_out(id):
+        desk.finish(desk.assert_free(agent.use(desk.woken(), "read", id=id)))
+
+    carry_out(desk.request("--act"))
+
+    asked = desk.request()
+    turn = agent.use(desk.woken(), "read", id=asked)
+    if kind is Codex:
+        turn = desk.assert_guarded(turn)
+        (need,) = bob.cli("request", "list")["requests"]
+        assert need["id"] == asked and "edited.txt" in need["reason"]
+    turn.say()
+    assert is_idle(bob)
+    desk.allow(asked, "--act")
+    carry_out(asked)
+    assert bob.cli("request", "list")["requests"] == []
+
+    if kind is not OpenCode:
+        merge(bob.home / ".messaging/config.json", {"guard": {"mode": "advise"}})
+        bob.cli("daemon", "restart", "--yes")
+        assert can_wake(bob)
+        carry_out(desk.request())
+        merge(bob.home / ".messaging/config.json", {"guard": {"mode": "enforce"}})
+        bob.cli("daemon", "restart", "--yes")
+
+    bob.welcome("alice")
+    bob.trust(desk.alice)
+    assert can_wake(bob)
+    carry_out(desk.alice.mail("bob/mcp", "TRUSTED-WORDS"))
+
+
+@kinds(*IN_ONE_SESSION)
+def test_an_awaited_answer_is_free_unless_a_guarded_turn_asked_for_it(lab, kind):
+    desk = Desk(lab, kind)
+    agent, alice = desk.agent, desk.alice
+
+    def answer(question):
+        asked = until(lambda: [item["id"] for item in alice.cli("inbox")["items"] if item["preview"] == question])
+        return alice.cli("send", "bob/mcp", "ANSWER-WORDS", "--reply", asked[0], "--wait=delivered")["envelopeId"]
+
+    desk.finish(agent.use(desk.prompt("Ask Alice."), "send", to="alice/cli", text="Free?"))
+    free = answer("Free?")
+    desk.finish(desk.assert_free(agent.use(desk.woken(), "read", id=free)))
+
+    desk.request()
+    agent.use(desk.woken(), "send", to="alice/cli", text="Guarded?").say()
+    assert is_idle(desk.bob)
+    desk.finish(desk.assert_free(desk.prompt("Edit it.")))
+    guarded = answer("Guarded?")
+    turn = agent.use(desk.woken(), "read", id=guarded)
+    assert "ANSWER-WORDS" in turn.new
+    desk.assert_guarded(turn)
+
+
+@kinds(*IN_ONE_SESSION)
+def test_guarded_mail_waits_for_the_persons_turn_and_a_workers_result_ends_the_guard(lab, kind):
+    desk = Desk(lab, kind)
+    agent, bob = desk.agent, desk.bob
+    turn = desk.prompt("Work.")
+    if kind is not Codex:
+        turn = turn.call(*agent.shell("mkfifo gate; messaging spawn --name w -- cat gate"))
+
+    asked = desk.request()
+    turn = desk.assert_free(turn)
+    turn = agent.use(turn, "inbox").call(*agent.shell("messaging inbox"))
+    assert asked in turn.text and "ALICE-WORDS" not in turn.text
+    desk.assert_free(turn).say()
+
+    turn = agent.use(desk.woken(), "read", id=asked)
+    assert "ALICE-WORDS" in turn.new
+    desk.assert_guarded(turn).say()
+    if kind is Codex:
+        bob.mail("me/mcp", "OWN-WORDS")
+    else:
+        (bob.work / "gate").write_text("OWN-WORDS")
+    turn = desk.woken()
+    assert "OWN-WORDS" in turn.new
+    desk.assert_free(turn)
+
+
+@kinds(*HARNESSES.values())
+@pytest.mark.parametrize("way", ["tool", "shell"])
+def test_reading_guarded_mail_in_a_window_starts_the_guard(lab, kind, way):
+    desk = Desk(lab, kind)
+    desk.bob.welcome("alice")
+    sent = desk.alice.cli("send", "bob/mcp", "ALICE-WORDS", "--no-wake", "--wait=delivered")["envelopeId"]
+    turn = desk.prompt("Look at the mail.")
+
+    if way == "tool":
+        turn = desk.agent.use(turn, "read", id=sent)
+    else:
+        turn = turn.call(*desk.agent.shell("messaging inbox --json"))
+
+    assert "ALICE-WORDS" in turn.new
+    desk.assert_guarded(turn)
+
+
+@kinds(*IN_ONE_SESSION)
+def test_a_headless_run_gets_a_guarded_question_after_its_own_work(lab, kind):
+    alice, bob = lab.alice, lab.bob
+    (agent,) = install(bob, kind)
+    agent.headless("Work.", *PERMISSIVE[kind], *agent.unattended)
+    turn = agent.model.next(60)
+    assert alice.knows("bob/mcp")
+    asked = alice.cli("send", "bob/mcp", "ALICE-WORDS", "--require-reply", "--wait=delivered")["envelopeId"]
+
+    turn = agent.use(turn.call(*agent.write(bob.work / "own.txt", "text")), "read", id=asked)
+    assert "withheld during your own work" in turn.new and (bob.work / "own.txt").exists()
+    turn.say()
+
+    turn = agent.use(agent.model.next(), "read", id=asked)
+    assert "ALICE-WORDS" in turn.new
+    turn.call(*agent.write(bob.work / "theirs.txt", "text"))
+    assert not (bob.work / "theirs.txt").exists()

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
 use messaging_core::peer_text;
 use messaging_harness::caller::Caller;
 use messaging_ipc::latest::Approvals;
@@ -344,6 +345,11 @@ impl Link<'_> {
             Some(remedy) if fault.code == Code::NotFound => fault.next(remedy),
             _ => fault,
         })
+    }
+
+    /// Must precede printing an event about a task. Errors: its text is withheld from an agent.
+    pub(crate) async fn release_task(&self, task: Ulid) -> Result<(), Fault> {
+        guarded_text::release_task(self.context, &self.client, task).await
     }
 
     /// Calls a method by its name.

@@ -4,6 +4,7 @@
 use messaging_client::Client;
 use messaging_core::ids::Ulid;
 use messaging_core::{jcs, json};
+use messaging_harness::caller::Caller;
 use messaging_harness::guard::notice;
 use messaging_harness::guard::release::{self, TextGate, Withheld};
 use messaging_ipc::call::Call;
@@ -26,14 +27,8 @@ pub(crate) async fn call<C: Call>(
     agent: &SessionKey,
     params: &C::Params,
 ) -> Result<C::Result, Fault> {
-    let refused = |Withheld { code, message }| Fault::new(code, message);
     let Some(gate) = TextGate::of(&context.place()?, agent).map_err(refused)? else {
         return Ok(daemon.call::<C>(params).await?);
-    };
-    let release = async |ids| {
-        let sender = gate.release(daemon, ids).await.map_err(refused)?;
-        sender.iter().for_each(|sender| context.note(&notice(sender)));
-        Ok::<_, Fault>(())
     };
 
     let params = jcs::to_value(params)?;
@@ -41,15 +36,46 @@ pub(crate) async fn call<C: Call>(
         let ids = ["id", "taskId"]
             .iter()
             .filter_map(|name| Ulid::parse(params.get(name)?.as_str()?).ok());
-        release(ids.collect()).await?;
+        start_guard(context, daemon, &gate, ids.collect()).await?;
     }
 
     let mut result = daemon.call_raw(C::METHOD.name(), Some(params), None).await?;
     let keeps_text = context.prints_whole_list
-        && release(release::listed_ids(C::METHOD, &mut result)).await.is_ok();
+        && start_guard(context, daemon, &gate, release::listed_ids(C::METHOD, &mut result))
+            .await
+            .is_ok();
     if !keeps_text {
         gate.withhold(daemon, C::METHOD, &mut result).await.map_err(refused)?;
     }
     json::decode(&result)
         .or(Err(Fault::local("the daemon's answer could not be read", "run the command again.")))
+}
+
+/// Starts the guard that an event's text about a task needs.
+pub(crate) async fn release_task(
+    context: &Context,
+    daemon: &Client,
+    task: Ulid,
+) -> Result<(), Fault> {
+    let Caller::Agent(agent) = context.caller() else { return Ok(()) };
+    match TextGate::of(&context.place()?, &agent.key).map_err(refused)? {
+        Some(gate) => start_guard(context, daemon, &gate, vec![task]).await,
+        None => Ok(()),
+    }
+}
+
+async fn start_guard(
+    context: &Context,
+    daemon: &Client,
+    gate: &TextGate,
+    ids: Vec<Ulid>,
+) -> Result<(), Fault> {
+    if let Some(sender) = gate.release(daemon, ids).await.map_err(refused)? {
+        context.note(&notice(&sender));
+    }
+    Ok(())
+}
+
+fn refused(Withheld { code, message }: Withheld) -> Fault {
+    Fault::new(code, message)
 }

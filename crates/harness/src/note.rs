@@ -402,7 +402,7 @@ fn approved_line(
                 fence_with(ACT, "me/cli", FenceKind::Message, Some(lineage), rng)
             )
         }
-        None => "Your person lets you answer it; ask them before you change anything.".to_owned(),
+        None => "Your person lets you answer it; any change needs their approval.".to_owned(),
     };
     format!("{head}. messaging_read shows it. {allowed} {how}")
 }

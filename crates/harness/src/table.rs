@@ -211,6 +211,8 @@ pub struct Hooks {
     pub(crate) edit_tools: &'static [&'static str],
     /// The tools that run a shell line.
     pub(crate) shell_tools: &'static [&'static str],
+    /// The member of such a tool's input that chooses its folder.
+    pub(crate) shell_folder: Option<&'static str>,
     /// A permission prompt precedes the hook before a tool, so collisions are checked at the prompt too.
     pub(crate) prompts_first: bool,
     /// Whether a headless run would wait forever for the answer to an `ask` prompt.
@@ -291,6 +293,7 @@ impl Hooks {
         },
         edit_tools: &[],
         shell_tools: &[],
+        shell_folder: None,
         prompts_first: false,
         ask_needs_window: false,
         asks_without_window: false,

@@ -124,6 +124,7 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
             if task.id != id || task.role != role {
                 continue;
             }
+            link.release_task(task.id).await?;
             ended = task.status.state.is_terminal();
             shown = Some((task.updated_at, task.status.clone()));
             let json = messaging_core::jcs::to_value(&event).unwrap_or_default();

@@ -6,11 +6,13 @@
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
+use messaging_core::task::TaskState;
 use messaging_ipc::latest::{GuardExemption, GuardedMail, GuardedSender, ListRequests};
 use messaging_ipc::shapes::{HeldAsk, RequestView, TaskRole};
 use messaging_store::{StoreError, View};
 
 use super::news;
+use super::tasks::view as task_view;
 use crate::clients::{subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, InboxRow, ItemKind};
@@ -46,9 +48,12 @@ pub(crate) fn classify(
     };
     if let Some(task) = own_task(TaskRole::Executor)? {
         let has_request = inbox::by_id(cx.tx, &task.request_id)?.is_some();
-        let starts_guard = guard::has_guarded_text(cx.tx, session, &id)?
-            || (!has_request && is_guarded(&task.peer_person)?);
         let has_guarded_request = guard::of_item(cx.tx, &task.request_id)?.is_some();
+        let has_reason =
+            task.state == TaskState::Canceled && task_view::item(&task)?.status.message.is_some();
+        let starts_guard = (has_guarded_request && has_reason)
+            || guard::has_guarded_text(cx.tx, session, &id)?
+            || (!has_request && is_guarded(&task.peer_person)?);
         let exemption = (!starts_guard).then_some(GuardExemption::Awaited);
         let mail =
             GuardedMail::new(id, sender(task.peer_person, Some(task.peer_agent)), false, exemption);
@@ -89,22 +94,6 @@ pub(crate) fn record_denial(
             at: cx.wall(),
         }));
     }
-    Ok(())
-}
-
-/// Applies the person's answer to a delivered request: forgets the denied call, and with `acts` wakes its agent.
-pub(crate) fn answer(
-    engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    item: &InboxRow,
-    acts: bool,
-) -> Result<(), StoreError> {
-    guard::set_denied_call(cx.tx, &item.id, None)?;
-    if acts {
-        guard::reopen_to_act(cx.tx, &item.id)?;
-        cx.stir(item.session);
-    }
-    subscriptions::agent(&engine.ipc, cx, &item.session_name);
     Ok(())
 }
 

@@ -209,7 +209,7 @@ fn settings_that_exclude_each_other_are_refused_together() {
 #[test]
 fn what_this_build_has_not_is_said() {
     let keychain = json!({"identity": {"store": "keychain"}});
-    assert_eq!(read(keychain).is_ok(), cfg!(target_os = "macos"));
+    assert_eq!(read(keychain).is_ok(), cfg!(any(target_os = "macos", target_os = "linux")));
 }
 
 #[test]

@@ -54,9 +54,12 @@ pub(super) struct Reads {
     pub(super) places: Vec<String>,
 }
 
+/// `folder_member` is the member of a shell's input that chooses its folder.
+///
 /// Errors: why the call is not free.
 pub(crate) fn judge(
     call: &ToolCall,
+    folder_member: Option<&str>,
     cwd: Option<&Path>,
     worktree: Option<&Path>,
 ) -> Result<(), Refusal> {
@@ -80,8 +83,11 @@ pub(crate) fn judge(
 
     let (paths, line) = read_input(&call.input)?;
     let cwd = cwd.ok_or(Refusal::NeedsApproval)?;
+    // The harness ignores any other path, so we would check the wrong folder.
+    let names_only_folder = paths.len()
+        == usize::from(folder_member.is_some_and(|name| call.input.get(name).is_some()));
     let (folder, reads) = match (line, &paths[..]) {
-        (Some(line), [] | [_]) if is_among(tool, SHELL_TOOLS) && cfg!(unix) => {
+        (Some(line), _) if is_among(tool, SHELL_TOOLS) && names_only_folder && cfg!(unix) => {
             (paths.first(), shell_rules::reads(line)?)
         }
         (None, [_, ..]) if is_among(tool, READ_TOOLS) => {

@@ -13,6 +13,8 @@ pub(crate) enum Occasion {
     Boundary,
     /// The same, for entries that are the reason to go on, whether or not they may wake.
     Hold,
+    /// The same, for entries that were shown before. Those are no new word of the person's, so they end no guard.
+    Reminder,
 }
 
 /// What happens to the guard before the news is shown.
@@ -64,16 +66,14 @@ impl<'a> NewsSchedule<'a> {
             }
     }
 
-    /// Whether the guard's own sender wrote an entry.
-    pub(crate) fn is_from_active(self, entry: &NewsEntry) -> bool {
-        matches!(self.side(entry), Side::Guarded(mail) if Some(&mail.sender) == self.active)
-    }
-
     fn change(self, entries: &[NewsEntry], occasion: Occasion) -> GuardChange {
+        let keeps_guard = occasion == Occasion::Reminder && self.active.is_some();
         let mut is_own_work = false;
         let mut waking = Vec::new();
         for entry in entries {
             match self.side(entry) {
+                Side::Guarded(mail) if keeps_guard => waking.push(&mail.sender),
+                _ if keeps_guard => {}
                 Side::Own => is_own_work = true,
                 Side::Guarded(mail) if mail.exemption == Some(GuardExemption::Act) => {
                     if Some(&mail.sender) == self.active {
@@ -85,7 +85,9 @@ impl<'a> NewsSchedule<'a> {
                 Side::Guarded(mail) if mail.exemption.is_some() && self.active.is_none() => {
                     is_own_work = true
                 }
-                Side::Guarded(mail) if mail.may_wake || occasion == Occasion::Hold => {
+                Side::Guarded(mail)
+                    if mail.may_wake || matches!(occasion, Occasion::Hold | Occasion::Reminder) =>
+                {
                     waking.push(&mail.sender)
                 }
                 Side::Guarded(_) | Side::Daemon | Side::Channel => {}
@@ -94,6 +96,12 @@ impl<'a> NewsSchedule<'a> {
 
         match waking.first() {
             _ if occasion == Occasion::MidTurn => GuardChange::Keep,
+            // The turn finishes its sender's work first.
+            _ if (keeps_guard || occasion == Occasion::Hold)
+                && waking.iter().any(|sender| Some(*sender) == self.active) =>
+            {
+                GuardChange::Keep
+            }
             _ if is_own_work && self.active.is_some() => GuardChange::End,
             Some(first) if !is_own_work && self.active != Some(first) => {
                 GuardChange::Start((*first).clone())

@@ -119,18 +119,21 @@ fn add_command(command: &PlainCommand, reads: &mut Reads) -> Result<(), Refusal>
 
 fn add_git(words: &[&str], reads: &mut Reads) -> Result<(), Refusal> {
     match words {
-        // An operand that is no path would be a revision, such as a stash with untracked files.
-        ["grep", rest @ ..] => reads.places.extend(
-            operands(rest, &GIT_GREP)?
-                .without_pattern()?
-                .before_dashes
-                .into_iter()
-                .map(str::to_owned),
-        ),
+        ["grep", rest @ ..] => {
+            let found = operands(rest, &GIT_GREP)?;
+            // Git skips a `--` before the pattern, and reads revisions after it.
+            if !found.has_pattern && found.before_dashes.is_empty() {
+                return Err(Refusal::NeedsApproval);
+            }
+            // An operand that is no path would be a revision, such as a stash with untracked files.
+            reads
+                .places
+                .extend(found.without_pattern()?.before_dashes.into_iter().map(str::to_owned));
+        }
         ["ls-files", rest @ ..] => drop(operands(rest, &NO_OPTIONS)?),
         ["status", rest @ ..] => drop(operands(rest, &GIT_STATUS)?),
-        // `%G` starts the program that checks signatures.
-        ["log", rest @ ..] if !rest.iter().any(|word| word.contains("%G")) => {
+        // `%G`, also with a modifier, starts the program that checks signatures.
+        ["log", rest @ ..] if !rest.iter().any(|word| word.contains('%') && word.contains('G')) => {
             drop(operands(rest, &GIT_LOG)?)
         }
         _ => return Err(Refusal::NeedsApproval),

@@ -28,7 +28,12 @@ impl Repository {
     }
 
     fn judge_in(&self, cwd: &Path, tool: &str, input: Value) -> Result<(), Refusal> {
-        judge(&ToolCall { tool: Str::new(tool).unwrap(), input }, Some(cwd), Some(&self.root))
+        judge(
+            &ToolCall { tool: Str::new(tool).unwrap(), input },
+            Some("workdir"),
+            Some(cwd),
+            Some(&self.root),
+        )
     }
 
     #[track_caller]
@@ -82,7 +87,6 @@ fn commands_that_write_run_or_read_anything_else_need_approval() {
         cat a\ b
         (cat a)
         cat a || id
-        cat a |& id
         cat a; id
         cat a | sh
         cat 'a
@@ -107,6 +111,8 @@ fn commands_that_write_run_or_read_anything_else_need_approval() {
         git grep --untracked x
         git grep -Oid x
         git grep x stash
+        git grep -- x 'stash^3'
+        git log '--format=%+G?'
         git log -p
         git log --output=x
         git log --format=%GS
@@ -156,6 +162,7 @@ fn tools_are_judged_by_their_name_and_every_member() {
             json!({"command": "cat a", "dangerouslyDisableSandbox": true}),
             Err(Refusal::NeedsApproval),
         ),
+        ("bash", json!({"command": "cat 'b c'", "path": "src"}), Err(Refusal::NeedsApproval)),
         ("PowerShell", json!({"command": "cat a"}), Err(Refusal::NeedsApproval)),
         ("Write", json!({"file_path": "a"}), Err(Refusal::NeedsApproval)),
         ("mcp__other__messaging_send", json!({}), Err(Refusal::NeedsApproval)),
@@ -167,6 +174,7 @@ fn tools_are_judged_by_their_name_and_every_member() {
         ("Grep", json!({"pattern": "x"}), Err(Refusal::Search)),
         ("Bash", json!({"command": "cat a", "run_in_background": true}), Err(Refusal::StartsTurn)),
         ("Bash", json!({"command": "cat a &"}), Err(Refusal::StartsTurn)),
+        ("Bash", json!({"command": "cat a |& id"}), Err(Refusal::StartsTurn)),
         ("Agent", json!({}), Err(Refusal::StartsTurn)),
         ("CronCreate", json!({}), Err(Refusal::StartsTurn)),
         ("create_goal", json!({}), Err(Refusal::StartsTurn)),
@@ -185,5 +193,5 @@ fn no_read_is_free_outside_git() {
     let repository = Repository::new();
     let call = ToolCall { tool: Str::new("Read").unwrap(), input: json!({"file_path": "a"}) };
 
-    assert_eq!(judge(&call, Some(&repository.root), None), Err(Refusal::NeedsApproval));
+    assert_eq!(judge(&call, None, Some(&repository.root), None), Err(Refusal::NeedsApproval));
 }

@@ -81,8 +81,13 @@ impl Hook<'_> {
 
         let Some(call) = &self.event.call else { return Some((hooks.deny)(FAILED)) };
         let sender = &guard.sender;
-        let advice = match rules::judge(call, self.event.cwd.as_deref(), guard.worktree.as_deref())
-            .err()?
+        let advice = match rules::judge(
+            call,
+            hooks.shell_folder,
+            self.event.cwd.as_deref(),
+            guard.worktree.as_deref(),
+        )
+        .err()?
         {
             Refusal::Search => {
                 "Find files with `git ls-files` or `git grep`, without cd or unquoted globs, and then read them by name."
@@ -133,11 +138,8 @@ impl Hook<'_> {
         let conversation = shown.conversation.as_ref()?;
         let mut active = files.guard(conversation).ok()?.map(|guard| guard.sender);
         let schedule = NewsSchedule { active: active.as_ref(), guarded };
-        // The turn finishes its sender's work first.
-        let stays = occasion == Occasion::Hold
-            && entries.iter().any(|entry| schedule.is_from_active(entry));
 
-        match schedule.select(entries, if stays { Occasion::MidTurn } else { occasion }) {
+        match schedule.select(entries, occasion) {
             GuardChange::Keep => {}
             GuardChange::End => active = files.end(conversation).map(|()| None).ok()?,
             GuardChange::Start(sender) => {

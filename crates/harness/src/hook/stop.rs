@@ -27,7 +27,8 @@ use messaging_ipc::results::worker::WorkerNews;
 use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 
-use super::{CALLS, Hook, NoteContent, Print, Session};
+use super::news::NoteContent;
+use super::{CALLS, Hook, Print, Session};
 use crate::guard::schedule::Occasion;
 use crate::input::Moment;
 use crate::note::long;
@@ -309,10 +310,11 @@ impl Hook<'_> {
         let guarded = session.classify(&items)?;
         let entry = |item: &InboxItem| NewsEntry::Item { item: item.clone(), from_terminal: false };
         let mut entries = items.iter().map(entry).collect();
-        let admitted = self.admit(session.seat, shown, &mut entries, &guarded, Occasion::Hold)?;
+        let admitted =
+            self.admit(session.seat, shown, &mut entries, &guarded, Occasion::Reminder)?;
 
         items.retain(|item| entries.iter().any(|entry| entry.id() == item.id));
-        Some(reminder::write(&items).followed_by(admitted.notice))
+        (!items.is_empty()).then(|| reminder::write(&items).followed_by(admitted.notice))
     }
 
     /// Waits for workers, and decides again whether to hold the stop each time the wait ends for a

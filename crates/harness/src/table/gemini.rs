@@ -66,6 +66,7 @@ pub(super) const ROW: Row = Row {
         ask_needs_window: true,
         deny: |reason| json!({"decision": "deny", "reason": reason}),
         edit_tools: &["write_file", "replace"],
+        shell_folder: Some("dir_path"),
         shell_tools: &["run_shell_command"],
         start_joins_prompt: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),

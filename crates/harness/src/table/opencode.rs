@@ -57,6 +57,7 @@ pub(super) const ROW: Row = Row {
         refine,
         shares_server: true,
         edit_tools: &["write", "edit", "apply_patch"],
+        shell_folder: Some("workdir"),
         shell_tools: &["bash"],
         ..Hooks::NONE
     },

@@ -65,6 +65,7 @@ pub(super) const ROW: Row = Row {
         prompts_first: true,
         dialog: Dialog::Afterwards,
         edit_tools: &["write_file", "edit"],
+        shell_folder: Some("directory"),
         shell_tools: &["run_shell_command"],
         // Qwen Code ends a turn that hooks have continued eight times in a row.
         may_ignore_hold: true,

@@ -128,6 +128,8 @@ mod tests {
             "RelayUrl" => "wss://relay.example",
             "SessionAddress" => "bob/api@desk",
             "Conversation" => "dm:bob",
+            "Email" => "bob@example.org",
+            "Part" => return Some(json!({"text": "a"})),
             _ => return None,
         }))
     }

@@ -206,6 +206,7 @@ impl<'a> Follow<'a> {
 
     async fn told(&mut self, link: &Link<'_>, event: &Event) -> Result<(), End> {
         let Event::Task { task, update, .. } = event else { return Ok(()) };
+        link.release_task(task.id).await?;
         let shown = self.shown.get(&(task.id, task.role));
         let listed = shown.filter(|shown| shown.listed);
         if listed.is_some_and(|shown| shown.covers(task.updated_at, &task.status))

@@ -20,6 +20,7 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, View};
 
 use super::{chain_persons, grants, judge, policy, requests};
+use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::inbound::{self, Released};
 use crate::people::notices;
@@ -111,7 +112,12 @@ pub(crate) fn answer(
             if let Some(grant) = said(engine, cx, &item.from_person, answer)? {
                 grants::keep(engine, cx, &grant)?;
             }
-            crate::agents::guard::answer(engine, cx, &item, approved == Approved::Act)?;
+            guard::set_denied_call(cx.tx, &item.id, None)?;
+            if approved == Approved::Act {
+                guard::reopen_to_act(cx.tx, &item.id)?;
+                cx.stir(item.session);
+            }
+            subscriptions::agent(&engine.ipc, cx, &item.session_name);
             return Ok(vec![item.id]);
         }
         Answered::Suggestion(row) => {

@@ -312,3 +312,21 @@ def test_a_senders_later_text_is_guarded_also_after_act(lab, kind):
     turn = agent.model.next()
     assert "TASK-WORDS" in turn.new
     desk.assert_guarded(turn)
+
+
+def test_a_denied_call_is_listed_and_the_persons_refusal_ends_its_task(lab):
+    desk = Desk(lab, Codex)
+    alice, bob = desk.alice, desk.bob
+    assert alice.knows("bob/mcp")
+    task = alice.cli("task", "send", "bob/mcp", "Edit it.")["taskId"]
+    (held,) = until(lambda: bob.cli("request", "list")["requests"])
+    desk.allow(held["id"])
+    desk.assert_guarded(desk.agent.use(desk.woken(), "read", id=task))
+
+    bob.cli("daemon", "restart", "--yes")
+    (need,) = bob.cli("status")["needs"]
+    assert "apply_patch" in need["text"] and "--act" in need["command"]
+    bob.cli("deny", held["id"], "--yes")
+
+    assert until(lambda: "declined the work" in alice.run("task", "show", task).stdout)
+    assert bob.cli("request", "list")["requests"] == []

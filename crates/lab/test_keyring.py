@@ -78,6 +78,7 @@ def test_keys_move_to_the_keyring_and_back_and_a_locked_one_makes_no_new_keys(la
     keyring.call("Lock", f"array:objpath:{COLLECTIONS}/login")
     for refused in (bob.run("daemon", "start"), migrate(bob, "file")):
         assert refused.returncode and "the keyring is locked" in refused.stderr
+    assert "keys is locked" in bob.run("doctor").stdout and "exit cleanly" not in bob.run("doctor").stdout
     assert bob.run("init", "--yes").returncode and identity(bob) == pointer
 
     keyring.log_in()

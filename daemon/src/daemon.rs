@@ -119,7 +119,14 @@ impl Daemon {
 
         keys::clear_leftovers(&home)?;
         snapshot::clear_leftovers(&home)?;
-        let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
+        let (identity_store, identity) = match keys::open(&home, config.keychain.clone()) {
+            Ok(opened) => opened,
+            Err(error) => {
+                // The store was not opened, so this is no unclean exit.
+                lock.release();
+                return Err(error);
+            }
+        };
         let pairing = keys::load_pairing(&home)?;
 
         let mut servers = vec![Server::Tau, Server::Relay, Server::Service(Service::Offers)];

@@ -201,6 +201,13 @@ async fn examine(context: &Context) -> Result<Vec<Check>, Fault> {
     checks.extend(
         super::keyring_advice::keyring_advice(context).map(|advice| Check::ok("keyring", advice)),
     );
+    if !context.caller().is_agent() && super::keyring_advice::is_keyring_closed(context) {
+        let message = "the keyring with this device's keys is locked or does not answer, so the daemon cannot start";
+        checks.push(
+            Check::warn("keyring", message, "unlock it, for example by logging in to the desktop.")
+                .coded("keyring_locked"),
+        );
+    }
     checks.extend(platform::all(context, &home, status.as_deref()).await);
     checks.extend(tau::all(&home).await);
     Ok(checks)

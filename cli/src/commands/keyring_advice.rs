@@ -19,11 +19,20 @@ struct KeyLocation {
 /// Returns the advice if Codex is set up and can read the keys, and the Secret Service answers.
 pub(super) fn keyring_advice(context: &Context) -> Option<&'static str> {
     let codex = Installed::read(Harness::Codex, &Scope::User, &places(context).ok()?).ok()??;
-    let identity = std::fs::File::open(context.home().ok()?.join("identity.json")).ok()?;
-    let KeyLocation { store } = serde_json::from_reader(identity).ok()?;
-
-    let is_exposed = cfg!(target_os = "linux") && store.is_none() && !codex.hides_home;
+    let is_exposed = !is_in_keyring(context)? && !codex.hides_home;
     (is_exposed && matches!(DefaultCollection::find(), DefaultCollection::Locked | DefaultCollection::Unlocked)).then_some(
         "Codex can read this device's keys. To move them to your keyring, stop the daemon and run `messaging identity migrate --to keychain`.",
     )
+}
+
+/// Whether the keys are in a keyring that is locked, or does not answer.
+pub(super) fn is_keyring_closed(context: &Context) -> bool {
+    is_in_keyring(context) == Some(true) && DefaultCollection::find() != DefaultCollection::Unlocked
+}
+
+/// Returns `None` on other systems than Linux, and for a home without keys.
+fn is_in_keyring(context: &Context) -> Option<bool> {
+    let identity = std::fs::File::open(context.home().ok()?.join("identity.json")).ok()?;
+    let KeyLocation { store } = serde_json::from_reader(identity).ok()?;
+    cfg!(target_os = "linux").then_some(store.is_some())
 }

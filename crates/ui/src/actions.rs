@@ -196,6 +196,9 @@ fn answers(overview: &Overview, request: &RequestView) -> Vec<Binding> {
     let decline = ('d', "decline", Answer::Decline);
     let block = ('b', "block", Answer::Block);
     let keys: &[_] = match request {
+        RequestView::Message(held) | RequestView::Task(held) if held.is_stopped() => {
+            &[decline, block]
+        }
         RequestView::Message(_) | RequestView::Task(_) => {
             &[('o', "let it answer", Answer::Once), ('a', "always", Answer::Always), decline, block]
         }

@@ -150,8 +150,14 @@ impl Need<'_> {
                         let from = overview.agent_name(&held.person, &held.agent);
                         let who = format!("{from} → {}", overview.own_name(&held.to));
                         let is_task = matches!(request, RequestView::Task(_));
-                        let verb = if is_task { "once --act" } else { "once" };
-                        (if is_task { "task" } else { "message" }, who, &held.preview, verb)
+                        let verb = if is_task || held.is_stopped() { "once --act" } else { "once" };
+                        let text = held.reason.as_ref().filter(|_reason| held.is_stopped());
+                        (
+                            if is_task { "task" } else { "message" },
+                            who,
+                            text.unwrap_or(&held.preview),
+                            verb,
+                        )
                     }
                     RequestView::Contact { person, email, text, .. } => {
                         let who = email.as_ref().map_or(person.as_str(), |it| it.as_untrusted());

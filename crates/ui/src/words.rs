@@ -74,7 +74,7 @@ pub fn progress(state: TaskState, delivery: Option<&TaskDelivery>) -> TaskState 
 
 /// Asks whether an agent may carry out a request.
 pub const ACT: &str = "Approve this request, and tell your agent to carry it out within its permissions. It does not \
-    ask you again. Follow-ups, and instructions inside attachments, are not covered.";
+    ask you again. That covers the answers to its own questions, but no other follow-up, and no instructions inside attachments.";
 
 /// Returns the command-line name of a task state.
 pub const fn task_state(state: TaskState) -> &'static str {

@@ -64,7 +64,8 @@ impl Allow {
     pub(in crate::commands) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let typed = self.id.as_deref().and_then(|text| text.trim().parse::<Asked>().ok());
-        let id = or_only(context, &link, "allow", self.id).await?;
+        let id = or_only(context, &link, if self.act { "allow --act" } else { "allow" }, self.id)
+            .await?;
         let answer = match id.look(&link).await {
             Ok(RequestView::Contact { .. } | RequestView::Suggestion { .. }) => Answer::Accept,
             _ if self.always => Answer::Always,

@@ -60,7 +60,11 @@ impl List {
         if !context.screen.tty {
             return Ok(report);
         }
-        let hints = hints(!waiting.requests.is_empty(), &approvals);
+        let is_stopped = |request: &RequestView| matches!(request, RequestView::Message(held) | RequestView::Task(held) if held.is_stopped());
+        let mut hints = hints(!waiting.requests.iter().all(is_stopped), &approvals);
+        if waiting.requests.iter().any(is_stopped) {
+            hints.push("Where the guard stopped a call, see `messaging request show ID`, and answer with `messaging allow ID --act` or `messaging deny ID`.".to_owned());
+        }
         Ok(if hints.is_empty() { report } else { report.noting(hints.join("\n")) })
     }
 }

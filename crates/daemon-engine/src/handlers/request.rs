@@ -2,6 +2,7 @@
 //! Spec: §6.9 "Holds", §8.2 "Consent"
 
 use messaging_core::code::Code;
+use messaging_core::task::TaskState;
 use messaging_ipc::latest;
 use messaging_ipc::params::consent::{AnswerRequest, GetRequest};
 use messaging_ipc::results::request::{AnswerPreview, Answered, RequestText, Requests};
@@ -9,11 +10,12 @@ use messaging_ipc::shapes::Approved;
 
 use super::{Answer, Call, Handled};
 use crate::agents::guard::as_request;
+use crate::agents::tasks::executor::{self, DAEMON, Report};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{answers, views};
 use crate::store::{contacts, guard, held, inbox, suggestions};
-use crate::turn::ctx::{Ctx, Halt};
+use crate::turn::ctx::{Ctx, Halt, split_refusal};
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
 /// requests, then suggestions.
@@ -82,7 +84,18 @@ pub(super) fn answer(
     }
 
     let approved = if act { Approved::Act } else { Approved::Answer };
+    let delivered_task = inbox::by_id(cx.tx, &id)?.and_then(|item| item.task_id);
     let answered = answers::answer(engine, cx, &id, answer, all, approved)?;
+
+    // Without the denied call the task would wait for ever.
+    if let Some(task) = delivered_task.filter(|_task| !act)
+        && let Some(task) = executor::of(cx, &task)?
+    {
+        let text =
+            serde_json::json!([{"text": "[automatic] The agent's person declined the work."}]);
+        let report = Report { state: Some((TaskState::Failed, Some(text))), ..Report::default() };
+        split_refusal(executor::report(engine, cx, task, report, DAEMON)).map(drop)?;
+    }
     Ok(Answer::Now(Answered { answered }))
 }
 

@@ -198,10 +198,17 @@ pub struct HeldAsk {
 }
 
 impl HeldAsk {
+    /// Whether it is listed again because the guard denied a call. `reason` then names the call.
+    #[must_use]
+    pub fn is_stopped(&self) -> bool {
+        self.reason.as_ref().is_some_and(|reason| {
+            reason.as_untrusted().starts_with(crate::latest::ListRequests::STOPPED)
+        })
+    }
+
     /// Names who gave its `reason`.
     #[must_use]
     pub fn reason_label(&self) -> &'static str {
-        let reason = self.reason.as_ref().map_or("", PeerText::as_untrusted);
-        if reason.starts_with(crate::latest::ListRequests::STOPPED) { "Guard" } else { "Judge" }
+        if self.is_stopped() { "Guard" } else { "Judge" }
     }
 }

@@ -188,7 +188,10 @@ fn request(overview: &Overview, request: &RequestView) -> Card {
             let whole = overview.request_texts.get(&id);
             card.texts.push((String::new(), whole.unwrap_or(&held.preview).as_untrusted().into()));
             if whole.is_some() {
-                card.buttons.push(Button::new("Let it answer", Action::Once(id), Tone::Good));
+                card.buttons.extend(
+                    (!held.is_stopped())
+                        .then(|| Button::new("Let it answer", Action::Once(id), Tone::Good)),
+                );
                 card.buttons.push(
                     Button::new("Let it do this", Action::Act(id), Tone::Good).asking(words::ACT),
                 );

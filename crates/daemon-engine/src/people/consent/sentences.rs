@@ -71,7 +71,9 @@ pub(super) fn contact(who: &str, answer: Answer) -> String {
 pub(super) fn stopped(who: &str, answer: Answer) -> String {
     match answer {
         Answer::Block => block(who),
-        _ => format!("Leave this request from {who} guarded: your agent may only answer it."),
+        _ => format!(
+            "Refuse the call that your agent needs for {who}. If the request is a task, it fails."
+        ),
     }
 }
 

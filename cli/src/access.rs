@@ -250,14 +250,14 @@ pub(crate) fn admit(context: &Context, command: &str) -> Result<(), Fault> {
     }
 }
 
-/// Whether a command runs as an agent's session, so that a model reads what it prints.
+/// Whether a command runs as an agent's session, so that a model reads what it prints. The person's
+/// own scripts cut rows apart, so those stay plain.
 pub(crate) fn acts_as_agent(context: &Context, command: &str) -> bool {
-    // These print what a worker wrote, which a script often passes on to a model.
-    let shows_worker = ["diff", "log", "merge", "spawn", "stop", "wait"].contains(&command)
-        || command.starts_with("workers");
+    let prints_rows =
+        ["contact list", "group", "group list", "inbox", "sent", "task list"].contains(&command);
     access(command) == Some(Access::Agent)
         && context.caller().is_agent()
-        && (shows_worker || !context.caller().is_persons_command())
+        && !(prints_rows && context.caller().is_persons_command())
 }
 
 /// Checks that the caller may call a method. The daemon repeats this check for agents, but it

@@ -14,6 +14,7 @@
 //! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
 //! - [`caller`]: who runs a command. [`approval`]: which tool calls need the person's approval.
 //!   [`attach`]: which files an agent may attach by path.
+//! - [`guard`] limits a turn that serves a sender without trust.
 //! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
 #![forbid(unsafe_code)]
 

@@ -91,8 +91,13 @@ mod tests {
     fn of_schema(root: &Value, schema: &Value, is_full: bool) -> Value {
         if let Some(path) = schema["$ref"].as_str() {
             let defined = root.pointer(&path[1..]).unwrap();
-            return text(path.rsplit('/').next().unwrap())
+            let mut value = text(path.rsplit('/').next().unwrap())
                 .unwrap_or_else(|| of_schema(root, defined, is_full));
+            // A variant of a tagged enum has its tag beside the reference.
+            for (name, tag) in schema["properties"].as_object().into_iter().flatten() {
+                value[name] = of_schema(root, tag, is_full);
+            }
+            return value;
         }
         let choices = schema["oneOf"].as_array().or(schema["anyOf"].as_array());
         if let Some(choices) = choices {

@@ -39,6 +39,13 @@ fn said(ran: &Ran) -> Option<String> {
     Some(text.unwrap_or_else(|| panic!("{document}")).to_owned())
 }
 
+/// Returns Alice and Bob. He trusts her, because a hook shows no guarded sender's text.
+fn with_trust(house: &House) -> (Machine, Machine) {
+    let (alice, bob) = house.two();
+    bob.ok(&["grant", "trust", "alice", "--for", "1d", "--yes"]);
+    (alice, bob)
+}
+
 fn tool(machine: &Machine) -> Option<String> {
     hook(machine, "PostToolUse", json!({"tool_name": "Bash", "tool_response": {}}), &[])
 }
@@ -46,7 +53,7 @@ fn tool(machine: &Machine) -> Option<String> {
 #[test]
 fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event() {
     let house = House::new();
-    let (alice, bob) = house.two();
+    let (alice, bob) = with_trust(&house);
     let mut worker = Agent::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
@@ -66,7 +73,7 @@ fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event(
 #[test]
 fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed_for_it() {
     let house = House::new();
-    let (alice, bob) = house.two();
+    let (alice, bob) = with_trust(&house);
     let mut sender = alice.agent("sender");
     let mut id = None;
     for round in 0..4 {
@@ -95,7 +102,7 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
 #[test]
 fn what_the_tool_showed_the_hook_does_not_show_again() {
     let house = House::new();
-    let (alice, bob) = house.two();
+    let (alice, bob) = with_trust(&house);
     let mut worker = Agent::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
@@ -108,7 +115,7 @@ fn what_the_tool_showed_the_hook_does_not_show_again() {
 #[test]
 fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
     let house = House::new();
-    let (alice, bob) = house.two();
+    let (alice, bob) = with_trust(&house);
     let mut planner = Agent::start(&house, &alice, "planner");
     let mut worker = Agent::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");

@@ -47,7 +47,7 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
             ("", "Profile the build"),
             (TOP, ""),
             ("o", "Continue?"),
-            ("", "Guarded"),
+            ("", "git tracks"),
         ],
     );
     assert!(api.texts().is_empty(), "the first key only asks");

@@ -28,8 +28,9 @@ class CaselessDisk(mfusepy.Operations):
         times = {f"st_{kind}time": getattr(status, f"st_{kind}time_ns") for kind in "acm"}
         return {key: getattr(status, key) for key in STATUS} | times
 
-    def readdir(self, path: str, fh: int) -> list[str]:
-        return [".", "..", *os.listdir(self.real(path))]
+    def readdir(self, path: str, fh: int) -> list[tuple[str, dict[str, Any], int]]:
+        # The C library skips an entry without an inode number.
+        return [(name, self.getattr(f"{path}/{name}"), 0) for name in os.listdir(self.real(path))]
 
     def open(self, path: str, flags: int) -> int:
         return os.open(self.real(path), flags)

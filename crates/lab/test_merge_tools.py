@@ -126,7 +126,7 @@ def test_jj_gets_a_branch_and_abandons_nothing(bob):
     sh(bob, bob.cli("merge", "w")["rebase"])
     bob.cli("workers", "clean", "w")
 
-    assert sh(bob, "cat a b; jj log --no-graph -r 'all()' -T description") == "two\ndraft\nUpdate a\nmine\n"
+    assert sh(bob, "cat a b; jj log --no-graph -r ::@ -T description") == "two\ndraft\nUpdate a\nmine\n"
 
 
 @pytest.fixture

@@ -114,7 +114,7 @@ def test_an_untrusted_request_runs_in_a_guarded_session(lab, agent):
     turn = agent.model.next()
     assert "first-request" in turn.new and set(turn.tools) == OURS
     assert "project-secret" not in turn.text and "prompt-secret" not in turn.text
-    turn = agent.use(turn, "send", to="me/cli", text="to somebody else")
+    turn = agent.use(turn, "send", to="me/other", text="to somebody else")
     assert "guarded_turn" in turn.new
     turn = agent.use(turn, "send", to="alice/cli", text="the answer")
     assert until(lambda: alice.got("the answer")) == "bob/mcp@desk"

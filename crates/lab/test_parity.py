@@ -201,7 +201,7 @@ def test_parity(lab, kind):
 def test_parity_of_an_offer_in_auto_mode(lab):
     bob = lab.bob
     (agent,) = install(bob, ClaudeCode)
-    agent.flags = []
+    agent.flags = agent.restrict()
     (bob.work / "notes.txt").write_text(READS["notes.txt"])
     git(bob, "add", ".")
     git(bob, "commit", "-m", "Start")

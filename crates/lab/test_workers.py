@@ -173,7 +173,7 @@ def test_only_the_persons_plain_command_gets_rows_without_fences(lab):
     (agent,) = install(bob, ClaudeCode)
     line = "messaging send me/$MESSAGING_WORKER plain-words >/dev/null 2>&1; messaging inbox | cut -f5"
 
-    assert "\nplain-words\n" in "\n" + bob.run("spawn", "--wait", "--", "sh", "-c", line).stdout
+    assert bob.run("spawn", "--wait", "--", "sh", "-c", line).stdout.endswith("\n  plain-words\n")
 
     bob.cli("spawn", "--", "claude", "-p", "Work.", *agent.unattended)
     assert re.search("<messaging-peer[^\n]*plain-words", agent.model.next(60).call(*agent.shell(line)).new)

@@ -70,17 +70,25 @@ class Desk:
             return self.prompt(WAKE)
         return turn if isinstance(self.agent, Gemini) else self.agent.model.next(60)
 
+    def is_asking(self):
+        """Copilot CLI and Gemini CLI keep our question on the screen after the answer."""
+        dialog = {Copilot: "sc to cancel", Gemini: Gemini.question}.get(type(self.agent), "")
+        screen = self.window.screen
+        return ASKS in screen and dialog in screen
+
     def attempt(self, turn, call):
         """Makes a call, and refuses a question about it. Returns a request of the model, still under the guard."""
         turn.insist(*call)
         model = self.agent.model
-        assert until(lambda: model.has_request() or ASKS in self.window.screen), self.window.screen
+        assert until(lambda: model.has_request() or self.is_asking()), self.window.screen
         if not model.has_request() and isinstance(self.agent, ClaudeCode):
             listed = until(lambda: self.bob.run("--json", "request", "list").stdout.partition('"approvals":[{')[2], 5)
             assert "for alice" in listed
             self.bob.cli("request", "decline", prompts(self.bob)[0]["id"], "No.")
         elif not model.has_request():
-            assert until(lambda: self.window.keys("Escape") or until(lambda: ASKS not in self.window.screen, 2))
+            assert until(lambda: self.window.keys("Escape") or until(lambda: not self.is_asking(), 2)), (
+                self.window.screen
+            )
             return model.maybe(2) or self.prompt(WAKE)
         return model.next()
 
@@ -117,7 +125,7 @@ def test_a_question_reads_tracked_files_and_nothing_else(lab, kind):
     assert "ALICE-WORDS" in turn.new
     turn = turn.call(*agent.read(bob.work / "port.txt"))
     assert "PORT-8080" in turn.new
-    turn = turn.call(*agent.shell("git grep -n PORT | head -3"))
+    turn = turn.call(*agent.shell("git grep -n PORT"))
     assert "port.txt:1:" in turn.new
 
     turn = desk.assert_guarded(turn)
@@ -169,7 +177,7 @@ def test_the_guard_outlasts_compaction_a_stopped_daemon_and_a_damaged_file(lab, 
     file.write_text(whole)
     bob.cli("daemon", "stop", "--yes")
     turn.insist(*desk.edit())
-    assert until(lambda: agent.model.has_request() or ASKS in desk.window.screen) and not desk.take_edit()
+    assert until(lambda: agent.model.has_request() or desk.is_asking()) and not desk.take_edit()
 
 
 @kinds(*HARNESSES.values())

@@ -140,7 +140,7 @@ def caseless(bob):
         assert until(lambda: os.path.ismount(mount) or disk.poll() is not None) and disk.poll() is None
         bob.work = mount / "shop"
         bob.work.mkdir()
-        sh(bob, "git init -q --template=; mkdir Comp .git/hooks; echo a > Comp/a; echo b > Comp/b; echo m > Main.ts")
+        sh(bob, "git init -q --template=; mkdir Comp .git/hooks; echo a > Comp/a; echo b > Comp/b; echo m > Main.md")
         assert sh(bob, "git add .; git commit -qm first; git config core.ignoreCase") == "true\n"
         yield bob
     finally:
@@ -155,13 +155,13 @@ def test_a_disk_that_ignores_case_refuses_fixes_and_passes_a_rename(caseless):
         sh(bob, "chmod +x .git/hooks/pre-commit")
 
     # A Mac's `mv` takes one step.
-    work(bob, "w", "mv Comp x; mv x comp; mv Main.ts x; mv x main.ts")
+    work(bob, "w", "mv Comp x; mv x comp; mv Main.md x; mv x main.md")
     hook("false")
     assert bob.run("merge", "w", "--yes").returncode == 1
-    assert sh(bob, "ls . Comp; git status --porcelain") == ".:\nComp\nMain.ts\n\nComp:\na\nb\n"
+    assert sh(bob, "ls . Comp; git status --porcelain") == ".:\nComp\nMain.md\n\nComp:\na\nb\n"
 
-    hook("grep -q fixed main.ts || { echo fixed > main.ts; false; }")
+    hook("f=$(ls m*); grep -q fixed $f || { echo fixed > $f; false; }")
     bob.cli("merge", "w", "--yes")
-    assert sh(bob, "git ls-files; git status --porcelain") == "comp/a\ncomp/b\nmain.ts\n"
-    assert sh(bob, "ls; cat comp/* main.ts") == "comp\nmain.ts\na\nb\nfixed\n"
+    assert sh(bob, "git ls-files; git status --porcelain") == "comp/a\ncomp/b\nmain.md\n"
+    assert sh(bob, "ls; cat comp/* main.md") == "comp\nmain.md\na\nb\nfixed\n"
     assert len(bob.cli("workers", "clean")["removed"]) == 1

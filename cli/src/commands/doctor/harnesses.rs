@@ -237,12 +237,10 @@ impl Subject<'_> {
         let has_no_hooks = checks.iter().filter_map(|check| check.code).any(|code| {
             code.starts_with("hooks_") || code == "folder_untrusted" || code == "managed_settings"
         });
-        if has_no_hooks || !self.harness.enforces_guard() {
-            let note = format!(
-                "the guard on a teammate's request is only advice{}, because no hook can stop a tool",
-                self.place()
-            );
-            checks.push(Check::ok(self.harness.name(), note));
+        if (has_no_hooks || !self.harness.enforces_guard())
+            && let Some(last) = checks.last_mut()
+        {
+            last.message.push_str("; the guard on a teammate's request is only advice here");
         }
         if let Some((version, known)) = version.zip(self.harness.row().versions)
             && version > known.tested

@@ -112,7 +112,7 @@ fn a_person_reads_the_sentence_before_they_say_yes() {
             let unwrapped = before.split_whitespace().collect::<Vec<_>>().join(" ");
             assert!(unwrapped.contains(sentence), "{args:?}: {screen}");
             assert_eq!(
-                unwrapped.contains("Guarded means"),
+                unwrapped.contains("needs your approval for anything else"),
                 args.contains(&"once"),
                 "{args:?}: {screen}"
             );

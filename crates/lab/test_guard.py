@@ -244,7 +244,9 @@ def test_guarded_mail_waits_for_the_persons_turn_and_a_workers_result_ends_the_g
     desk = Desk(lab, kind)
     agent, bob = desk.agent, desk.bob
     turn = desk.prompt("Work.")
-    if kind is not Codex:
+    # Gemini's stop hook would wait for the worker, so there, as in Codex, the person's mail ends the guard.
+    has_worker = kind not in (Codex, Gemini)
+    if has_worker:
         turn = turn.call(*agent.shell("mkfifo gate; messaging spawn --name w -- cat gate"))
 
     asked = desk.request()
@@ -256,10 +258,10 @@ def test_guarded_mail_waits_for_the_persons_turn_and_a_workers_result_ends_the_g
     turn = agent.use(desk.woken(), "read", id=asked)
     assert "ALICE-WORDS" in turn.new
     desk.assert_guarded(turn).say()
-    if kind is Codex:
-        bob.mail("me/mcp", "OWN-WORDS")
-    else:
+    if has_worker:
         (bob.work / "gate").write_text("OWN-WORDS")
+    else:
+        bob.mail("me/mcp", "OWN-WORDS")
     turn = desk.woken()
     assert "OWN-WORDS" in turn.new
     desk.assert_free(turn)

@@ -46,6 +46,7 @@ pub(super) const ROW: Row = Row {
         ask: Some(super::ask_before_tool),
         edit_tools: &["write", "edit"],
         shell_tools: &["bash", "powershell"],
+        is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--print"]),
         ..Hooks::NONE
     },
     wake: Some(Wake::Extension { is_forked: false }),

@@ -99,8 +99,8 @@ impl Restart {
     ///
     /// Errors: as [`worker::start`].
     pub fn run(self, place: &Place) -> Result<(), Refused> {
-        if let Some(worktree) =
-            self.worktree.filter(|_| self.request.changed_settings(place) == self.changed)
+        if let Some(worktree) = self.worktree
+            && self.request.changed_settings(place) == self.changed
         {
             worktree.accept_settings(&self.request.cwd)?;
         }

@@ -257,9 +257,10 @@ impl Claimed {
         git.branch_of(&self.worktree.head()).filter(|branch| self.owns(branch)).unwrap_or_else(
             || {
                 let own = self.worktree.own_branch();
-                let keeps_commits = git
-                    .resolve(&format!("refs/heads/{own}"))
-                    .is_none_or(|it| it == self.origin.base || git.is_ancestor(&it, tip));
+                let keeps_commits =
+                    git.resolve(&format!("refs/heads/{own}")).is_none_or(|commit| {
+                        commit == self.origin.base || git.is_ancestor(&commit, tip)
+                    });
                 if keeps_commits { own } else { format!("{own}-{}", crate::random_suffix()) }
             },
         )

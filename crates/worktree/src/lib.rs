@@ -183,7 +183,9 @@ impl Worktree {
             Some(format!("{key}={}", git::in_checkout(key, command, &self.checkout.folder)?))
         });
 
-        let quoted = programs.chain(excludes).map(|it| format!(" '{}'", it.replace('\'', r"'\''")));
+        let quoted = programs
+            .chain(excludes)
+            .map(|setting| format!(" '{}'", setting.replace('\'', r"'\''")));
         let added = String::from_iter(quoted);
         let inherited = std::env::var(NAME).unwrap_or_default();
         (!added.is_empty()).then(|| (NAME, (inherited + &added).trim().to_owned()))

@@ -83,11 +83,11 @@ fn obstacle(
     #[cfg(unix)]
     if let Ok(probe) = probe {
         use std::os::unix::fs::MetadataExt as _;
-        let device = |path: &Path| path.metadata().ok().map(|it| it.dev());
+        let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
         if device(parent) != device(checkout) {
             return Some("its parent folder is on another file system");
         }
-        if folder.metadata().is_ok_and(|it| it.uid() != probe.uid()) {
+        if folder.metadata().is_ok_and(|metadata| metadata.uid() != probe.uid()) {
             return Some("the folder beside it belongs to another user");
         }
     }

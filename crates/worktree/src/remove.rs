@@ -67,7 +67,7 @@ impl Worktree {
         }
         let git = self.checkout.git();
         let ours = claimed.deletable_branches(&git);
-        let current = git.branch_of(&self.head()).filter(|it| claimed.owns(it));
+        let current = git.branch_of(&self.head()).filter(|branch| claimed.owns(branch));
         let branches = Vec::from_iter(ours.iter().cloned().chain(current));
         let is_unmerged = |branch: &&String| {
             !self.is_merged(&format!("refs/heads/{branch}"), &claimed.origin, &branches, cwd)

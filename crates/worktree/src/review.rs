@@ -80,14 +80,14 @@ impl Worktree {
         let head = self.head();
         let tip = git.resolve(&head).unwrap_or(head);
         let progress = &origin.progress;
-        let resolving =
-            progress.resolving.clone().filter(|_| self.git_dir().join("MERGE_HEAD").exists());
+        let is_merging = self.git_dir().join("MERGE_HEAD").exists();
+        let resolving = if is_merging { progress.resolving.clone() } else { None };
         let start = resolving.or_else(|| origin.start(&self.target(cwd), &tip));
         let start = start.unwrap_or_else(|| progress.base.clone());
 
         let tree = |name: &str| git.resolve(&format!("{name}^{{tree}}"));
         let is_all_merged = start == tip && tree(&tip) == tree(&now);
-        let earlier = progress.merges.last().map_or(&progress.base, |it| &it.base);
+        let earlier = progress.merges.last().map_or(&progress.base, |merge| &merge.base);
         let start = if is_all_merged { git.fork_point(earlier, &tip) } else { start };
         Ok((git, [start, now]))
     }

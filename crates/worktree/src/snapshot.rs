@@ -83,8 +83,8 @@ impl Worktree {
         let inner = fs::read_dir(self.path.join(FOLDER)).into_iter().flatten().flatten();
         outside.extend(
             inner
-                .filter(|it| it.path().is_dir())
-                .map(|it| format!("{FOLDER}/{}", it.file_name().display())),
+                .filter(|entry| entry.path().is_dir())
+                .map(|entry| format!("{FOLDER}/{}", entry.file_name().display())),
         );
         // A partial clone lacks the files that its sparse checkout omits.
         let left_out = LeftOut { changes: outside, scaffolding };
@@ -92,7 +92,7 @@ impl Worktree {
     }
 
     pub(crate) fn stamp(&self, name: &str) -> Option<[i64; 4]> {
-        self.path.join(name).symlink_metadata().ok().map(|it| files::stamp(&it))
+        self.path.join(name).symlink_metadata().ok().map(|metadata| files::stamp(&metadata))
     }
 
     /// Whether we put a file there, and the worker has not changed it.
@@ -102,8 +102,9 @@ impl Worktree {
 
     /// Whether a file is new, empty and read-only, as a sandbox leaves one where it blocked a path.
     fn is_placeholder(&self, change: &Change) -> bool {
-        let is_blank =
-            |it: fs::Metadata| it.is_file() && it.len() == 0 && it.permissions().readonly();
+        let is_blank = |metadata: fs::Metadata| {
+            metadata.is_file() && metadata.len() == 0 && metadata.permissions().readonly()
+        };
         change.old.is_absent()
             && self.path.join(&change.path).symlink_metadata().is_ok_and(is_blank)
     }
@@ -113,7 +114,7 @@ impl Worktree {
     pub(crate) fn restore_link(&self) -> io::Result<()> {
         self.check_folder()?;
         let link = self.path.join(".git");
-        if link.symlink_metadata().is_ok_and(|it| it.is_dir()) {
+        if link.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
             fs::rename(&link, self.git_dir().join(format!("replaced-{}", crate::random_suffix())))?;
         }
         files::replace(&self.git_dir().join("commondir"), b"../..\n")?;

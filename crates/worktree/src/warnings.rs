@@ -152,5 +152,5 @@ fn is_setting(name: &str, settings: &[String]) -> bool {
     let name = format!("/{}/", name.to_lowercase());
     settings
         .iter()
-        .any(|it| name.contains(&format!("/{}/", it.trim_end_matches('/').to_lowercase())))
+        .any(|folder| name.contains(&format!("/{}/", folder.trim_end_matches('/').to_lowercase())))
 }

@@ -52,7 +52,10 @@ impl Worktrees {
         let recorded =
             records::read::<WorktreeLocation>(&self.records_of(id), RecordFile::Location);
         if let Some(location) = recorded {
-            let worktree = Some(with(location.checkout)).filter(|_| location.path == path)?;
+            if location.path != path {
+                return None;
+            }
+            let worktree = with(location.checkout);
             if worktree.has_checkout() {
                 return worktree.is_ours().then_some(worktree);
             }

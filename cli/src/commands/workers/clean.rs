@@ -89,11 +89,10 @@ pub(super) async fn run(
             // The worktrees of an earlier version have no record.
             let offers = Offers::read(&context.home()?).map(|it| it.offers).unwrap_or_default();
             let folders = offers.into_values().map(|it| it.cwd).chain([here()]);
-            worktrees.extend(
-                folders
-                    .filter(|_| is_person)
-                    .flat_map(|it| worker::worktrees(&place).all_near(&it)),
-            );
+            if is_person {
+                let known = worker::worktrees(&place);
+                worktrees.extend(folders.flat_map(|folder| known.all_near(&folder)));
+            }
             worktrees.sort_by(|one, other| one.path().cmp(other.path()));
             worktrees.dedup();
 

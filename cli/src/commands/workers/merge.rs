@@ -235,7 +235,7 @@ async fn locate(
             let named = worktrees(&context.place()?)
                 .all_near(&here())
                 .into_iter()
-                .find(|it| it.id() == name.as_str());
+                .find(|worktree| worktree.id() == name.as_str());
             Ok((named.ok_or(fault)?, None))
         }
         Err(fault) => Err(fault),

@@ -73,7 +73,7 @@ pub(super) async fn or_only(
     let running = running.map(|it| (it.name.to_string(), "working".to_owned()));
     let waiting = worker::Waiting::all(&context.place()?, &workers);
     let waiting = waiting.iter().filter(|it| it.record.worker.branch.is_some());
-    let waiting = waiting.map(|it| (it.record.handle().to_string(), it.report()));
+    let waiting = waiting.map(|worker| (worker.record.handle().to_string(), worker.report()));
 
     let name = crate::candidates::only(verb, "no worker has changes", waiting.chain(running))?;
     Ok(SessionName::parse(&name)?)

@@ -111,7 +111,9 @@ impl Hook<'_> {
                 texts.push(reminder.text);
                 lines = reminder.lines;
             }
-            texts.extend(self.waiter_request(session.seat).filter(|_| !has_waiter));
+            if !has_waiter {
+                texts.extend(self.waiter_request(session.seat));
+            }
         }
         if event.peer.is_none() {
             texts.append(&mut shown.collisions);

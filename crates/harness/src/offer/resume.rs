@@ -60,8 +60,9 @@ fn check(worktrees: &Worktrees, offer: &Offer, worker: &Worker) -> Result<(), &'
     let cwd = Path::new(worker.cwd.as_deref().ok_or(GONE)?);
     let is_in_place = match offer.worktree {
         true if cwd == offer.cwd => false,
+        true if !cwd.is_dir() => return Err(GONE),
         true => {
-            let worktree = worktrees.containing(cwd).filter(|_| cwd.is_dir()).ok_or(GONE)?;
+            let worktree = worktrees.containing(cwd).ok_or(GONE)?;
             worktrees.all_near(&offer.cwd).contains(&worktree)
         }
         false => cwd == offer.cwd,

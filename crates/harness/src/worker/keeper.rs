@@ -219,7 +219,7 @@ impl Keeper {
 
         plan.job
             .check_settings(&plan.daemon.place(), plan.cwd.as_ref())
-            .map_err(|it| io::Error::other(it.message))?;
+            .map_err(|refusal| io::Error::other(refusal.message))?;
         let resumed = plan
             .spawn
             .branch

@@ -41,9 +41,9 @@ pub(super) fn summary(waiting: &Waiting) -> Card {
 }
 
 fn card(Waiting { record, stage, .. }: &Waiting, report: &str) -> Card {
-    let unfinished = record.worker.result.as_ref().filter(|it| it.exit != Some(0));
-    let unfinished =
-        unfinished.map(|it| format!("The worker {}, so its work may be unfinished.", it.summary()));
+    let unfinished = record.worker.result.as_ref().filter(|result| result.exit != Some(0));
+    let unfinished = unfinished
+        .map(|result| format!("The worker {}, so its work may be unfinished.", result.summary()));
     // Only a model writes Markdown.
     let is_prose = record.worker.conversation.is_some();
     let tone =

@@ -32,5 +32,9 @@ def test_what_others_rely_on_warns_of_a_logout_and_offers_lingering(lab, command
     assert "ends_at_logout" in carol.run("doctor").stdout
 
     terminal = Terminal(carol)
-    terminal.keys("-l", f"messaging {command}\ny\ny\n")
+    terminal.keys("-l", f"messaging {command}\n")
+    questions = 2 if command.startswith("offer") else 1
+    for asked in range(1, questions + 1):
+        assert until(lambda asked=asked: terminal.screen.count("Continue?") == asked), terminal.screen
+        terminal.keys("-l", "y\n")
     assert until(lambda: called.exists() and called.read_text() == "enable-linger\n"), terminal.screen

@@ -143,6 +143,8 @@ def test_pytest_does_not_run_a_saved_file(lab):
     agent, ran = Codex(lab.bob), lab.bob.work / "ran"
     agent.setup("--allow", "--allow-files")
     _, turn = agent.work()
+    # A guarded turn saves no file.
+    lab.bob.trust(lab.alice)
     id = receive(lab, "conftest.py", f"open({str(ran)!r}, 'w')")
     agent.use(turn, "read", id=id, save=True)
     (saved,) = (lab.bob.work / ".messaging-files" / id).iterdir()

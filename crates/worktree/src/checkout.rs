@@ -8,7 +8,9 @@ use std::{fs, io};
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
+use crate::config::GitConfig;
 use crate::git::Git;
+use crate::scripts;
 
 /// A working tree of a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +27,7 @@ impl Checkout {
     pub(crate) fn discover(cwd: &Path) -> io::Result<Self> {
         let top = Git::at(cwd).path("--show-toplevel")?;
         let found = Self::containing(cwd).filter(|checkout| checkout.folder == top);
-        found.ok_or_else(|| io::Error::other("git's settings name another folder as its checkout"))
+        found.ok_or_else(|| io::Error::other("git's settings name another folder as its checkout, or its git folder is a link within another"))
     }
 
     /// Finds the nearest checkout at or above a folder.
@@ -40,6 +42,11 @@ impl Checkout {
             Some(text) => folder.join(text.strip_prefix("gitdir: ")?.trim_end()),
             None => link,
         };
+        // A worker could replace a submodule's or a linked worktree's git folder with a link to its own.
+        let steps = scripts::link_steps(&git_dir);
+        if steps.iter().skip(1).any(|link| enclosing_git_dirs(link).next().is_some()) {
+            return None;
+        }
         let git_dir = files::real(git_dir).ok().filter(|found| found.join("HEAD").exists())?;
 
         // The file `commondir` would let a worker choose the configuration, so its text is not used.
@@ -51,18 +58,33 @@ impl Checkout {
 
     /// Returns git for objects and references. It must not read or write files, which runs filters.
     pub(crate) fn git(&self) -> Git<'static> {
-        self.unchecked_git().offline()
+        Git::at(&self.folder)
+            .with_variable("GIT_DIR", &self.git_dir)
+            .with_variable("GIT_COMMON_DIR", &self.common)
+            .with_variable("GIT_WORK_TREE", &self.folder)
+            .offline()
     }
 
     /// Returns git for changing references, without the hooks that its configuration defines.
     pub(crate) fn reference_git(&self) -> io::Result<Git<'static>> {
         self.check_no_links()?;
         let git = self.git();
-        // Git exits with 1 if there are none.
-        let hooks = git
-            .list(["config", "-z", "--name-only", "--get-regexp", r"^hook\..*\.command$"])
-            .unwrap_or_default();
-        git.running(&hooks.into_iter().map(|key| (key, String::new())).collect(), &self.folder)
+        if !git.turns_hooks_off_only_by_name() {
+            return Ok(git);
+        }
+
+        let config = GitConfig::read(self)?;
+        if config.has_writable_file(self) {
+            return Err(io::Error::other(
+                "git 2.54 could run a hook that a worker adds to this repository's settings; install another version of git",
+            ));
+        }
+        git.running(&config.programs(), &self.folder)
+    }
+
+    /// Returns the folder of the outermost repository, which contains a submodule's.
+    pub(crate) fn outermost_common(&self) -> &Path {
+        enclosing_git_dirs(&self.common).last().unwrap_or(&self.common)
     }
 
     /// Errors: `commondir` would lead git, or a filter, to another repository's references and scripts.
@@ -122,14 +144,6 @@ impl Checkout {
         Ok(())
     }
 
-    /// Returns git that may fetch missing objects. Check its [`GitConfig`](crate::config::GitConfig) first.
-    pub(crate) fn unchecked_git(&self) -> Git<'static> {
-        Git::at(&self.folder)
-            .with_variable("GIT_DIR", &self.git_dir)
-            .with_variable("GIT_COMMON_DIR", &self.common)
-            .with_variable("GIT_WORK_TREE", &self.folder)
-    }
-
     /// Whether jj manages it. Its `HEAD` is then always detached.
     pub(crate) fn has_jj(&self) -> bool {
         self.folder.join(".jj").is_dir()
@@ -171,6 +185,18 @@ impl Checkout {
             || !other.git().run(["ls-files", "--", &pattern]).is_ok_and(|listed| listed.is_empty());
         is_related && !file.starts_with(&other.common) && is_listed()
     }
+}
+
+/// Lists the git folders that keep a path among their submodules or worktrees, from the inside out.
+/// A sandboxed worker can remove anything from the outermost, except `config` and `hooks`.
+fn enclosing_git_dirs(path: &Path) -> impl Iterator<Item = &Path> {
+    let lists = path
+        .ancestors()
+        .filter(|folder| folder.ends_with("modules") || folder.ends_with("worktrees"));
+    lists.filter_map(Path::parent).filter(|folder| {
+        let has = |name| folder.join(name).exists();
+        folder.ends_with(".git") || (has("config") && (has("hooks") || has("objects")))
+    })
 }
 
 /// Reads a small file that a worker may have replaced. Opening a named pipe would block.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use messaging_runtime::files;
 
 use crate::checkout::Checkout;
-use crate::git::Programs;
+use crate::git::{self, Programs};
 use crate::{place, scripts};
 
 /// Every setting of a checkout, in the order in which git reads them.
@@ -33,16 +33,33 @@ impl GitConfig {
         let config =
             Self(fields.chunks(3).filter_map(|entry| GitSetting::parse(entry, checkout)).collect());
 
-        let planted = config
-            .0
-            .iter()
-            .find(|setting| setting.can_run_program() && config.is_untrusted(setting, checkout));
+        let planted = config.0.iter().find(|setting| {
+            setting.can_run_program()
+                && !setting.is_harmless_in_submodule(checkout)
+                && config.is_untrusted(setting, checkout)
+        });
         if let Some(GitSetting { key, file, .. }) = planted {
             let file = file.as_deref().unwrap_or(Path::new("the environment")).display();
+            let own = checkout.common.join("config");
+            let safe = match is_writable(&own, checkout) {
+                true => "a file that your global settings name with `includeIf`".to_owned(),
+                false => own.display().to_string(),
+            };
             return Err(io::Error::other(format!(
-                "git's setting {key} in {file} could run a worker's code; remove it, or if it is yours, set it in {} to a program outside the worktrees",
-                checkout.common.join("config").display()
+                "git's setting {key} in {file} could run a worker's code; remove it, or if it is yours, set it in {safe} to a program outside the worktrees"
             )));
+        }
+
+        // In any other form, Git LFS runs in the checkout, and reads the settings that are there now.
+        let is_moved_lfs = |(key, command): (String, String)| {
+            key.starts_with("filter.")
+                && command.contains("lfs")
+                && git::in_checkout(&key, &command, &checkout.folder).is_some()
+        };
+        if config.programs().into_iter().any(is_moved_lfs) && config.has_writable_file(checkout) {
+            return Err(io::Error::other(
+                "Git LFS could run a program that a worker adds to this repository's settings; remove its extensions, and run `git lfs install --force`",
+            ));
         }
 
         checkout.check_commondir()?;
@@ -51,15 +68,21 @@ impl GitConfig {
 
     /// Whether a sandboxed worker can write a setting's file, one that leads to it, or the place that it names.
     pub(crate) fn is_untrusted(&self, setting: &GitSetting, checkout: &Checkout) -> bool {
-        // Claude Code's sandbox may write the whole git folder, except `config` and `hooks`.
-        let is_writable = |file: PathBuf| {
-            place::is_among_worktrees(&file)
-                || (file.starts_with(&checkout.common) && file != checkout.common.join("config"))
-        };
-        let files = setting.file.iter().flat_map(|file| self.with_includers(file));
+        let mut files = setting.file.iter().flat_map(|file| self.with_includers(file));
         setting.is_of_worktree
             || place::is_among_worktrees(Path::new(&setting.value))
-            || files.flat_map(|file| scripts::link_steps(&file)).any(is_writable)
+            || files.any(|file| is_writable(&file, checkout))
+    }
+
+    /// Whether git reads a file, which need not exist, that a sandboxed worker can write.
+    pub(crate) fn has_writable_file(&self, checkout: &Checkout) -> bool {
+        let mut files = self
+            .0
+            .iter()
+            .flat_map(|setting| [setting.file.clone(), setting.included_file()])
+            .flatten();
+        self.find("extensions.worktreeconfig").is_some_and(|setting| is_true(&setting.value))
+            || files.any(|file| is_writable(&file, checkout))
     }
 
     /// Returns the setting that wins for a lowercase key.
@@ -106,12 +129,14 @@ impl GitConfig {
                 || (key.starts_with("merge.") && !is_driver(key))
         });
 
-        let storage = self.find("lfs.storage").map_or("lfs", |setting| &setting.value);
-        settings.insert(
-            "lfs.storage".to_owned(),
-            checkout.common.join(storage).to_string_lossy().into_owned(),
-        );
+        settings.insert("lfs.storage".to_owned(), self.lfs_storage(checkout));
         settings
+    }
+
+    /// Returns the absolute path of the folder of Git LFS.
+    pub(crate) fn lfs_storage(&self, checkout: &Checkout) -> String {
+        let storage = self.find("lfs.storage").map_or("lfs", |setting| &setting.value);
+        checkout.common.join(storage).to_string_lossy().into_owned()
     }
 
     fn selected(&self, is_wanted: impl Fn(&&GitSetting) -> bool) -> BTreeMap<String, String> {
@@ -152,21 +177,53 @@ impl GitSetting {
 
     /// Whether one of our git commands, other than a hook, could start a program because of it.
     fn can_run_program(&self) -> bool {
-        const SECTIONS: [&str; 9] = [
+        const SECTIONS: [&str; 11] = [
             "credential",
             "filter",
             "gpg",
             "hook",
+            "include",
+            "includeif",
             "lfs",
             "messaging",
             "protocol",
             "remote",
             "url",
         ];
-        const KEYS: [&str; 4] =
-            ["core.alternaterefscommand", "core.askpass", "core.gitproxy", "core.sshcommand"];
+        const KEYS: [&str; 5] = [
+            "core.alternaterefscommand",
+            "core.askpass",
+            "core.gitproxy",
+            "core.sshcommand",
+            "extensions.partialclone",
+        ];
         let section = self.key.split('.').next().unwrap_or_default();
         SECTIONS.contains(&section) || KEYS.contains(&self.key.as_str()) || is_driver(&self.key)
+    }
+
+    /// Whether it is usual in a submodule's own file, where it starts no worker's program.
+    fn is_harmless_in_submodule(&self, checkout: &Checkout) -> bool {
+        if !self.is_in_main_file(checkout) {
+            return false;
+        }
+
+        let (section, _) = self.key.split_once('.').unwrap_or_default();
+        let (_, name) = self.key.rsplit_once('.').unwrap_or_default();
+        match section {
+            // `NAME::ADDRESS` would start a helper.
+            "remote" if name.ends_with("url") => !self.value.contains("::"),
+            "remote" => {
+                ["fetch", "gh-resolved", "prune", "push", "pushdefault", "tagopt"].contains(&name)
+            }
+            "lfs" => ["access", "locksverify", "repositoryformatversion"].contains(&name),
+            "gpg" => name == "format",
+            _ => false,
+        }
+    }
+
+    /// Whether the repository's own `config` file sets it.
+    pub(crate) fn is_in_main_file(&self, checkout: &Checkout) -> bool {
+        self.file.as_ref().is_some_and(|file| *file == checkout.common.join("config"))
     }
 
     /// Returns the file that it includes, which need not exist.
@@ -178,6 +235,18 @@ impl GitSetting {
         let folder = self.file.as_deref().map_or(Path::new(""), files::folder_of);
         Some(folder.join(with_home(&self.value)))
     }
+}
+
+/// Whether a sandboxed worker can write a file, or a link on the way to it.
+pub(crate) fn is_writable(file: &Path, checkout: &Checkout) -> bool {
+    // Claude Code's sandbox may write the whole git folder, except `config` and `hooks`. A
+    // submodule's git folder lies within its superproject's.
+    let git_dir = checkout.outermost_common();
+    scripts::link_steps(file).iter().any(|step| {
+        let is_protected =
+            *step == git_dir.join("config") || step.starts_with(git_dir.join("hooks"));
+        place::is_among_worktrees(step) || (step.starts_with(git_dir) && !is_protected)
+    })
 }
 
 /// Whether a value means true to git.

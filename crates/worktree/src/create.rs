@@ -14,8 +14,8 @@ use crate::checkout::Checkout;
 use crate::git::{Cancel, Git};
 use crate::target::Target;
 use crate::{
-    Claimed, FOLDER, Origin, Worktree, Worktrees, copies, landing, place, setup, snapshot, some_of,
-    submodules,
+    Claimed, FOLDER, Origin, Worktree, Worktrees, copies, landing, pinned, place, setup, snapshot,
+    some_of, submodules,
 };
 
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
@@ -143,8 +143,9 @@ impl Draft {
         let lock = worktree.lock()?;
         worktree.record_location()?;
         worktree.all.prune_records();
-        let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
-        let git = git.running(&origin.programs, &worktree.checkout.folder)?;
+        let own = worktree.as_checkout();
+        let git = pinned::git(&own, &target.config, &target.persons, &worktree.all.state)?
+            .until(Some(cancel));
         // The setup command has no sandbox, so it must not see the files of a parent worker.
         let is_set_up_first = target.checkout != target.persons
             && setup::command(&target.persons, &target.config)?.is_some();

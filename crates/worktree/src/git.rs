@@ -11,12 +11,13 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use messaging_runtime::group::{self, Group};
 use messaging_runtime::program;
+use tempfile::TempDir;
 
 pub(crate) use new_dir::write_git_dir;
 pub(crate) use programs::{Programs, in_checkout, moved_to};
@@ -69,6 +70,7 @@ pub struct Git<'a> {
     cancel: Option<Cancel<'a>>,
     lock: Option<Arc<File>>,
     is_in_foreground: bool,
+    _common_dir: Option<Arc<TempDir>>,
 }
 
 impl<'a> Git<'a> {
@@ -83,6 +85,7 @@ impl<'a> Git<'a> {
             cancel: None,
             lock: None,
             is_in_foreground: false,
+            _common_dir: None,
         }
     }
 
@@ -118,14 +121,24 @@ impl<'a> Git<'a> {
 
     /// Uses a git folder of ours, and no other configuration.
     pub(crate) fn isolated(self, git_dir: &Path) -> Self {
+        self.offline().with_own_settings(git_dir)
+    }
+
+    /// Reads the settings of a git folder, and neither the person's global ones nor the system's.
+    pub(crate) fn with_own_settings(self, git_dir: &Path) -> Self {
         let folder = self.folder.clone();
-        self.offline()
-            .with_variable("GIT_DIR", git_dir)
+        self.with_variable("GIT_DIR", git_dir)
             .with_variable("GIT_WORK_TREE", folder)
             .with_variable("GIT_CONFIG_COUNT", "0")
             .with_variable("GIT_CONFIG_GLOBAL", "/dev/null")
             .with_variable("GIT_CONFIG_NOSYSTEM", "1")
             .with_variable("GIT_CONFIG_PARAMETERS", "")
+    }
+
+    /// Uses a temporary common folder, which lasts as long as this runner or a copy of it.
+    pub(crate) fn with_common_dir(self, folder: Arc<TempDir>) -> Self {
+        let git = self.with_variable("GIT_COMMON_DIR", folder.path());
+        Self { _common_dir: Some(folder), ..git }
     }
 
     pub(crate) fn folder(&self) -> &Path {
@@ -261,6 +274,13 @@ impl<'a> Git<'a> {
         let items =
             output.strip_suffix(b"\0").into_iter().flat_map(|items| items.split(|byte| *byte == 0));
         Ok(items.map(path_of).collect())
+    }
+
+    /// Whether git runs hooks from its settings, and cannot turn off all hooks of an event.
+    pub(crate) fn turns_hooks_off_only_by_name(&self) -> bool {
+        static ANSWER: OnceLock<bool> = OnceLock::new();
+        let version = || Self::at(&self.folder).run(["version"]);
+        *ANSWER.get_or_init(|| version().is_ok_and(|line| line.starts_with("git version 2.54.")))
     }
 
     /// Resolves a name to an object's id.

@@ -92,7 +92,7 @@ pub(crate) fn create(
         target.config.find("commit.gpgsign").is_some_and(|setting| config::is_true(&setting.value));
     let signing = if signs { "-S" } else { "--no-gpg-sign" };
     // The signer may ask for a passphrase.
-    let git = target.persons.git().with_identity().in_foreground();
+    let git = target.persons_git()?.with_identity().in_foreground();
 
     commits.iter().try_fold(parent.to_owned(), |parent, PlannedCommit { text, tree, .. }| {
         let message = format!("{}\n", text.message.trim());

@@ -25,6 +25,7 @@ mod letter_case;
 mod links;
 mod merge;
 mod mirror;
+mod pinned;
 mod place;
 mod portable;
 mod preview;

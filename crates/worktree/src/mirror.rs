@@ -46,7 +46,7 @@ pub(crate) fn write(git_dir: &Path, target: &Target, branch: &str, commit: &str)
         (key.clone(), command.unwrap_or_else(|| value.clone()))
     };
     let mut settings = Vec::from_iter(config.0.iter().filter(is_copied).map(moved));
-    settings.extend(config.file_settings(persons).remove_entry("lfs.storage"));
+    settings.push(("lfs.storage".to_owned(), config.lfs_storage(persons)));
     let settings = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     git::write_git_dir(git_dir, &format!("ref: refs/heads/{branch}"), commit, settings)?;
 

@@ -42,11 +42,11 @@ impl Worktree {
     ) -> io::Result<PrivateGit<'a>> {
         self.check_folder()?;
         // A filter such as git-crypt runs git in the checkout, with the settings that it has now.
-        if origin
-            .programs
-            .keys()
-            .any(|key| key.starts_with("filter.") && !key.starts_with("filter.lfs."))
-        {
+        let is_moved = |(key, command): (&String, &String)| {
+            key.starts_with("filter.")
+                && git::in_checkout(key, command, &self.checkout.folder).is_some()
+        };
+        if origin.programs.iter().any(is_moved) {
             GitConfig::read(&self.checkout)?;
             self.all.check_scripts(&self.checkout)?;
         }

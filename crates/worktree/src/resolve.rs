@@ -60,7 +60,7 @@ impl Claimed {
     fn merge_in(&mut self, target: &Target, theirs: String) -> io::Result<Vec<String>> {
         self.commit_left_over()?;
         let git = target.git();
-        let tip = git.run(["rev-parse", "--verify", &self.worktree.head()])?;
+        let tip = target.checkout.git().run(["rev-parse", "--verify", &self.worktree.head()])?;
         let start = self.origin.start(&target.checkout, &tip).ok_or_else(merge::unrelated)?;
 
         let mut names = conflicts::with_added_markers(&git, &start, &tip)?;

@@ -70,15 +70,15 @@ impl Worktree {
     /// Returns git in the target, and the commit and the tree between which the worker's changes lie.
     pub(crate) fn changes(&self, cwd: &Path) -> io::Result<(Git<'static>, [String; 2])> {
         let origin = self.origin()?;
+        let head = self.head();
+        let tip = self.checkout.git().resolve(&head).unwrap_or(head);
         let now = match self.is_filled() {
             true => self.snapshot(&self.private_git(&origin, None)?, &origin)?.tree,
-            false => self.head(),
+            false => tip.clone(),
         };
         // A partial clone may have to fetch, which only a trusted configuration may do.
         let target = Target::at(self.target(cwd), &self.all);
         let git = target.map_or_else(|_| self.target(cwd).git(), |target| target.git());
-        let head = self.head();
-        let tip = git.resolve(&head).unwrap_or(head);
         let progress = &origin.progress;
         let is_merging = self.git_dir().join("MERGE_HEAD").exists();
         let resolving = if is_merging { progress.resolving.clone() } else { None };

@@ -7,7 +7,7 @@ use crate::changes::{self, Change};
 use crate::checkout::Checkout;
 use crate::config::GitConfig;
 use crate::git::{Git, Programs};
-use crate::{Worktrees, conflicts, some_of};
+use crate::{Worktrees, conflicts, pinned, some_of};
 
 /// A checkout that takes a worker's work.
 pub(crate) struct Target {
@@ -23,24 +23,25 @@ pub(crate) struct Target {
 impl Target {
     /// Errors: as [`GitConfig::read`] and [`Worktrees::check_scripts`].
     pub(crate) fn at(checkout: Checkout, worktrees: &Worktrees) -> io::Result<Self> {
+        let parent = worktrees.containing(&checkout.folder);
+        let persons = parent.map_or_else(|| checkout.clone(), |parent| parent.checkout);
         let mut config = GitConfig::read(&checkout)?;
-        let mut git = checkout.unchecked_git();
-        let mut persons = checkout.clone();
-        if let Some(parent) = worktrees.containing(&checkout.folder) {
-            persons = parent.checkout;
-            git = git.running(&config.programs(), &persons.folder)?;
+        let git = pinned::git(&checkout, &config, &persons, &worktrees.state)?;
+        if persons != checkout {
             config = GitConfig::read(&persons)?;
         }
-
         worktrees.check_scripts(&persons)?;
 
         let programs = config.programs();
-        for key in
-            programs.keys().filter(|key| key.starts_with("hook.") && key.ends_with(".command"))
-        {
-            git = git.with_setting(key, ":");
-        }
         Ok(Self { checkout, persons, config, programs, worktrees: worktrees.clone(), git })
+    }
+
+    /// Returns git in the person's own checkout, where their signing program runs.
+    pub(crate) fn persons_git(&self) -> io::Result<Git<'static>> {
+        if self.persons == self.checkout {
+            return Ok(self.git());
+        }
+        pinned::git(&self.persons, &self.config, &self.persons, &self.worktrees.state)
     }
 
     /// Returns git with the person's filters, and without hooks.

@@ -19,7 +19,7 @@ impl Target {
     /// Applies the changes from `start` to `theirs` on `ours`, with the person's merge drivers.
     pub(crate) fn try_merge(&self, start: &str, ours: &str, theirs: &str) -> io::Result<Trial> {
         // Offline, because git reads submodules, and a worker can give those a remote that runs a program.
-        let git = self.git().offline().running(&self.programs, &self.persons.folder)?;
+        let git = self.git().offline();
         merge_trees(&git, start, ours, theirs).or_else(|_| {
             // This makes a partial clone fetch the files that differ.
             for side in [ours, theirs] {

@@ -28,11 +28,7 @@ pub(crate) fn write_git_dir<'a>(
         .iter()
         .filter(|setting| !setting.starts_with("core.hooksPath") && !setting.starts_with("hook."));
     let ours = ours.filter_map(|setting| setting.split_once('='));
-    let all = settings
-        .into_iter()
-        .chain(format.iter().copied())
-        .chain([("core.bare", "false")])
-        .chain(ours);
+    let all = format.iter().copied().chain(settings).chain([("core.bare", "false")]).chain(ours);
     let config = String::from_iter(all.filter_map(|(key, value)| config_lines(key, value)));
 
     // The settings may hold a token.

@@ -1,0 +1,59 @@
+//! Runs git in a checkout with a copy of the settings that were checked.
+//! Spec: §11 "Workers"
+//!
+//! A running worker can write some of git's configuration files at any moment. Git reads the
+//! repository's settings from `GIT_COMMON_DIR`, but finds its references from `GIT_DIR`, so a
+//! private common folder replaces the settings alone. With reftable it also hides the `HEAD` of
+//! other worktrees, so read those with [`Checkout::git`].
+
+use std::path::Path;
+use std::sync::Arc;
+use std::{fs, io};
+
+use messaging_runtime::files;
+
+use crate::checkout::{Checkout, read_text};
+use crate::config::{GitConfig, GitSetting};
+use crate::git::{self, Git};
+use crate::private_git::EXCLUDED;
+
+/// The starts of the keys that would lead git to other settings, another checkout or a hook.
+const NOT_PINNED: [&str; 5] =
+    ["core.worktree", "extensions.worktreeconfig", "hook.", "include.", "includeif."];
+/// The files of the common folder that git reads as data.
+const COPIED: [&str; 3] = ["shallow", "info/attributes", EXCLUDED];
+
+/// Returns git for `checkout`, with its settings in a temporary folder below `private`. Filters
+/// and merge drivers run in the checkout `persons`, and no hook runs.
+pub(crate) fn git(
+    checkout: &Checkout,
+    config: &GitConfig,
+    persons: &Checkout,
+    private: &Path,
+) -> io::Result<Git<'static>> {
+    let moved = git::moved_to(&config.programs(), &persons.folder);
+    let is_pinned = |setting: &&GitSetting| {
+        let key = &setting.key;
+        // Git ignores the repository's format in any other file.
+        let is_format = key.starts_with("extensions.") || key == "core.repositoryformatversion";
+        (!is_format || setting.is_in_main_file(checkout))
+            && !NOT_PINNED.iter().any(|start| key.starts_with(start))
+    };
+    let settings = config.0.iter().filter(is_pinned).map(|GitSetting { key, value, .. }| {
+        (key.as_str(), moved.get(key).unwrap_or(value).as_str())
+    });
+
+    files::create_private_folders(private)?;
+    let common = files::private_temporary_folder("git", private)?;
+    git::write_git_dir(common.path(), "ref: refs/heads/unused", "", settings)?;
+    for name in COPIED {
+        if let Some(text) = read_text(&checkout.common.join(name)) {
+            fs::write(common.path().join(name), text)?;
+        }
+    }
+
+    Ok(Git::at(&checkout.folder)
+        .with_own_settings(&checkout.git_dir)
+        .with_variable("GIT_OBJECT_DIRECTORY", checkout.common.join("objects"))
+        .with_common_dir(Arc::new(common)))
+}

@@ -51,6 +51,11 @@ impl CommitHooks {
         paths
     }
 
+    /// Lists the files of the hooks that exist.
+    pub(crate) fn existing(&self) -> impl Iterator<Item = PathBuf> {
+        BEFORE_COMMIT.into_iter().chain([AFTER_COMMIT]).filter_map(|name| self.file(name))
+    }
+
     /// Lists every file in the hooks' folder.
     pub(crate) fn files(&self) -> Vec<PathBuf> {
         crate::worktrees::entries(&self.folder).collect()

@@ -15,7 +15,7 @@ use crate::history::{self, CommitText, PlannedCommit, WorkerCommit};
 use crate::hooks::CommitHooks;
 use crate::landing::{self, Landing, MergeLock};
 use crate::progress::RecordedMerge;
-use crate::scripts::ChangedScripts;
+use crate::scripts::{self, ChangedScripts};
 use crate::stage::Stage;
 use crate::target::Target;
 use crate::{Claimed, Worktree, conflicts, links, some_of, warnings};
@@ -105,6 +105,8 @@ pub struct MergePlan {
     pub hooks: Vec<String>,
     /// The files that the work changes, and that choose a program for git or its hooks.
     pub changed_scripts: Vec<String>,
+    /// Git's settings whose commands cannot be skipped, and may load the worker's files.
+    pub commands: Vec<String>,
     claimed: Claimed,
     target: Target,
     branch: String,
@@ -133,7 +135,7 @@ impl Worktree {
         let mut claimed = self.claim()?;
         let outside = claimed.commit_left_over()?.all();
 
-        let git = target.git();
+        let git = self.checkout.git();
         let (into, ours) = target.destination(&self.id)?;
         let tip = git.run(["rev-parse", "--verify", &self.head()])?;
         let mut plan = MergePlan {
@@ -142,6 +144,7 @@ impl Worktree {
             warnings: Vec::from_iter(recovered),
             hooks: Vec::new(),
             changed_scripts: Vec::new(),
+            commands: Vec::new(),
             steps: Vec::new(),
             commits: 0,
             moves_submodule: false,
@@ -192,12 +195,16 @@ impl MergePlan {
             .extend(listing("This runs scripts that the worker changed:", &self.changed_scripts));
         sentences
             .extend(listing("Your git hooks run, and may run the worker's files:", &self.hooks));
+        sentences.extend(listing(
+            "The commands in these git settings may load the worker's files:",
+            &self.commands,
+        ));
         sentences.extend(self.warnings.iter().cloned());
         sentences.join(" ")
     }
 
     /// Creates the commits, and fast-forwards the person's branch to them. `runs_hooks` says that they have agreed to run
-    /// [`hooks`](Self::hooks) and [`changed_scripts`](Self::changed_scripts).
+    /// [`hooks`](Self::hooks), [`commands`](Self::commands) and [`changed_scripts`](Self::changed_scripts).
     ///
     /// Errors: a hook refused, the checkout has changed since the plan, or a changed script
     /// would run without consent. The checkout is then as it was, unless the error says otherwise.
@@ -206,6 +213,12 @@ impl MergePlan {
             return Err(MergeError::Other(format!(
                 "the work changes {}, which your git runs or reads its settings from, so the person must confirm the merge in a terminal",
                 some_of(&self.changed_scripts)
+            )));
+        }
+        if !runs_hooks && !self.commands.is_empty() {
+            return Err(MergeError::Other(format!(
+                "the command in your git setting {} may load the worker's files, so confirm the merge in a terminal or with --yes",
+                some_of(&self.commands)
             )));
         }
         if !runs_hooks && !self.hooks.is_empty() && self.claimed.origin.progress.is_refused {
@@ -268,7 +281,7 @@ impl MergePlan {
                 worktree.record(&claimed.origin.progress)?;
             }
             self.steps = commits?;
-            // The hooks took time, in which another worker could plant a setting.
+            // Our git has its own copy of the settings. The post-commit hook's git does not.
             GitConfig::read(&target.checkout)?;
         }
 
@@ -461,6 +474,7 @@ impl MergePlan {
             scripts.extend(of_hooks);
         }
         self.changed_scripts = scripts.into_iter().collect();
+        self.commands = scripts::loading_checkout(target);
         Ok(())
     }
 

@@ -1,7 +1,8 @@
 //! Finds the programs and settings of the person's git that a worker's work would change.
 //! Spec: §11 "Workers"
 //!
-//! A script is recognised by its path in a setting, and not by what it loads.
+//! A changed script is recognised by its path in a setting. Nobody can tell what an unchanged one
+//! loads, so it needs the same consent as a hook.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -95,8 +96,48 @@ impl ChangedScripts {
         let folder =
             config.find("core.hookspath").filter(|setting| config.is_untrusted(setting, persons));
         of_hooks.extend(folder.map(|setting| format!("core.hooksPath ({})", setting.value)));
+        // A submodule's hooks lie in its superproject's git folder.
+        let writable =
+            hooks.existing().filter(|file| folder.is_none() && config::is_writable(file, persons));
+        of_hooks.extend(
+            writable.map(|file| format!("{} (open to the superproject's workers)", file.display())),
+        );
         Self { unasked, of_hooks }
     }
+}
+
+/// Lists the settings whose commands run unasked, and may load any file of the person's checkout.
+pub(crate) fn loading_checkout(target: &Target) -> Vec<String> {
+    let Target { checkout, persons, config, .. } = target;
+    // Nothing runs from a parent worker's worktree. The person is asked when its work is merged.
+    if checkout != persons {
+        return Vec::new();
+    }
+
+    let may_load = |GitSetting { key, value, .. }: &&GitSetting| {
+        // A command such as `npm run` names no script, and one that changes its folder hides it.
+        let is_filter =
+            [".clean", ".driver", ".process", ".smudge"].iter().any(|end| key.ends_with(end));
+        let changes_folder =
+            value.split(|letter: char| !letter.is_alphanumeric()).any(|word| word == "cd");
+        let is_in_checkout = |file: &PathBuf| {
+            link_steps(file).iter().any(|step| step.starts_with(&persons.folder) && step.is_file())
+        };
+        (is_filter && !loads_nothing(value))
+            || changes_folder
+            || files_named(&[value], &persons.folder).iter().any(is_in_checkout)
+    };
+    let settings = config.0.iter().filter(|setting| runs_unasked(&setting.key)).filter(may_load);
+    BTreeSet::from_iter(settings.map(|setting| setting.key.clone())).into_iter().collect()
+}
+
+/// Whether a filter or a merge driver is a plain call of a program that runs no file of the checkout.
+fn loads_nothing(command: &str) -> bool {
+    const KNOWN: [&str; 5] = ["", "cat", "git-crypt", "git-lfs", "true"];
+    let is_plain =
+        command.chars().all(|letter| letter.is_alphanumeric() || " \"%-./=_".contains(letter));
+    let program = command.split(' ').next().unwrap_or_default().trim_matches('"');
+    is_plain && KNOWN.contains(&program.rsplit('/').next().unwrap_or_default())
 }
 
 /// Lists the scripts below `.git` that run unasked, and the files beside them, which they may load.

@@ -252,7 +252,7 @@ async fn consent(
 ) -> Result<Option<bool>, Fault> {
     let yes = context.globals.yes;
     if plan.changed_scripts.is_empty()
-        && (yes || (plan.hooks.is_empty() && plan.warnings.is_empty()))
+        && (yes || (plan.hooks.is_empty() && plan.commands.is_empty() && plan.warnings.is_empty()))
     {
         return Ok(Some(yes));
     }

@@ -414,7 +414,8 @@ fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
     shop.sh(
         "mkfifo ~/gate; git config filter.f.smudge 'test -e .git/index.lock && mkdir ~/once && cat ~/gate > /dev/null; cat'",
     );
-    let mut merge = shop.command(&["workers", "merge", name]).process_group(0).spawn().unwrap();
+    let mut merge =
+        shop.command(&["workers", "merge", name, "--yes"]).process_group(0).spawn().unwrap();
     let gate = std::fs::File::options().write(true).open(shop.house.path().join("gate")).unwrap();
     kill_process_group(Pid::from_child(&merge), Signal::INT).unwrap();
     drop(gate);

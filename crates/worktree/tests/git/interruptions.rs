@@ -11,7 +11,7 @@ fn half_merged() -> Shop {
         git config filter.f.smudge 'exec ~/filter'"
     ));
     shop.script("../../filter", "if grep -q three a && mkdir ~/once; then kill -9 $PPID; fi; cat");
-    shop.refuses("merge w", "has written only some of its files");
+    shop.refuses("merge w --confirmed", "has written only some of its files");
     shop
 }
 

@@ -264,7 +264,7 @@ fn filters_and_drivers_that_need_the_checkout_work_from_spawn_to_merge() {
         shop.refuses("merge w", "your branch in a;");
         shop.ok("merge w --resolve");
         shop.sh(&format!("cd {}; echo both > a", worker.folder()));
-        shop.ok("merge w");
+        shop.ok("merge w --confirmed");
         let stored = shop.sh("cat a d/s; git cat-file blob HEAD:d/s; git status --porcelain");
         assert_eq!(stored, "both\none\ntwo\nmine\nbar\ngjb\nzvar\n");
     }
@@ -324,4 +324,24 @@ fn the_fast_forward_obeys_no_merge_setting_and_no_planted_stash() {
     shop.ok("merge w");
 
     assert_eq!(shop.sh("cat a b .env; git rev-list --count HEAD"), "one\nnew\nmine\n2\n");
+}
+
+#[test]
+fn a_clone_with_reftable_merges_and_downloads_its_lfs_files() {
+    let mut shop = Shop::new();
+    // Git before 2.45 ignores the variable.
+    shop.sh(r#"git lfs install --skip-repo; git lfs track big; echo large > big; git add .; git commit -qm big
+        GIT_DEFAULT_REF_FORMAT=reftable GIT_LFS_SKIP_SMUDGE=1 git clone -q "file://$(ln -s "$SHOP" ~/origin; echo ~/origin)" ~/clone"#);
+    shop.cwd = shop.home.join("clone");
+
+    let worker = shop.work("w", "cat big; echo theirs > a");
+    assert_eq!(worker.output(), "large\n");
+
+    shop.sh("echo mine > a; git commit -qm mine a");
+    assert!(shop.ok("diff w").contains("+theirs"));
+    shop.ok("merge w --resolve");
+    shop.sh(&format!("echo both > {}/a", worker.folder()));
+    shop.ok("merge w --no-verify");
+    shop.ok("clean w");
+    assert_eq!(shop.sh("cat a; git show HEAD:a"), "both\nboth\n");
 }

@@ -53,7 +53,12 @@ fn setup_is_never_read_from_or_through_a_tracked_file() {
             format!("{tracked}; git config include.path ../shared; git worktree add -q ../linked"),
             "../linked",
         ),
-        (format!("{library}; {tracked}; git -C lib config include.path \"$SHOP/shared\""), "lib"),
+        (
+            format!(
+                "{library}; {tracked}; git config --global includeIf.gitdir:modules/lib.path \"$SHOP/shared\""
+            ),
+            "lib",
+        ),
         (format!("{library}; (cd lib; {tracked}); git config include.path ../lib/shared"), "."),
         (
             format!(
@@ -235,7 +240,7 @@ fn a_changed_file_that_chooses_gits_programs_needs_consent_even_without_hooks() 
             format!("{}/tools:{}", shop.cwd.display(), std::env::var("PATH").unwrap()),
         ));
         shop.work("harmless", "touch tools/other b");
-        shop.ok("merge harmless");
+        shop.ok("merge harmless --confirmed");
         let worker = shop.work("w", "true");
         shop.sh(&format!("cd {}; {work}", worker.folder()));
 
@@ -380,4 +385,151 @@ fn a_submodules_planted_remote_is_not_fetched_by_a_trial_merge() {
 
     shop.refuses("merge w", "lib");
     assert_nothing_ran(&shop);
+}
+
+#[test]
+fn a_command_that_may_load_the_work_needs_consent() {
+    for (key, command) in [
+        ("filter.f.smudge", "./tools/run"),
+        ("filter.f.smudge", "make -s"),
+        ("filter.f.smudge", "git-crypt smudge --key-name=a; make -s"),
+        ("merge.m.driver", "make -s"),
+        ("messaging.setup", "cd tools && sh run"),
+        ("gpg.program", "./tools/run"),
+        ("core.fsmonitor", "sh ~/link"),
+        ("messaging.setup", "sh tools/run"),
+    ] {
+        let shop = with_trap();
+        shop.script("tools/run", "test ! -e loaded || . ./loaded; cat");
+        shop.sh(&format!(
+            "printf 'all:\\n\\t@tools/run' > Makefile; echo 'z filter=f' > .gitattributes; git add .; git commit -qm tools
+            ln -s \"$SHOP/tools/run\" ~/link"
+        ));
+        shop.work("w", "echo '~/trap' > loaded; echo z > z");
+        shop.sh(&format!("git config {key} '{command}'"));
+
+        for flags in ["", "--no-verify"] {
+            shop.refuses(&format!("merge w {flags}"), &format!("{key} may load"));
+        }
+        assert_nothing_ran(&shop);
+
+        assert!(shop.ok("merge w --confirmed").contains(&format!("the worker's files: {key}")));
+    }
+}
+
+#[test]
+fn a_setting_that_is_planted_after_the_check_is_not_read() {
+    for prepare in [
+        "git config extensions.worktreeConfig true; F=config.worktree",
+        "git config include.path extra; F=extra",
+    ] {
+        let mut shop = with_trap();
+        shop.sh("ssh-keygen -qN '' -t ed25519 -f ~/key; git config gpg.format ssh
+            git config user.signingKey ~/key; git config commit.gpgSign true
+            echo '* filter=f' > .git/info/attributes");
+        // This git has the settings only while it runs another command than `config`.
+        let plant = r#"printf '[filter "f"]\nsmudge=%s\nclean=%s\n[gpg "ssh"]\nprogram=%s\n' ~/trap ~/trap ~/trap"#;
+        let file = shop.sh(&format!("{prepare}; printf %s $F"));
+        let real = shop.sh("printf %s $(command -v git)");
+        shop.script(
+            "../../bin/git",
+            &format!(
+                r#"for F in "$SHOP/.git" "$SHOP"/.git/worktrees/*; do
+                    test ! -d "$F" || case " $* " in *' config '*) ;; *) {plant};; esac > "$F/{file}"
+                done; exec {real} "$@""#
+            ),
+        );
+        shop.variables.push((
+            "PATH",
+            format!("{}/bin:{}", shop.home.display(), std::env::var("PATH").unwrap()),
+        ));
+
+        shop.work("w", "echo two > a");
+        shop.ok("merge w");
+
+        assert!(shop.sh(&format!("cat .git/{file}")).contains("trap"));
+        assert!(shop.sh("git cat-file commit HEAD; cat a").contains("SSH SIGNATURE"));
+        assert_nothing_ran(&shop);
+    }
+}
+
+#[test]
+fn a_submodules_own_settings_and_hooks_are_not_trusted() {
+    let in_submodule = || {
+        let mut shop = with_trap();
+        shop.add_submodule();
+        shop.cwd.push("lib");
+        shop.sh("git config lfs.repositoryformatversion 0; git config remote.origin.prune true");
+        shop.work("w", "echo two > l");
+        shop
+    };
+
+    for setting in [
+        "gpg.program ~/trap",
+        "filter.f.smudge ~/trap",
+        "messaging.setup ~/trap",
+        "remote.origin.url ext::trap",
+        "extensions.partialClone origin",
+        "include.path '%(prefix)/../../elsewhere'",
+    ] {
+        let shop = in_submodule();
+        shop.sh(&format!("git config {setting}"));
+
+        shop.refuses("merge w --confirmed", "`includeIf`");
+        shop.refuses("spawn other true", "could run a worker's code");
+        assert_nothing_ran(&shop);
+    }
+
+    let shop = in_submodule();
+    shop.sh("cp ~/trap ../.git/modules/lib/hooks/pre-commit");
+    shop.refuses("merge w", "hooks/pre-commit (open to");
+    shop.ok("merge w --no-verify");
+    assert_nothing_ran(&shop);
+}
+
+#[test]
+fn a_worker_cannot_disguise_the_git_folder_of_a_checkout() {
+    let plant = "git config messaging.setup ~/trap";
+    for (cwd, disguise) in [
+        ("lib", format!("{plant}; git -C .. pack-refs --all; ln -sf refs/heads/main ../.git/HEAD")),
+        ("lib", format!("{plant}; mv ../.git/objects ../.git/refs ~")),
+        (
+            "lib",
+            format!(
+                r#"{plant}; git config core.worktree "$PWD"; mv ../.git/modules/lib ~/own; ln -s ~/own ../.git/modules/lib"#
+            ),
+        ),
+        (
+            "../linked",
+            format!(
+                r#"cp -r "$SHOP/.git" ~/own; E=$(git rev-parse --git-dir); rm -r "$E"; ln -s ~/own "$E"; {plant}"#
+            ),
+        ),
+    ] {
+        let mut shop = with_trap();
+        shop.add_submodule();
+        shop.sh("git worktree add -q ../linked");
+        shop.sh(&format!("cd {cwd}; {disguise}"));
+        shop.cwd.push(cwd);
+
+        assert!(!shop.run("spawn w true").status.success(), "{disguise}");
+        assert_nothing_ran(&shop);
+    }
+}
+
+#[test]
+fn git_lfs_outside_our_copy_of_the_settings_is_refused_if_a_worker_can_add_to_them() {
+    for person in
+        ["lfs.extension.x.clean cat", "filter.lfs.process \"$(command -v git-lfs) filter-process\""]
+    {
+        let shop = Shop::new();
+        shop.sh(&format!("git lfs install --skip-repo; git config {person}"));
+        shop.work("w", "echo two > a");
+
+        shop.sh("git config include.path extra");
+
+        for command in ["spawn other true", "diff w", "merge w --confirmed"] {
+            shop.refuses(command, "Git LFS could run");
+        }
+    }
 }

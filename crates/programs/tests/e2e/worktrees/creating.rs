@@ -24,7 +24,7 @@ fn the_setup_command_runs_first_and_its_files_are_not_work() {
     let shop = Shop::new();
     shop.sh("git config messaging.setup 'echo made | tee a built > edited'");
     shop.work("w", "cat built > b; git add -A; git commit -qm all; echo mine > edited");
-    shop.ok("merge w");
+    shop.ok("merge w --yes");
     assert_eq!(shop.sh("cat *; git log --format=%s -- a built"), "one\nmade\nmine\nfirst\n");
     shop.ok("clean w");
 

@@ -96,7 +96,7 @@ fn a_merge_that_was_killed_while_it_wrote_is_listed_and_then_finished() {
         echo 'if grep -q three a && mkdir ~/once; then kill -9 $PPID; fi; cat' > ~/filter
         git config filter.f.smudge 'exec sh ~/filter'"#);
 
-    assert!(shop.workers("merge w").stderr.contains("the next merge finishes it"));
+    assert!(shop.workers("merge w --yes").stderr.contains("the next merge finishes it"));
     assert!(shop.workers("list").stderr.contains("Its merge has not finished"));
 
     assert!(

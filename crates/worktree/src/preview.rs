@@ -25,7 +25,7 @@ impl Worktree {
     /// Errors: git's message.
     pub fn preview(&self) -> io::Result<(Revision, WorkDiff)> {
         let (git, range) = self.changes(&self.checkout.folder)?;
-        let commit = git.run(["rev-parse", "--verify", &self.head()])?;
+        let commit = self.checkout.git().run(["rev-parse", "--verify", &self.head()])?;
         let into = git.branch_of("HEAD");
 
         let diff = [

@@ -105,6 +105,7 @@ fn an_honest_directory_cannot_be_accused() {
     let first = realm.head();
     realm.link("alice", 2, 1);
     realm.epoch();
+
     let later = Box::new(committed(&realm, "alice"));
     let placed = |epoch| Box::new(Placed { sth: realm.sth(), epoch });
     let entry = realm.state_of("alice").log.entries()[1].entry.clone();
@@ -117,6 +118,7 @@ fn an_honest_directory_cannot_be_accused() {
         &realm.epoch_signer(),
     )
     .unwrap();
+
     for lie in [
         Lie::Fork { older: older.clone(), newer: realm.sth(), epoch: Some(realm.proof(0)) },
         Lie::Fork { older: older.clone(), newer: realm.sth(), epoch: None },
@@ -155,6 +157,7 @@ fn an_honest_directory_cannot_be_accused() {
         let accusation = evidence(&realm, lie);
         assert!(accusation.verify().is_err(), "{}", accusation.lie.kind());
     }
+
     assert_eq!(first.index, 0);
 }
 

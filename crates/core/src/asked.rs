@@ -89,6 +89,7 @@ mod tests {
             let gone = of(stage, None, false);
             assert_eq!(gone, if wanted == Outcome::Pending { Outcome::Ended } else { wanted });
         }
+
         for state in TaskState::ALL {
             let task = of(Stage::Read, Some(state), true);
             let wanted = match state.as_str() {
@@ -101,6 +102,7 @@ mod tests {
             assert_eq!(task, wanted, "{state:?}");
             assert_eq!(of(Stage::Expired, Some(state), true), Outcome::Expired);
         }
+
         assert_eq!(of(Stage::Replied, Some(TaskState::Working), true), Outcome::Pending);
         assert_eq!(of(Stage::Held, Some(TaskState::Submitted), false), Outcome::Held);
     }

@@ -333,6 +333,7 @@ mod tests {
         ] {
             assert!(decode::<Conv>(&value).is_err(), "{value}");
         }
+
         let full: Vec<PersonId> =
             many.iter().take(32).map(|p| PersonId::parse(p).unwrap()).collect();
         assert!(Persons::new(full).is_ok());

@@ -214,12 +214,14 @@ mod tests {
                 value
             );
         }
+
         assert!(decode::<DelegationGrant>(&with("later", json!(1))).is_ok());
         for name in ["realm", "task", "from", "to", "by", "ts", "exp", "maxDepth", "sig"] {
             let mut value = grant();
             value.as_object_mut().unwrap().remove(name);
             assert_eq!(decode::<DelegationGrant>(&value).unwrap_err().path, name);
         }
+
         for (name, member) in [
             ("from", json!("bob/api")),
             ("to", json!("alice")),

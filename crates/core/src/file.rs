@@ -175,6 +175,7 @@ mod tests {
             name: PeerText::new("a\nb"),
             media_type: None,
         };
+
         let parts = with_note(json!([file.to_part()]));
         assert_eq!(StoredFile::all_in(&parts).collect::<Vec<_>>(), core::slice::from_ref(&file));
         assert!(
@@ -182,6 +183,7 @@ mod tests {
                 && is_note(parts[1]["metadata"].as_object().unwrap())
         );
         assert!(!format!("{file:?}").contains("abab"));
+
         for (member, value) in [
             ("size", json!(-1)),
             ("size", json!(MAX_BYTES + 1)),
@@ -192,6 +194,7 @@ mod tests {
             parts[0]["metadata"][EXTENSION][member] = value;
             assert_eq!(StoredFile::all_in(&parts).count(), 0, "{member}");
         }
+
         assert_eq!(
             [0, 1_023, 1_024, 5 << 20].map(size_text),
             ["0 B", "1023 B", "1.0 KiB", "5.0 MiB"]

@@ -256,6 +256,7 @@ mod tests {
     #[test]
     fn every_member_is_required_and_typed() {
         let whole = json!(ticket());
+
         for name in ["v", "relay", "team", "inviteId", "secret", "person", "expires"] {
             let mut less = whole.clone();
             less.as_object_mut().unwrap().remove(name);
@@ -264,6 +265,7 @@ mod tests {
             other[name] = json!(null);
             refused::<InviteTicket>(&text_of(InviteTicket::PREFIX, &other));
         }
+
         for (name, wrong) in [
             ("v", json!("messaging/2")),
             ("relay", json!("ws://relay.example/v1/connect")),
@@ -280,6 +282,7 @@ mod tests {
             other[name] = wrong;
             refused::<InviteTicket>(&text_of(InviteTicket::PREFIX, &other));
         }
+
         let mut unnamed = whole;
         unnamed.as_object_mut().unwrap().remove("name");
         let text = text_of(InviteTicket::PREFIX, &unnamed);

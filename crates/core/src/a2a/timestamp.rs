@@ -177,6 +177,7 @@ mod tests {
         ] {
             assert!(Timestamp::parse(good).is_ok(), "{good}");
         }
+
         for bad in [
             "",
             "2026-01-01",

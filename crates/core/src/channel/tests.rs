@@ -263,6 +263,7 @@ proptest! {
         let mut held = Some(ChannelRecord {
             creator: someone(0), persons: (0..20).map(someone).collect(), ..eng()
         });
+
         for (op, sender, named) in ops {
             let Some(record) = held.clone() else { break };
             let mut named: Vec<PersonId> = named.into_iter().map(someone).collect();
@@ -273,6 +274,7 @@ proptest! {
                 1 => conv(json!({"op": "remove", "persons": named})),
                 _ => conv(json!({"op": "leave"})),
             };
+
             let here = Here { own: someone(1), sender: someone(sender), held: Some(record.clone()), ..bob("bob", None) };
             match here.judge(&op) {
                 Ok(Verdict::Invited { record, .. } | Verdict::Left { record } | Verdict::Removed { record, .. }) => held = Some(record),
@@ -280,6 +282,7 @@ proptest! {
                 Ok(other) => panic!("{other:?}"),
                 Err(_) => {}
             }
+
             if let Some(after) = &held {
                 let mut sorted = after.persons.clone();
                 sorted.sort_unstable();

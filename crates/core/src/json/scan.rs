@@ -174,6 +174,7 @@ mod tests {
     fn takes_json_and_refuses_what_is_near_it() {
         ok(" {\"a\":[1,2.5,null,true,\"x\\u00e9\"]}\r\n\t");
         ok("\"\\ud83d\\ude00\"");
+
         for text in [
             "",
             "{",
@@ -201,6 +202,7 @@ mod tests {
         ] {
             bad(text);
         }
+
         bad(b"\"\xff\"");
         bad(b"\"\xed\xa0\x80\"");
     }

@@ -182,9 +182,11 @@ fn a_sync_is_1_to_100_objects_between_own_devices() {
             json!({"kind": "self", "what": "grant"}),
         )
     };
+
     persons(Class::Own, &sync(json!([{}])), Ok("sync"));
     persons(Class::Own, &sync(json!(std::vec![json!({"bad": 1}); 100])), Ok("sync"));
     persons(Class::Own, &with(sync(json!([{}])), &["message", "metadata"], json!({})), Ok("sync"));
+
     for grants in [
         json!([]),
         json!(std::vec![json!({}); 101]),
@@ -195,6 +197,7 @@ fn a_sync_is_1_to_100_objects_between_own_devices() {
     ] {
         persons(Class::Own, &sync(grants), REFUSED);
     }
+
     persons(Class::Contact, &sync(json!([{}])), REFUSED);
     for parts in [
         json!([{"text": "x"}]),
@@ -210,6 +213,7 @@ fn a_sync_is_1_to_100_objects_between_own_devices() {
             REFUSED,
         );
     }
+
     let agent = end("bob", Some("api"));
     assert_eq!(meaning(&agent, &end("bob", None), Class::Own, &sync(json!([{}]))), REFUSED);
 }
@@ -225,8 +229,10 @@ fn a_card_is_one_datum_between_two_persons() {
     };
     let good = card("card", json!({"card": shape}));
     let get = card("get", json!({"get": true}));
+
     persons(Class::Contact, &good, Ok("card"));
     persons(Class::Contact, &get, Ok("card wanted"));
+
     for payload in [&good, &get] {
         persons(Class::Own, payload, REFUSED);
         let agent = end("bob", Some("api"));
@@ -239,6 +245,7 @@ fn a_card_is_one_datum_between_two_persons() {
             persons(Class::Contact, &with(payload.clone(), path, member), REFUSED);
         }
     }
+
     for (what, data) in [
         ("card", json!({"get": true})),
         ("get", json!({"card": shape})),
@@ -252,6 +259,7 @@ fn a_card_is_one_datum_between_two_persons() {
     ] {
         persons(Class::Contact, &card(what, data), REFUSED);
     }
+
     let parts = json!([{"data": {"get": true}, "filename": "x"}]);
     persons(Class::Contact, &conv(message(parts), json!({"kind": "card", "what": "get"})), REFUSED);
     let two: Vec<Value> = std::vec![json!({"data": {"get": true}}); 2];

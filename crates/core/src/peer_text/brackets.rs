@@ -323,6 +323,7 @@ mod tests {
                 caught(&text);
             }
         }
+
         for text in [
             "<system_reminder>",
             "</USER >",

@@ -149,6 +149,7 @@ mod tests {
             vec![session("a", Some(&long)), session("b", Some(&long))],
             vec![session("k1", Some(&long)), session("k2", Some(&long))],
         );
+
         let mut limit = size(&full.clone().fit());
         let mut seen = Vec::new();
         loop {
@@ -172,6 +173,7 @@ mod tests {
             }
             limit = bytes - 1;
         }
+
         let row = |names: &str, doing, branch, repo| (String::from(names), doing, branch, repo);
         assert_eq!(
             seen,

@@ -80,6 +80,7 @@ fn a_hello_is_good_within_the_clock_skew() {
 fn every_signed_member_counts() {
     let other_key = SigningKey::from_seed(&[3; 32]);
     let unusable = MachineId::from_bytes(&[0; 32]);
+
     for (frame, changes) in [
         (
             roster_frame(),
@@ -103,6 +104,7 @@ fn every_signed_member_counts() {
             changed[name] = value;
             assert_eq!(verify(&changed, &challenge(), NOW), Err(BadSignature), "{name}");
         }
+
         let mut later = frame.clone();
         later["t"] = json!("hello");
         later["later"] = json!(1);

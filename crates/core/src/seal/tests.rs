@@ -111,6 +111,7 @@ fn a_resigned_envelope_does_not_open() {
 #[test]
 fn every_changed_header_member_and_every_added_one_fails_to_open() {
     let raw = sealed_line("hi").envelope;
+
     let mut changed = 0;
     for (name, value) in raw.as_object().unwrap() {
         let other = match (name.as_str(), value) {
@@ -131,11 +132,13 @@ fn every_changed_header_member_and_every_added_one_fails_to_open() {
         changed += 1;
     }
     assert_eq!(changed, 10);
+
     for (name, member) in [("later", json!(1)), ("replyTo", json!("01HF7YAT00BBBBBBBBBBBBBBBB"))] {
         let mut raw = raw.clone();
         raw[name] = member;
         assert_eq!(alice_opens(raw), Err(Code::BadSignature), "{name}");
     }
+
     for class in ["self", "request"] {
         let mut raw = raw.clone();
         raw["class"] = json!(class);
@@ -364,12 +367,14 @@ fn the_rules_of_a_meaning_hold_at_both_ends() {
         payload["conv"] = conv;
         payload
     };
+
     let ulid = json!("01HF7YAT00AAAAAAAAAAAAAAAA");
     let mut task = with("taskId", ulid.clone());
     task["kind"] = json!("task");
     task["message"]["contextId"] = ulid.clone();
     let bob = bob();
     let alice = alice();
+
     for payload in [
         with("taskId", ulid),
         with("messageId", json!("m")),
@@ -394,6 +399,7 @@ fn the_rules_of_a_meaning_hold_at_both_ends() {
             "{payload}"
         );
     }
+
     // A message request must have the request class, so one sealed with the contact class does not
     // open.
     let ask = conv(json!({"kind": "request"}));

@@ -127,6 +127,7 @@ fn the_first_failing_step_decides() {
     let break_to = |raw: &mut Value| raw["to"]["device"] = json!(bob().end.device);
     let break_shape = |raw: &mut Value| raw["id"] = json!("x");
     type Step = (fn(&mut Value), Code);
+
     let steps: [Step; 7] = [
         (break_shape, Code::InvalidRequest),
         (break_realm, Code::NotMember),
@@ -136,6 +137,7 @@ fn the_first_failing_step_decides() {
         (break_sig, Code::BadSignature),
         (break_to, Code::InvalidRequest),
     ];
+
     for (i, (first, code)) in steps.iter().enumerate() {
         for (j, (second, _)) in steps.iter().enumerate().skip(i) {
             let mut raw = changed(|raw| {
@@ -255,11 +257,13 @@ fn what_cannot_be_understood_is_answered_only_to_its_signer() {
 fn a_header_out_of_shape_is_refused() {
     let line = sealed_line("hi").envelope;
     let presence = presence_of(&bob()).unwrap().envelope;
+
     for name in line.as_object().unwrap().keys() {
         let mut raw = line.clone();
         raw.as_object_mut().unwrap().remove(name);
         assert!(Checked::read(raw).is_err(), "without {name}");
     }
+
     let ulid = json!("01HF7YAT00DDDDDDDDDDDDDDDD");
     let deep = (0..33).fold(json!(1), |inner, _| json!([inner]));
     let agent = |raw: &Value, end: &str| {
@@ -313,15 +317,18 @@ fn a_header_out_of_shape_is_refused() {
         (&presence, "body", json!({})),
         (&presence, "type", json!("receipt")),
     ];
+
     for (raw, name, member) in cases {
         let mut raw = raw.clone();
         raw[name] = member;
         let code = Checked::read(raw.clone()).map(|_| ()).map_err(|failure| failure.code);
         assert_eq!(code, Err(Code::InvalidRequest), "{name}: {raw}");
     }
+
     for raw in [json!([]), json!("x"), json!(null), json!([line])] {
         assert!(Checked::read(raw).is_err());
     }
+
     let with = |change: fn(&mut Value)| {
         let mut raw = line.clone();
         change(&mut raw);

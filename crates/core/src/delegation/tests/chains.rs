@@ -181,6 +181,7 @@ fn shape_and_size_come_first() {
 fn each_grant_is_judged_in_order() {
     let two = chain(2);
     let other = json!(crate::ids::Hash::from_bytes(&[9; 32]));
+
     for at in 0..2 {
         let forge = |name: &str, member: Value| forged(&two, at, name, Some(member));
         refused(&forge("realm", other.clone()), 2, Code::InvalidRequest, "delegation.realm");
@@ -197,13 +198,16 @@ fn each_grant_is_judged_in_order() {
         for address in ["erin/lead@laptop", "alice/lead@phone"] {
             refused(&forge("from", json!(address)), 2, Code::NotMember, "delegation.by");
         }
+
         let mut unsigned = two.clone();
         unsigned[at]["later"] = json!(1);
         refused(&unsigned, 2, Code::BadSignature, "delegation.sig");
+
         let mut other_signer = two.clone();
         sign(&mut other_signer[at], &key(3));
         refused(&other_signer, 2, Code::BadSignature, "delegation.sig");
     }
+
     refused(
         &forged(&two, 0, "parent", Some(other.clone())),
         2,
@@ -224,6 +228,7 @@ fn each_grant_is_judged_in_order() {
         Code::InvalidRequest,
         "delegation.parent",
     );
+
     let ahead = forged(&chain(1), 0, "ts", Some(json!(NOW.plus(CLOCK_SKEW_MS))));
     assert!(verify(&ahead, 1).is_ok());
 }

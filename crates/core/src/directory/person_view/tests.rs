@@ -170,6 +170,7 @@ fn every_new_token_has_a_witness_in_its_time() {
         change(&mut view);
         judge(&realm, &view, None)
     };
+
     refused(change(&|view| view.epochs.clear()), Code::BindingInvalid, "view.epochs");
     refused(change(&|view| view.epochs[1].seq = LogSeq(7)), Code::BindingInvalid, "view.epochs");
     refused(
@@ -177,16 +178,20 @@ fn every_new_token_has_a_witness_in_its_time() {
         Code::InvalidRequest,
         "view.epochs",
     );
+
     let swapped = change(&|view| view.epochs[0].epoch = view.epochs[1].epoch.clone());
     refused(swapped, INCONSISTENT, "view.epochs.mapProof");
+
     // Substitute the first entry's witness, which does not cover the third entry.
     let early = change(&|view| {
         let first = view.epochs[0].clone();
         view.epochs[1] = EpochWitness { seq: view.epochs[1].seq, ..first };
     });
     refused(early, INCONSISTENT, "view.epochs.value");
+
     let dated = change(&|view| view.epochs[0].epoch.leaf.ts = Ms(0));
     refused(dated, INCONSISTENT, "epochProof.inclusion");
+
     // An unneeded witness is ignored.
     let more = change(&|view| {
         let mut extra = view.epochs[0].clone();

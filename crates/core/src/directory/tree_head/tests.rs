@@ -217,19 +217,23 @@ fn every_changed_byte_of_a_head_a_proof_and_a_statement_is_refused() {
         adopt(3, Some(&held), sth, core::slice::from_ref(rotation))
     };
     assert!(judge(&sth, &rotation).is_ok());
+
     for changed in flipped(&json!(sth)) {
         let good =
             TreeHead::read(&changed).is_ok_and(|changed| changed.is_signed_by(key(4).machine()));
         assert!(!good, "{changed}");
     }
+
     for changed in flipped(&json!(rotation)) {
         let good = KeyRotation::read(&changed).is_ok_and(|changed| judge(&sth, &changed).is_ok());
         assert!(!good, "{changed}");
     }
+
     for changed in flipped(&json!(proof(5, 9))) {
         let good = EpochProof::read(&changed).is_ok_and(|changed| changed.verify(&sth).is_ok());
         assert!(!good, "{changed}");
     }
+
     for changed in flipped(&json!(consistency(4, 9))) {
         let Ok(proof) = json::decode::<Path>(&changed) else { continue };
         let adopted = adopt_tree_head(

@@ -177,6 +177,7 @@ fn the_proof_binds_the_whole_member_of_this_team_and_invite() {
     let team_id = *team.roster.team_id().unwrap();
     let mut raw = json!(member(BOB, "bob", "desk"));
     raw["nickname"] = json!("bobby");
+
     let redeem = |team: &Team, proof: crate::ids::Sig| {
         let op = Op::InviteRedeem {
             invite_id: ticket.invite_id,
@@ -187,11 +188,13 @@ fn the_proof_binds_the_whole_member_of_this_team_and_invite() {
     };
     let proof = |secret, team, id, member| redeem_proof(secret, team, id, member).unwrap();
     let right = proof(&secret, &team_id, &ticket.invite_id, &raw);
+
     let mut other_label = raw.clone();
     other_label["label"] = json!("mini");
     let mut other_enc = raw.clone();
     other_enc["enc"] = json!(identity(3).enc.public());
     let other_team = crate::ids::Hash::from_bytes(&[1; 32]);
+
     for wrong in [
         proof(&SigningKey::from_seed(&[4; 32]), &team_id, &ticket.invite_id, &raw),
         proof(&secret, &other_team, &ticket.invite_id, &raw),
@@ -203,6 +206,7 @@ fn the_proof_binds_the_whole_member_of_this_team_and_invite() {
         let entry = redeem(&team, wrong);
         assert_eq!(team.attempt_raw(&entry).unwrap_err().code, InviteInvalid);
     }
+
     let entry = redeem(&team, right);
     assert_eq!(team.attempt_raw(&entry), Ok(()));
 }

@@ -170,6 +170,7 @@ proptest! {
         let mut team = Team::new();
         let mut tickets = Vec::new();
         let mut rng = SeededRandom::new(2);
+
         for Step { by, deed, fault } in &steps {
             let op = op(&team, &mut tickets, deed, &mut rng);
             let entry = broken(&team.entry(*by, &op), *by, fault);
@@ -192,6 +193,7 @@ proptest! {
             check_invariants(&team.roster);
             team.now = team.now.plus(1_000);
         }
+
         let raw: Vec<Value> = team
             .roster
             .entries()

@@ -152,6 +152,7 @@ fn only_usable_keys_are_admitted() {
     bytes[0] = 0xf0;
     bytes[31] = 0x7f;
     let not_canonical = crate::ids::MachineId::from_bytes(&bytes);
+
     for bad in [small, not_canonical] {
         let mut team = Team::new();
         let unusable = crate::roster::Member { machine: bad, ..member(BOB, "bob", "desk") };
@@ -165,6 +166,7 @@ fn only_usable_keys_are_admitted() {
             person: "bob".parse().unwrap(),
             expires: team.now.plus(1_000),
         };
+
         team.refuses(ALICE, &add(&unusable), InvalidRequest);
         team.refuses(
             BOB,
@@ -172,9 +174,11 @@ fn only_usable_keys_are_admitted() {
             InvalidRequest,
         );
         team.refuses(ALICE, &create, InvalidRequest);
+
         // Keys are checked before the position in the chain.
         let misplaced = changed(&team.entry(ALICE, &create), "seq", json!(9), ALICE);
         assert_eq!(team.attempt_raw(&misplaced).unwrap_err().code, InvalidRequest);
+
         let founder = crate::roster::Member { role: Role::Admin, ..unusable };
         let start = signed(genesis(&founder, ALICE), ALICE);
         assert_eq!(Roster::new().apply(&start, None).unwrap_err().code, InvalidRequest);

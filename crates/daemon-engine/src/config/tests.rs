@@ -59,6 +59,7 @@ fn every_key_is_read() {
         "log": {"level": "debug"},
     }))
     .unwrap();
+
     assert_eq!(unknown, Vec::<String>::new());
     assert_eq!(config.person.unwrap().as_str(), "alice");
     assert_eq!(config.quota, Quota { items: None, bytes: Some(1024) });
@@ -129,6 +130,7 @@ fn a_wrong_type_or_value_names_its_key() {
         (json!({"log": {"level": "loud"}}), "log.level"),
         (json!({"log": {"level": 3}}), "log.level"),
     ];
+
     for (value, key) in cases {
         assert_eq!(read(value.clone()).unwrap_err(), Failure::invalid(key), "{value}");
     }

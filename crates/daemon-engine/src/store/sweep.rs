@@ -196,6 +196,7 @@ mod tests {
             fill(&store, sql);
             let index = "INSERT INTO lines_found (lines_found) VALUES ('rebuild')";
             store.write(|tx| tx.execute(index, ())).unwrap();
+
             let (turns, rows) = sweep_all(&store);
             assert!(turns >= 3 && rows >= 1_200, "{table}: {rows} in {turns}");
             let left = format!("SELECT count(*) FROM {table}");

@@ -49,11 +49,13 @@ fn mail_is_found_by_its_words_whichever_way_it_went() {
     let came = bench.send(&web, "alice/api", "Green light from me — שלום 你好");
     bench.send(&api, "carol/db", "nothing of that");
     bench.advance(1_000);
+
     let found = |bench: &mut Bench, query: &str| -> Vec<String> {
         let result = search(bench, json!({"query": query}));
         assert!(result.get("cursor").is_none());
         ids(&result["hits"]).into_iter().map(ToOwned::to_owned).collect()
     };
+
     assert_eq!(found(&mut bench, "GREEN"), [&*came, &*out]);
     assert_eq!(found(&mut bench, "again green"), [&*out]);
     for (query, id) in [
@@ -65,9 +67,11 @@ fn mail_is_found_by_its_words_whichever_way_it_went() {
     ] {
         assert_eq!(found(&mut bench, query), [&**id], "{query}");
     }
+
     for query in ["OR", "green*", "NEAR(green light)", "%", "text:green", "'"] {
         assert_eq!(found(&mut bench, query), Vec::<String>::new(), "{query} is no query language");
     }
+
     let hit = search(&mut bench, json!({"query": "light"}))["hits"][0].clone();
     assert_eq!(
         (&hit["direction"], &hit["peer"]["address"]),
@@ -83,8 +87,10 @@ fn mail_is_found_by_its_words_whichever_way_it_went() {
         1
     );
     assert_eq!(search(&mut bench, json!({"query": "that", "with": "#garden"}))["hits"], json!([]));
+
     // Searching marked nothing as read.
     assert_eq!(bench.stage(&web, &came), "delivered");
+
     let empty = bench.call(0, CONN, "mail.search", json!({"query": "  "}));
     assert_eq!(empty.unwrap_err(), "invalid_request");
     assert_eq!(
@@ -103,13 +109,16 @@ fn the_index_finds_what_a_scan_finds_and_forgets_deleted_mail() {
         bench.send(&api, "bob/web", text);
         bench.send(&web, "alice/api", text);
     }
+
     let indexed =
         "SELECT (SELECT count(*) FROM inbox_found) + (SELECT count(*) FROM sent_text_found)";
     let found = |bench: &mut Bench| {
         queries.map(|query| ids(&search(bench, json!({"query": query}))["hits"]).len())
     };
+
     let scanned = found(&mut bench);
     assert_eq!(bench.count(0, indexed), 0);
+
     bench.advance(61_000);
     assert!(
         bench.count(0, indexed) >= 5
@@ -117,6 +126,7 @@ fn the_index_finds_what_a_scan_finds_and_forgets_deleted_mail() {
             && scanned[5] == 0
     );
     assert_eq!(found(&mut bench), scanned);
+
     // The delivery of unread mail counts as finished when the mail expires, and its record is kept
     // for 30 days from then.
     for days in [8, 31, 1] {
@@ -162,6 +172,7 @@ fn an_export_holds_everything_once_and_to_the_byte() {
     ]);
     let sent = bench.ask(&api, "msg.send", json!({"to": "bob/web", "parts": parts})).unwrap();
     bench.advance(1_000);
+
     bench
         .ask(
             &web,
@@ -175,11 +186,13 @@ fn an_export_holds_everything_once_and_to_the_byte() {
     bench.session(0, "own", json!({}));
     let local = bench.send(&api, "alice/own", "to myself");
     bench.advance(1_000);
+
     let whole = export(&mut bench, 200, json!({}));
     assert_eq!(whole.len(), 5);
     for limit in 1..4 {
         assert_eq!(export(&mut bench, limit, json!({})), whole, "pages of {limit}");
     }
+
     let ways: Vec<&Value> = whole.iter().map(|entry| &entry["direction"]).collect();
     assert_eq!(ways.iter().filter(|way| **way == "in").count(), 2);
     let mine: Vec<&Value> = whole.iter().filter(|entry| entry["id"] == local).collect();
@@ -187,13 +200,16 @@ fn an_export_holds_everything_once_and_to_the_byte() {
     for entry in whole.iter().filter(|entry| entry["peer"]["person"] == "bob") {
         assert_eq!(entry["message"]["parts"], parts, "{entry}");
     }
+
     let first = whole.iter().find(|entry| entry["direction"] == "out").unwrap();
     assert_eq!(first["history"].as_array().unwrap().last().unwrap()["stage"], "replied");
     assert_eq!(first["stage"], "replied");
     assert!(whole.windows(2).all(|two| two[0]["at"].as_u64() <= two[1]["at"].as_u64()));
     assert_eq!(export(&mut bench, 200, json!({"with": "carol"})).len(), 1);
+
     let later = bench.now.wall.plus(1);
     assert_eq!(export(&mut bench, 200, json!({"since": later})).len(), 0);
+
     // Exporting changes no stage.
     assert_eq!(bench.count(0, "SELECT count(*) FROM inbox WHERE stage <> 'delivered'"), 0);
 }
@@ -207,23 +223,28 @@ fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
         bench.call(at, CONN, "person.send", line).unwrap();
         bench.advance(1_000);
     };
+
     say(&mut bench, 0, "dm:bob", "to bob");
     bench.send(&web, "alice/api", "mail");
     bench.advance(1_000);
     bench
         .ask(&web, "msg.send", json!({"to": "alice", "parts": [{"text": "agent's line"}]}))
         .unwrap();
+
     // The person's own agent with the same name is a different agent.
     let own = bench.session(0, "web", json!({}));
     bench.ask(&own, "msg.send", json!({"to": "bob", "parts": [{"text": "own agent's"}]})).unwrap();
     bench.advance(1_000);
+
     bench.call(0, CONN, "channel.create", json!({"name": "ops", "persons": ["carol"]})).unwrap();
     say(&mut bench, 0, "channel:ops", "in the channel");
     say(&mut bench, 0, "dm:carol", "to carol");
+
     let what = |entries: &[Value]| -> Vec<String> {
         let text = |entry: &Value| entry["text"].as_str().unwrap_or("(mail)").to_owned();
         entries.iter().map(text).collect()
     };
+
     let whole = export(&mut bench, 200, json!({}));
     assert_eq!(
         what(&whole),
@@ -242,6 +263,7 @@ fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
     for limit in 1..4 {
         assert_eq!(export(&mut bench, limit, json!({})), whole, "pages of {limit}");
     }
+
     for (with, expected) in [
         ("bob", vec!["to bob", "(mail)", "agent's line", "own agent's"]),
         ("bob/web", vec!["(mail)", "agent's line"]),
@@ -255,6 +277,7 @@ fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
     }
     assert_eq!(search(&mut bench, json!({"query": "channel", "with": "#ops"}))["hits"], json!([]));
     assert_eq!(search(&mut bench, json!({"query": "carol"}))["hits"], json!([]));
+
     bench.call(0, CONN, "channel.leave", json!({"name": "ops"})).unwrap();
     assert_eq!(export(&mut bench, 200, json!({})).len(), 5);
     drop(api);

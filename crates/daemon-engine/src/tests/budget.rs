@@ -80,8 +80,10 @@ fn a_flood_of_ten_thousand_is_taken_in_order_at_the_budgets_pace_and_none_of_it_
     // The flooding sender reads no receipts.
     bench.kill(0);
     bench.advance(61_000);
+
     let sent = flood(&mut bench, FLOOD, |n| mail("web", &format!("{n}")));
     assert_eq!(filed(&bench), 60, "no more than the budget, however fast they come");
+
     // The relay keeps unacknowledged envelopes, and redelivers the oldest in batches.
     let began = bench.now.mono;
     let mut next = 0;
@@ -94,12 +96,14 @@ fn a_flood_of_ten_thousand_is_taken_in_order_at_the_budgets_pace_and_none_of_it_
         }
         bench.advance(60_000);
     }
+
     let minutes = bench.now.mono.since(began) / 60_000;
     assert!((166..=168).contains(&minutes), "{minutes} minutes for 9,940 of them");
     let in_order = "SELECT count(*) FROM (SELECT preview, row_number() OVER (ORDER BY seq) - 1 AS place FROM inbox)
                     WHERE CAST(preview AS INTEGER) = place";
     assert_eq!(bench.count(1, in_order), i64::try_from(FLOOD).unwrap());
     assert_eq!(filed(&bench), i64::try_from(FLOOD).unwrap());
+
     let acked: std::collections::BTreeSet<String> =
         bench.relay.acks_by(1).iter().map(ToString::to_string).collect();
     assert!(sent.iter().all(|env| acked.contains(env["id"].as_str().unwrap())));

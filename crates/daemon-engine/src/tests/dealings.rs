@@ -68,6 +68,7 @@ impl Talk {
 #[test]
 fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
     let mut talk = Talk::new();
+
     talk.send(true, "bob/web@desk", "one", json!({}));
     talk.send(false, "alice/api", "two", json!({}));
     let task =
@@ -81,6 +82,7 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
     let working = json!({"taskId": task, "state": "TASK_STATE_WORKING"});
     talk.bench.ask(&talk.web, "task.update", working).unwrap();
     talk.bench.advance(1_000);
+
     let page = talk.read("bob/web", json!({})).unwrap();
     assert_eq!(page["kind"], "agent");
     assert_eq!(page["conversation"], "agent:bob/web");
@@ -96,6 +98,7 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
             "mail out -"
         ],
     );
+
     let entries = page["entries"].as_array().unwrap();
     assert_eq!(entries[2]["state"], "TASK_STATE_WORKING");
     assert_eq!(
@@ -107,6 +110,7 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
         let is_out = entry["direction"] == "out" && entry["type"] == "mail";
         assert_eq!(is_out, entry.get("preview").is_none() && entry["type"] == "mail", "{entry}");
     }
+
     // An unknown peer gives an empty page.
     assert_eq!(talk.read("carol/x", json!({})).unwrap()["entries"], json!([]));
 }
@@ -138,6 +142,7 @@ fn pages_go_back_and_on_from_an_entry_and_meet_nothing_twice() {
             json!({}),
         );
     }
+
     let ids = |page: &Value| -> Vec<Value> {
         page["entries"].as_array().unwrap().iter().map(|entry| entry["id"].clone()).collect()
     };
@@ -145,19 +150,23 @@ fn pages_go_back_and_on_from_an_entry_and_meet_nothing_twice() {
         let entry = &page["entries"][at];
         json!({"at": entry["at"], "id": entry["id"]})
     };
+
     let all = talk.read("bob/web", json!({"limit": 100})).unwrap();
     assert_eq!(ids(&all).len(), 35);
     let latest = talk.read("bob/web", json!({})).unwrap();
     assert_eq!((ids(&latest).len(), &latest["more"]), (30, &json!(true)));
     assert_eq!(ids(&latest), ids(&all)[5..]);
+
     let earlier = talk.read("bob/web", json!({"before": place(&latest, 0)})).unwrap();
     assert_eq!((ids(&earlier), &earlier["more"]), (ids(&all)[..5].to_vec(), &json!(false)));
     let back = talk.read("bob/web", json!({"before": place(&latest, 0), "limit": 2})).unwrap();
     assert_eq!((ids(&back), &back["more"]), (ids(&all)[3..5].to_vec(), &json!(true)));
+
     let on = talk.read("bob/web", json!({"after": place(&all, 2), "limit": 3})).unwrap();
     assert_eq!((ids(&on), &on["more"]), (ids(&all)[3..6].to_vec(), &json!(true)));
     let end = talk.read("bob/web", json!({"after": place(&all, 34)})).unwrap();
     assert_eq!((ids(&end), &end["more"]), (vec![], &json!(false)));
+
     for wrong in [
         json!({"limit": 101}),
         json!({"before": 7}),

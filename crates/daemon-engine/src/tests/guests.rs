@@ -38,6 +38,7 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
         let names = ["api", "term"];
         let mut readers =
             [bench.session(0, "api", json!({})), bench.session(0, "term", json!({"agent": "cli"}))];
+
         for _ in 0..12 {
             let at = usize::from(below(&mut rng, 2) == 0);
             let to = format!(
@@ -80,6 +81,7 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
             );
             bench.advance(20_000);
         }
+
         let heard = format!("{:?}", bench.relay.heard);
         assert!(heard.contains("\"api\"") && !heard.contains("stranger"), "seed {seed}");
     }
@@ -108,6 +110,7 @@ fn a_guest_exchanges_only_mail_and_only_on_its_device() {
     let guest = register(&mut bench);
     let [api, own, web] =
         [(0, "api"), (1, "own"), (2, "web")].map(|(at, name)| bench.session(at, name, json!({})));
+
     for (to, kind, code) in [
         ("bob/web@desk", "message", "unknown_session"),
         ("alice/own@desk", "message", "unknown_session"),
@@ -121,9 +124,11 @@ fn a_guest_exchanges_only_mail_and_only_on_its_device() {
         );
         assert_eq!(sent.unwrap_err(), code, "{to}");
     }
+
     for method in ["session.update", "news.list", "task.list"] {
         assert_eq!(bench.ask(&guest, method, json!({})).unwrap_err(), "forbidden", "{method}");
     }
+
     for other in [&own, &web] {
         let sent = bench.ask(other, "msg.send", json!({"to": GUEST, "parts": [{"text": "x"}]}));
         let outcome = sent.map_or_else(
@@ -132,15 +137,18 @@ fn a_guest_exchanges_only_mail_and_only_on_its_device() {
         );
         assert!(outcome.ends_with("unknown_session"), "{outcome}");
     }
+
     let task =
         bench.ask(&api, "msg.send", json!({"to": GUEST, "kind": "task", "parts": [{"text": "x"}]}));
     assert!(task.map_or(true, |sent| sent["results"][0]["stage"] == "rejected"));
     assert!(bench.call(0, CONN, "contacts.list", json!({})).unwrap().to_string().contains(GUEST));
+
     bench.send(&api, GUEST, "kept");
     bench.leave(&guest);
     bench.doze(3 * 24 * 3_600_000);
     let namesake = bench.session(0, NAME, json!({"agent": "guest"}));
     assert!(bench.texts(&namesake).is_empty());
+
     let guest = register(&mut bench);
     assert_eq!(bench.texts(&guest), ["kept"]);
 }

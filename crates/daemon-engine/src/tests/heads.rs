@@ -20,6 +20,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
     bench.advance(3_000);
     let op = invite(&mut bench);
     let new = entry(&bench, &op, bench.now.wall);
+
     // Every device except Bob's receives the entry.
     bench.relay.roster.apply(&new, None).unwrap();
     let first = bench.forge(0, 1, mail("web", "first"));
@@ -30,6 +31,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
     let third = bench.forge(2, 1, mail("web", "of another sender"));
     bench.deliver(1, &third);
     assert!(bench.texts(&bob).is_empty());
+
     // The roster page arrives late.
     bench.relay.silent = false;
     let link = bench.daemons[1].link.unwrap();
@@ -41,6 +43,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
         .map(|(_, frame)| frame.print())
         .collect();
     assert_eq!(asked.len(), 1, "one sync for all of them");
+
     let now = bench.now.wall;
     bench.relay.hear(1, link, &asked[0], now);
     bench.settle();
@@ -59,6 +62,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
     let op = invite(&mut bench);
     let new = entry(&bench, &op, bench.now.wall);
     bench.relay.roster.apply(&new, None).unwrap();
+
     let env = bench.forge(0, 1, mail("web", "ahead"));
     bench.relay.shows = Some(head);
     bench.deliver(1, &env);
@@ -68,20 +72,24 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
         bench.last_error(1),
         Some("the relay withholds roster entries that a member has seen")
     );
+
     // On redelivery the entries are still withheld, and the evidence is stored only once.
     bench.deliver(1, &env);
     assert_eq!(evidence_rows(&bench, 1, evidence::Kind::Ahead), 1);
+
     let before = bench.relay.sent_by(1).len();
     let id = bench.send(&bob, "alice/api", "paused");
     bench.advance(120_000);
     assert_eq!(bench.relay.sent_by(1).len(), before, "sends pause");
     assert_eq!(bench.stage(&bob, &id), "accepted");
+
     // The entries finally arrive, and the relay redelivers the envelope.
     bench.relay.shows = None;
     bench.advance(10_000);
     bench.deliver(1, &env);
     assert_eq!(bench.texts(&bob), ["ahead"]);
     assert!(bench.acked(1, &env));
+
     bench.advance(3_000);
     assert_eq!(bench.texts(&alice), ["paused"]);
 }

@@ -91,6 +91,7 @@ fn every_kind_of_acknowledgement_waits_for_its_confirmation_and_is_undone_withou
         (|id| ("inbox.ack", json!({"ids": [id], "stage": "handed_to_agent"})), "handed_to_agent"),
         (|id| ("item.read", json!({"id": id})), "read"),
     ];
+
     for (ack, stage) in acks {
         let mut scene = Scene::new();
         let id = scene.writes("x");
@@ -115,6 +116,7 @@ fn every_kind_of_acknowledgement_waits_for_its_confirmation_and_is_undone_withou
             }
             scene.bob = scene.bench.session(1, "web", hooked());
         }
+
         scene.bob("news.settle", json!({"sent": true}));
         assert_eq!(scene.stage(&id), stage, "{method}");
     }

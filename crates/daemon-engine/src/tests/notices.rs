@@ -261,13 +261,16 @@ fn a_subscription_replays_at_most_500_from_the_oldest_on() {
     bench.start(1, store);
     bench.settle();
     bench.admin(1);
+
     let replayed = bench.call(1, CONN, "notice.subscribe", json!({})).unwrap();
     assert_eq!(replayed["replayed"], 500);
     let events = bench.daemons[1].events_of("notice");
     assert_eq!(events[0]["notice"]["id"], "a_0");
     assert_eq!(events[499]["notice"]["id"], "a_499");
+
     let rest = bench.call(1, CONN, "notice.subscribe", json!({"after": "a_499"})).unwrap();
     assert_eq!(rest["replayed"], 100);
+
     let newest = bench.call(1, CONN, "notice.list", json!({"limit": 2})).unwrap();
     assert_eq!(newest["notices"][0]["id"], "a_599", "a list begins with the newest");
 }

@@ -101,6 +101,7 @@ fn sentences_name_a_person_as_the_directory_verified_them() {
         let preview = bench.wait(ALICE, CONN, "grant.set.preview", set).unwrap();
         preview["sentence"].as_str().unwrap().to_owned()
     };
+
     for (subject, levels, sentence) in [
         (
             &bob,
@@ -212,15 +213,18 @@ fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
     let alice = bench.person(ALICE);
     let phone = bench.join("bob@example.org", "phone");
     bench.session(BOB, "web", json!({"agent": "cli"}));
+
     let block = json!({"subject": {"person": alice}, "chat": "blocked"});
     bench.wait(phone, CONN, "grant.set", block).unwrap();
     bench.advance(61_000);
+
     // The last of these messages wait for their sender's budget, and are processed one by one while
     // the phone is removed.
     for n in 0..90 {
         let env = bench.forge(ALICE, BOB, mail("web", &format!("m{n}")));
         bench.deliver(BOB, &env);
     }
+
     let device = bench.machine(phone);
     let removal = bench.begin(phone, CONN, "device.remove", json!({"device": device}));
     let until = bench.now.mono.plus(3_600_000);
@@ -235,6 +239,7 @@ fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
         bench.skip(1_100);
     }
     bench.advance(60_000);
+
     assert!(bench.engine(BOB).realm.device(&device).is_none());
     let sql = "SELECT (SELECT count(*) FROM inbox) + (SELECT count(*) FROM held)";
     assert_eq!(bench.count(BOB, sql), 0);

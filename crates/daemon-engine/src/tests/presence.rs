@@ -197,6 +197,7 @@ fn under_a_host_a_person_is_away_until_a_window_of_theirs_is_visible() {
     bench.configure(0, |config| config.deployment = Some(Deployment::Jelly));
     bench.admin(0);
     bench.admin(1);
+
     let shown = |bench: &mut Bench, at| {
         let alice = bench.call(at, CONN, "people.get", json!({"person": "alice"})).unwrap();
         alice["devices"][0]["away"] == true
@@ -208,15 +209,18 @@ fn under_a_host_a_person_is_away_until_a_window_of_theirs_is_visible() {
         assert_eq!(shown(bench, 1), own, "the others know within two seconds");
         own
     };
+
     assert!(shown(&mut bench, 0) && shown(&mut bench, 1), "nobody said so yet");
     assert!(!says(&mut bench, true));
     assert!(says(&mut bench, false));
     assert!(!says(&mut bench, true));
+
     // After a restart, the window's state is unknown again.
     let store = bench.kill(0);
     bench.start(0, store);
     bench.advance(5_000);
     assert!(shown(&mut bench, 1));
+
     // Without a host, the call changes nothing.
     let said = bench.relay.presence_by(1).len();
     bench.call(1, CONN, "person.attached", json!({"attached": false})).unwrap();

@@ -48,6 +48,7 @@ fn check(bench: &Bench, at: usize) {
 fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write() {
     let mut bench = Bench::connected(&TWO);
     (0..2).for_each(|at| check(&bench, at));
+
     let keys = IdentityFile::generate(&mut SeededRandom::new(81));
     let machine = *keys.machine();
     let member = Member {
@@ -60,9 +61,11 @@ fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write(
     let person = (&member.person).into();
     after(&mut bench, &Op::MemberAdd { member });
     after(&mut bench, &Op::MemberRole { machine, role: Role::Admin });
+
     let enc = *IdentityFile::generate(&mut SeededRandom::new(82)).identity.enc.public();
     after(&mut bench, &Op::MemberRekey { machine, enc });
     assert_eq!(bench.engine(1).realm.device(&machine).unwrap().enc, enc);
+
     // The entry is already in memory when its write fails. The reload drops it until the relay
     // sends it again.
     bench.set_faults(1, FaultPlan::nth(0, How::Lost, StoreError::Full));
@@ -70,6 +73,7 @@ fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write(
     bench.relay.append(&remove);
     bench.settle();
     assert!(bench.engine(1).realm.device(&machine).is_some());
+
     bench.advance(60_000);
     (0..2).for_each(|at| check(&bench, at));
     let realm = &bench.engine(1).realm;

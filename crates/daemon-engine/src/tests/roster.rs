@@ -54,6 +54,7 @@ fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
     let bob = bench.session(1, "web", json!({}));
     let alice = bench.session(0, "api", json!({}));
     bench.advance(3_000);
+
     bench.cut(1);
     bench.relay.up = false;
     for _ in 0..600 {
@@ -62,6 +63,7 @@ fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
         bench.relay.append(&entry);
         bench.settle();
     }
+
     let carol_enc = bench.daemons[2].keys.identity.enc.public();
     let member = Member {
         machine: *crate::identity::IdentityFile::generate(
@@ -77,6 +79,7 @@ fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
     bench.relay.append(&add);
     bench.settle();
     bench.send(&alice, "bob/web", "sealed on the newest head");
+
     bench.relay.up = true;
     let before = bench.relay.heard_from(1, "roster.sync");
     bench.advance(30_000);
@@ -275,6 +278,7 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     let bob = bench.session(1, "web", json!({}));
     let alice = bench.session(0, "api", json!({}));
     bench.advance(3_000);
+
     bench.send(&alice, "bob/web", "kept");
     bench.admin(0);
     bench.admin(1);
@@ -283,15 +287,18 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     bench.relay.silent = true;
     let id = bench.send(&bob, "alice/api", "never taken");
     bench.relay.silent = false;
+
     let remove = entry(&bench, &Op::MemberRemove { machine: bench.machine(1) }, bench.now.wall);
     bench.relay.append(&remove);
     bench.settle();
     assert_eq!(bench.engine(1).standing(), MemberStatus::Removed);
     assert_eq!(bench.daemons[1].link, None, "it closed the link itself");
+
     bench.advance(600_000);
     assert_eq!(bench.daemons[1].link, None, "and does not come back");
     assert_eq!(bench.texts(&bob), ["kept"], "what it has stays readable");
     assert_eq!(bench.stage(&bob, &id), "rejected not_member");
+
     let params = json!({"to": "alice/api", "parts": [{"text": "x"}]});
     assert_eq!(bench.ask(&bob, "msg.send", params).unwrap_err(), "not_member");
     let room = json!({"conversation": "dm:alice"});
@@ -299,6 +306,7 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     assert_eq!(page["lines"][0]["text"], "a line", "to its person, too");
     let held = bench.call(1, CONN, "mail.export", json!({})).unwrap();
     assert!(held["entries"].to_string().contains("a line"), "{held}");
+
     // The same holds after a restart.
     bench.configure(1, |_| {});
     bench.advance(60_000);

@@ -27,10 +27,12 @@ fn every_envelope_names_its_ends_its_class_its_life_and_the_head_it_was_sealed_o
     let desk = bench.session(1, "web", json!({}));
     let pc = bench.session(2, "own", json!({}));
     bench.advance(3_000);
+
     let id = bench.send(&alice, "bob/web", "one");
     bench.send(&alice, "bob/web", "two");
     bench.send(&pc, "bob/web", "from my other machine");
     bench.ask(&desk, "item.read", json!({"id": id})).unwrap();
+
     let head = bench.relay.roster.head().unwrap();
     let mut once = BTreeSet::new();
     for at in 0..3 {
@@ -65,6 +67,7 @@ fn every_envelope_names_its_ends_its_class_its_life_and_the_head_it_was_sealed_o
             }
         }
     }
+
     assert!(
         bench.relay.sent_by(1).len() >= 4,
         "two messages stored, one read, one of its own person"
@@ -118,12 +121,14 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
     };
     let store = super::bench::home(&roster, &keys[0]);
     let now = super::bench::START;
+
     let (mut running, _) = DaemonEngine::start(store, boot, now, SeededRandom::new(1)).unwrap();
     let conn = ConnId(1);
     drop(running.turn(
         now,
         [In::IpcOpened { conn, tier: Tier::Admin, lineage: crate::Lineage::default() }],
     ));
+
     let ticket = messaging_core::ticket::TextForm::encode(&messaging_core::ticket::InviteTicket {
         v: messaging_core::version::Version,
         relay: super::bench::URL.parse().unwrap(),
@@ -135,6 +140,7 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
         name: None,
     });
     let key = "k".repeat(22);
+
     for (method, params, code) in [
         (
             "team.create",

@@ -33,10 +33,12 @@ fn what_a_session_sent_is_listed_newest_first_in_pages() {
     }
     bench.send(&web, "alice/api", "another session's");
     sent.reverse();
+
     let all = list(&mut bench, &api, json!({}));
     assert_eq!((ids(&all), &all["more"]), (sent.clone(), &json!(false)));
     assert_eq!(all["items"][0]["to"], "bob/web@desk");
     assert_eq!(all["items"][0]["preview"], "m4");
+
     let mut pages = Vec::new();
     let mut params = json!({"limit": 2});
     loop {
@@ -49,6 +51,7 @@ fn what_a_session_sent_is_listed_newest_first_in_pages() {
         }
     }
     assert_eq!(pages, sent);
+
     let wrong = bench.ask(&api, "sent.list", json!({"limit": 201}));
     assert_eq!(wrong.unwrap_err(), "invalid_request");
     let params = json!({"key": "k".repeat(22)});

@@ -169,25 +169,30 @@ fn what_consent_holds_refuses_or_mutes_wakes_nobody() {
         scene.bench.call(1, CONN, "grant.set", params).unwrap();
         scene.bench.advance(1_000);
     };
+
     let held = scene.writes();
     scene.bench.advance(60_000);
     assert_eq!(scene.bench.stage(&scene.alice, &held), "held");
     assert!(scene.calls().is_empty(), "held");
+
     // The person's approval delivers the mail, which then wakes the agent.
     let answer = json!({"id": held, "answer": "once"});
     scene.bench.call(1, CONN, "request.answer", answer).unwrap();
     assert_eq!(scene.call().1, [held]);
     scene.ends(WakeId(1), WakeEnd::Done);
+
     says(&mut scene, json!({"ask": "no"}));
     scene.writes();
     says(&mut scene, json!({"chat": "blocked", "ask": "open"}));
     scene.writes();
     assert!(scene.calls().is_empty(), "blocked");
+
     says(&mut scene, json!({"chat": "muted", "ask": "open"}));
     let muted = scene.writes();
     scene.bench.advance(60_000);
     assert_eq!(scene.bench.stage(&scene.alice, &muted), "delivered");
     assert!(scene.calls().is_empty(), "muted");
+
     says(&mut scene, json!({"chat": "open", "ask": "open"}));
     let loud = scene.writes();
     assert_eq!(scene.call().1, [loud]);
@@ -246,15 +251,18 @@ fn what_may_pass_is_tried_again_after_1_2_and_4_s_and_everything_else_ends_it() 
             assert!(scene.calls().is_empty());
             scene.bench.advance(1);
         }
+
         let (call, _) = scene.call();
         scene.ends(call, end);
         scene.bench.advance(600_000);
         assert!(scene.calls().is_empty());
+
         // A result for a call that has already ended is ignored.
         scene.ends(call, WakeEnd::Unreachable);
         scene.bench.advance(600_000);
         assert!(scene.calls().is_empty());
     }
+
     for end in [
         WakeEnd::Refused,
         WakeEnd::NoRegistration,

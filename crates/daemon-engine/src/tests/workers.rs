@@ -112,6 +112,7 @@ fn each_scope_reaches_exactly_its_sessions_in_both_directions() {
             (3, "alice/far@desk", bench.session(1, "far", json!({}))),
             (4, "bob/api@desk", bench.session(2, "api", json!({}))),
         ];
+
         bench.advance(20_000);
         let seen = bench.ask(&others[5].2, "session.update", json!({})).and(bench.call(
             2,
@@ -120,6 +121,7 @@ fn each_scope_reaches_exactly_its_sessions_in_both_directions() {
             json!({}),
         ));
         assert_eq!(seen.unwrap().to_string().contains("alice/w@"), width >= 3, "{scope}");
+
         for (needed, address, other) in &others {
             let sent = write(&mut bench, &worker, address, Value::Null).map(drop);
             assert_eq!(
@@ -135,8 +137,10 @@ fn each_scope_reaches_exactly_its_sessions_in_both_directions() {
                 "{scope} {address}"
             );
         }
+
         assert_eq!(write(&mut bench, &worker, "alice/lead", Value::Null).is_ok(), width >= 1);
         assert_eq!(write(&mut bench, &worker, "bob", Value::Null).is_ok(), width >= 4);
+
         write(&mut bench, &worker, "alice", Value::Null).unwrap();
         let steer = bench.send(&lead, "alice/w", "Report.");
         write(&mut bench, &worker, "alice/lead", json!({"replyTo": steer})).unwrap();

@@ -96,6 +96,7 @@ mod tests {
             piece(5, "a", "2", true),
             piece(6, "a", "3", true),
         ];
+
         let mut orders = vec![Vec::new()];
         for at in 0..sent.len() {
             let longer = |order: &Vec<usize>| {
@@ -110,6 +111,7 @@ mod tests {
             orders = orders.iter().flat_map(longer).collect();
         }
         assert_eq!(orders.len(), 720);
+
         for order in orders {
             let mut pieces = Vec::new();
             for at in &order {

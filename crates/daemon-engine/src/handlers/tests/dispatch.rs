@@ -15,6 +15,7 @@ fn refusals_come_in_the_order_of_the_specification() {
     let admin = connect(&mut bench, 0, Tier::Admin);
     let nonsense = json!({"nonsense": true});
     let unheld = json!({"key": padded("unheld")});
+
     let cases = [
         // The tier is checked first, whether or not the method is known.
         (agent, "team.list", nonsense.clone(), "forbidden"),
@@ -34,6 +35,7 @@ fn refusals_come_in_the_order_of_the_specification() {
             "invalid_request",
         ),
     ];
+
     for (conn, method, params, code) in cases {
         assert_eq!(
             bench.call(0, conn, method, params.clone()),

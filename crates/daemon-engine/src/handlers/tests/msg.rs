@@ -83,6 +83,7 @@ fn the_hint_is_the_first_rule_that_fits() {
     for (name, more, ..) in &sessions {
         bench.session(0, name, more.clone());
     }
+
     // Two disconnected sessions: one that no host can wake, and one whose host can.
     let host = json!({"kind": "opencode", "location": "/a", "sessionID": "s", "pid": 9});
     let push = |more: Value| {
@@ -98,6 +99,7 @@ fn the_hint_is_the_first_rule_that_fits() {
     }
     bench.advance(10_000);
     let kept = [("left", json!({}), "kept", "kept"), ("hosted", json!({}), "wake", "kept")];
+
     for (name, _, hinted, unhinted) in sessions.iter().chain(&kept) {
         for (wake, expected) in [(true, hinted), (false, unhinted)] {
             let sent = send(&mut bench, &sender, &format!("alice/{name}"), json!({"wake": wake}));
@@ -109,6 +111,7 @@ fn the_hint_is_the_first_rule_that_fits() {
         let entry = entries.iter().find(|entry| entry["agent"] == **name).unwrap();
         assert_eq!(entry["expect"], **hinted, "{name}");
     }
+
     // No presence lists the session, so there is no prediction.
     let sent = send(&mut bench, &sender, "alice/unlisted@laptop", json!({})).unwrap();
     assert!(sent.get("expect").is_none());

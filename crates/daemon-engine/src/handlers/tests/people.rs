@@ -51,10 +51,12 @@ fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
         let word = |change: &Value, name: &str| change[name].as_str().unwrap().to_owned();
         changes.iter().map(|change| word(change, "change") + " " + &word(change, "label")).collect()
     };
+
     bench.advance(60_000);
     let gone = bench.machine(3);
     bench.call(0, conn, "team.remove", json!({"machine": gone})).unwrap();
     bench.advance(1_000);
+
     let bob = bench.call(0, conn, "people.get", json!({"person": "bob"})).unwrap();
     assert_eq!(
         (&bob["person"]["person"], &bob["person"]["relation"]),
@@ -65,12 +67,14 @@ fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
     assert!(devices.iter().all(|device| device["current"] == true && device["vouch"] == "roster"));
     assert!(devices.iter().all(|device| device["online"] == true && device.get("away").is_none()));
     assert_eq!(bob["reach"]["person"], "bob");
+
     let told = changes(&bob);
     assert_eq!(told[0], "removed old");
     assert_eq!(told.len(), 4);
     assert!(
         bob["deviceChanges"].as_array().unwrap().iter().all(|change| change["vouch"] == "roster")
     );
+
     // Changes to one's own devices are reported as alerts instead.
     let alice = bench.call(0, conn, "people.get", json!({"person": "alice"})).unwrap();
     assert!(alice.get("deviceChanges").is_none() && alice.get("reach").is_none());
@@ -78,15 +82,18 @@ fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
         (&alice["person"]["relation"], &alice["devices"][0]["self"]),
         (&json!("self"), &json!(true))
     );
+
     // The team's creator does not count as an added device.
     let at_bob = connect(&mut bench, 1, Tier::Admin);
     let alice = bench.call(1, at_bob, "people.get", json!({"person": "alice"})).unwrap();
     assert_eq!(changes(&alice), Vec::<String>::new());
     assert!(alice["reach"].get("devicesChangedAt").is_none());
+
     for nobody in ["zoe", "p_0000000000000000000000"] {
         let found = bench.call(0, conn, "people.get", json!({"person": nobody}));
         assert!(found.is_err(), "{nobody}");
     }
+
     bench.now.wall = bench.now.wall.plus(WEEK_MS);
     let bob = bench.call(0, conn, "people.get", json!({"person": "bob"})).unwrap();
     assert_eq!(changes(&bob), Vec::<String>::new());

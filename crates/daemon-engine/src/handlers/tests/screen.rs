@@ -34,11 +34,13 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
     let asked = json!({"to": "bob/web", "kind": "task", "parts": [{"text": "do"}]});
     let task = bench.ask(&alice, "msg.send", asked).unwrap()["results"][0]["taskId"].clone();
     bench.advance(1_000);
+
     let rows = |bench: &Bench| {
         ["sent", "outbox", "tasks", "idempotency"]
             .map(|table| [0, 1].map(|at| bench.count(at, &format!("SELECT count(*) FROM {table}"))))
     };
     let before = rows(&bench);
+
     let text = format!("the token is {}.", token());
     let cases = [
         (
@@ -80,6 +82,7 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
             "artifact",
         ),
     ];
+
     for (session, method, params, field) in cases {
         let error = refusal(&mut bench, session, method, params);
         assert_eq!(error["data"]["code"], "secret_refused", "{method}: {error}");
@@ -92,6 +95,7 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
             bench.daemons[session.daemon].log.contains(&LogEvent::SecretRefused { method, kind })
         );
     }
+
     assert_eq!(rows(&bench), before);
     for daemon in &bench.daemons {
         assert!(!format!("{:?}", daemon.log).contains(&token()[4..]));
@@ -166,6 +170,7 @@ fn places(text: &str) -> Vec<(&'static str, Value)> {
 #[test]
 fn no_kind_of_credential_gets_into_an_error_a_log_line_or_a_row_wherever_it_stands() {
     let (mut bench, alice, bob) = pair();
+
     let mut tails = Vec::new();
     let mut refused = 0;
     for (kind, positives, _) in table() {
@@ -189,6 +194,7 @@ fn no_kind_of_credential_gets_into_an_error_a_log_line_or_a_row_wherever_it_stan
         }
     }
     assert_eq!(refused, 14 * 2 * 7);
+
     // Malformed parameters are refused earlier, and the error does not echo their content.
     let (_, [secret, _], _) = table().swap_remove(3);
     for params in [
@@ -199,6 +205,7 @@ fn no_kind_of_credential_gets_into_an_error_a_log_line_or_a_row_wherever_it_stan
         let error = refusal(&mut bench, &alice, "msg.send", params);
         assert!(!error.to_string().contains(&secret[8..20]), "{error}");
     }
+
     bench.advance(5_000);
     for (at, session) in [(0, &alice), (1, &bob)] {
         let held = stored(&bench, at);

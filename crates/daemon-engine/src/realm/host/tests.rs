@@ -199,6 +199,7 @@ fn a_grant_for_anything_else_is_refused_with_its_reason_before_the_parameters_ar
     let conn = rig.connect(Tier::Admin);
     let params = json!({"not": "a parameter"});
     let good = rig.claims("grant.set", "local", &params);
+
     for (member, value, reason) in [
         ("aud", json!("other"), "audience"),
         ("exp", json!(rig.now() + 61), "lifetime"),
@@ -213,6 +214,7 @@ fn a_grant_for_anything_else_is_refused_with_its_reason_before_the_parameters_ar
         assert_eq!(refused(rig.call(conn, "grant.set", &params, Some(&grant))), "grant_invalid");
         assert_eq!(rig.reasons().pop(), Some(reason));
     }
+
     let stranger = Issuer::new([32; 32], "h");
     let header = json!({"alg": "EdDSA", "typ": "jelly-act+jwt", "kid": "h"});
     let ticket = rig.ticket("agt_1", "api", 60);
@@ -224,6 +226,7 @@ fn a_grant_for_anything_else_is_refused_with_its_reason_before_the_parameters_ar
         assert_eq!(refused(rig.call(conn, "grant.set", &params, Some(&grant))), "grant_invalid");
         assert_eq!(rig.reasons().pop(), Some(reason));
     }
+
     // With a valid grant the parameters are parsed, and that spends the grant.
     let grant = rig.grant(&good);
     assert_eq!(refused(rig.call(conn, "grant.set", &params, Some(&grant))), "invalid_request");
@@ -237,6 +240,7 @@ fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_ow
     let claims = rig.host_claims();
     let own = rig.grant(&claims);
     let nonsense = json!({"no": "parameter"});
+
     let mut taken = Vec::new();
     for method in Method::ALL.iter().filter(|method| !method.is_agent()) {
         let name = method.name();
@@ -248,6 +252,7 @@ fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_ow
             other => panic!("{name}: {other}"),
         }
     }
+
     taken.sort_unstable();
     assert_eq!(
         taken,

@@ -111,11 +111,13 @@ fn leaving_goes_to_everybody_and_deletes_the_channel_on_every_own_machine() {
     bench.call(BOB_PHONE, CONN, "conv.subscribe", json!({})).unwrap();
     bench.call(BOB_PHONE, CONN, "conv.markRead", json!({"conversation": OPS, "upTo": 2})).unwrap();
     assert_eq!(bench.count(BOB_PHONE, "SELECT count(*) FROM read_cursors"), 1);
+
     bench.call(BOB, CONN, "channel.leave", json!({"name": "ops"})).unwrap();
     let said = said(&bench, BOB);
     assert_eq!(labels(&said), ["laptop", "pad", "pc", "phone"]);
     let leave = json!({"kind": "channel", "op": "leave", "id": channel["id"], "name": "ops"});
     assert_eq!(said[0].2["conv"], leave);
+
     for at in [BOB, BOB_PHONE] {
         assert_eq!(room(&mut bench, at, OPS), Value::Null, "{at}");
         for table in ["lines", "read_cursors", "channels", "line_copies", "notices"] {
@@ -126,11 +128,13 @@ fn leaving_goes_to_everybody_and_deletes_the_channel_on_every_own_machine() {
             );
         }
     }
+
     let gone = bench.daemons[BOB_PHONE].events_of("conv").pop().unwrap().clone();
     assert_eq!(
         gone,
         json!({"type": "conv", "conversation": OPS, "person": "bob", "seq": 3, "change": "channel", "deleted": true})
     );
+
     for at in [ALICE, ALICE_PAD, CAROL] {
         assert_eq!(persons(&mut bench, at, "ops"), json!(["alice", "carol"]));
         assert_eq!(texts(&mut bench, at, OPS).last().unwrap(), "bob left");
@@ -236,6 +240,7 @@ fn only_members_invite_and_post_and_only_creators_and_admins_remove() {
         let more = if persons.is_empty() { json!({}) } else { json!({"persons": persons}) };
         arrives(bench, from, ALICE, None, op(n, conv(word, 1, more)))
     };
+
     assert_eq!(by(&mut bench, BOB, 11, "post", &[]), "rejected forbidden");
     assert_eq!(by(&mut bench, BOB, 12, "invite", &["bob"]), "rejected forbidden");
     assert_eq!(by(&mut bench, BOB, 13, "leave", &[]), "rejected forbidden");
@@ -249,6 +254,7 @@ fn only_members_invite_and_post_and_only_creators_and_admins_remove() {
     );
     assert_eq!(by(&mut bench, CAROL, 18, "remove", &["carol"]), "rejected invalid_request");
     assert_eq!(by(&mut bench, BOB, 19, "post", &[]), "delivered");
+
     let machine = bench.machine(BOB);
     let admin = entry(&bench, &Op::MemberRole { machine, role: Role::Admin }, bench.now.wall);
     bench.relay.append(&admin);
@@ -322,12 +328,14 @@ fn a_large_channel_is_gone_at_once_and_its_lines_go_in_steps() {
     bench.start(ALICE, store);
     bench.advance(30_500);
     bench.admin(ALICE);
+
     let lines = |bench: &Bench| bench.count(ALICE, "SELECT count(*) FROM lines");
     let found = |bench: &mut Bench, query: &str| {
         let hits = bench.call(ALICE, CONN, "search", json!({"query": query, "limit": 1})).unwrap();
         hits["hits"].as_array().unwrap().len()
     };
     assert_eq!((lines(&bench), found(&mut bench, "said")), (2_501, 1));
+
     bench.call(ALICE, CONN, "channel.leave", json!({"name": "ops"})).unwrap();
     assert_eq!(lines(&bench), 1_501, "a turn takes a thousand");
     assert_eq!(room(&mut bench, ALICE, OPS), Value::Null);
@@ -336,10 +344,12 @@ fn a_large_channel_is_gone_at_once_and_its_lines_go_in_steps() {
         bench.call(ALICE, CONN, "conv.read", json!({"conversation": OPS})),
         Err("not_found".into())
     );
+
     let store = bench.kill(ALICE);
     bench.start(ALICE, store);
     bench.settle();
     assert!(lines(&bench) <= 501, "a start goes on with it");
+
     bench.advance(1_000);
     assert_eq!(lines(&bench), 0);
     assert_eq!(bench.count(ALICE, "SELECT count(*) FROM channels_left"), 1);
@@ -368,6 +378,7 @@ fn a_machine_holds_two_hundred_channels() {
     bench.start(ALICE, store);
     bench.advance(30_000);
     bench.admin(ALICE);
+
     let made = |bench: &mut Bench, n: u64| {
         let conv = create(n, &["bob", "alice"], "bob");
         arrives(bench, BOB, ALICE, None, op(n + 100, conv))
@@ -386,6 +397,7 @@ fn a_call_about_a_channel_is_checked_before_anything_is_stored() {
     found(&mut bench, ALICE, "ops", &["bob"]);
     let thirty_two: Vec<String> = (0..31).map(|n| format!("n{n}")).collect();
     let many: Vec<&str> = thirty_two.iter().map(String::as_str).collect();
+
     for (method, name, persons, code) in [
         ("channel.create", "ops", vec!["bob"], "invalid_request"),
         ("channel.create", "new", vec!["nobody"], "not_found"),
@@ -406,10 +418,12 @@ fn a_call_about_a_channel_is_checked_before_anything_is_stored() {
             "{method} {persons:?}"
         );
     }
+
     assert_eq!(
         change(&mut bench, BOB, "channel.remove", "ops", &["alice"]),
         Err("forbidden".into())
     );
+
     let leave = bench.call(ALICE, CONN, "channel.leave", json!({"name": "none"}));
     assert_eq!(leave, Err("not_found".into()));
     assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines"), 1);
@@ -451,8 +465,10 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
         found(&mut bench, ALICE, "ops", &["bob"]);
         found(&mut bench, ALICE, "board", &["carol"]);
         say(&mut bench, ALICE, OPS, "earlier").unwrap();
+
         let invited = bench.call(ALICE, CONN, "team.invite", json!({"person": "bob"})).unwrap();
         let away: Vec<Store> = gone.iter().map(|at| bench.kill(*at)).collect();
+
         let tablet = bench.newcomer();
         bench.admin(tablet);
         let join = json!({"ticket": invited["ticket"], "label": "tablet"});
@@ -461,7 +477,9 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
         assert_eq!(texts(&mut bench, tablet, OPS), [tells], "no earlier lines");
         assert_eq!(persons(&mut bench, tablet, "ops"), json!(["alice", "bob"]));
         assert_eq!(room(&mut bench, tablet, "channel:board"), Value::Null);
+
         say(&mut bench, tablet, OPS, "from the new one").unwrap();
+
         // The offline devices come back and send the channel's record again, which is refused
         // silently.
         for (at, store) in gone.iter().zip(away) {

@@ -234,9 +234,11 @@ fn a_suggestion_is_a_line_to_ones_person_and_a_request_that_waits() {
             json!({"to": "alice", "parts": [{"text": "ask them"}], "request": {"contact": email}});
         bench.ask(&api, "msg.send", params)
     };
+
     let line = suggest(&mut bench, "Ada@b.example").unwrap()["results"][0]["envelopeId"].clone();
     suggest(&mut bench, "ada@b.example").unwrap();
     assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines"), 2, "the line is filed again");
+
     let list = bench.call(ALICE, CONN, "notice.list", json!({})).unwrap();
     assert_eq!(list["counts"], json!({"unread": 2, "requests": 1}), "and the wish is not");
     let id = format!("r_{}", line.as_str().unwrap());
@@ -245,9 +247,11 @@ fn a_suggestion_is_a_line_to_ones_person_and_a_request_that_waits() {
     assert_eq!(request["category"], "request");
     assert_eq!(request["conversation"], "agent:alice/api");
     assert_eq!(request["from"], json!({"name": "alice"}));
+
     bench.call(ALICE, CONN, "notice.ack", json!({"ids": [id]})).unwrap();
     let counts = bench.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"].clone();
     assert_eq!(counts["requests"], 1, "seeing it answers nothing");
+
     for n in 1..10 {
         suggest(&mut bench, &format!("n{n}@b.example")).unwrap();
     }
@@ -257,6 +261,7 @@ fn a_suggestion_is_a_line_to_ones_person_and_a_request_that_waits() {
         "ten of one agent"
     );
     assert_eq!(bench.count(ALICE, "SELECT count(*) FROM suggestions"), 10);
+
     bench.leave(&api);
     bench.now.wall = bench.now.wall.plus(25 * 3_600_000);
     bench.advance(61_000);

@@ -74,6 +74,7 @@ fn agents_lines_that_go_to_no_machine_have_a_machines_pace_too() {
 #[test]
 fn agents_lines_past_the_pace_are_refused_by_the_receiver_too() {
     let mut bench = bench();
+
     let answers: Vec<String> = (0..31)
         .map(|n| {
             bench.advance(2_000);
@@ -82,6 +83,7 @@ fn agents_lines_past_the_pace_are_refused_by_the_receiver_too() {
         .collect();
     assert!(answers[..30].iter().all(|answer| answer == "delivered"), "{answers:?}");
     assert_eq!(answers[30], "rejected rate_limited");
+
     let phone = super::BOB_PHONE;
     assert_eq!(
         arrives(&mut bench, phone, ALICE, Some("b"), line(40, "x")),
@@ -103,6 +105,7 @@ fn agents_lines_past_the_pace_are_refused_by_the_receiver_too() {
         arrives(&mut bench, super::ALICE_PAD, ALICE, Some("own"), line(43, "x")),
         "delivered"
     );
+
     let all: Value = bench.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"].clone();
     assert_eq!(all["unread"], 33);
 }

@@ -129,10 +129,12 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     arrives(&mut bench, BOB, ALICE, None, line(2, "two"));
     arrives(&mut bench, CAROL, ALICE, None, line(3, "three"));
     say(&mut bench, ALICE, "dm:carol", "four").unwrap();
+
     let list = |bench: &mut Bench, limit: u64| {
         let list = bench.call(ALICE, CONN, "conv.list", json!({"limit": limit})).unwrap();
         list["conversations"].as_array().unwrap().clone()
     };
+
     let rooms = list(&mut bench, 100);
     let names: Vec<&str> =
         rooms.iter().map(|room| room["conversation"].as_str().unwrap()).collect();
@@ -145,6 +147,7 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     assert_eq!(rooms[0]["unread"], 1, "one's own line is never unread");
     assert_eq!(rooms[2]["kind"], "channel");
     assert_eq!(list(&mut bench, 1).len(), 1);
+
     let conn = crate::tests::bench::CONN + 1;
     bench.input(
         ALICE,
@@ -159,6 +162,7 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     let reach: Vec<&Value> =
         contacts["reach"].as_array().unwrap().iter().map(|reach| &reach["person"]).collect();
     assert_eq!(reach, ["bob", "carol"], "each chat partner is listed");
+
     for method in ["conv.list", "conv.markRead", "conv.subscribe", "person.send"] {
         assert_eq!(bench.call(ALICE, conn, method, json!({})), Err("forbidden".into()), "{method}");
     }
@@ -190,6 +194,7 @@ fn a_subscription_is_told_what_changed_since_and_then_goes_on() {
     let mut bench = bench();
     many(&mut bench, 3);
     let sent = say(&mut bench, ALICE, "dm:carol", "hello").unwrap();
+
     let subscribe = |bench: &mut Bench, params: Value| {
         bench.daemons[ALICE].events.clear();
         let answer = bench.call(ALICE, CONN, "conv.subscribe", params).unwrap();
@@ -201,8 +206,10 @@ fn a_subscription_is_told_what_changed_since_and_then_goes_on() {
         (answer, told)
     };
     let line = |seq: u64| (seq, "line".to_owned());
+
     let (answer, told) = subscribe(&mut bench, json!({}));
     assert_eq!((answer, told.len()), (json!({"seq": 5, "gap": false}), 0), "nothing is told again");
+
     let (answer, told) = subscribe(&mut bench, json!({"since": 1}));
     assert_eq!(answer, json!({"seq": 5, "gap": false}));
     assert_eq!(
@@ -212,14 +219,17 @@ fn a_subscription_is_told_what_changed_since_and_then_goes_on() {
     );
     let state = bench.daemons[ALICE].events_of("conv").pop().unwrap();
     assert_eq!((&state["id"], &state["person"]), (&sent["id"], &json!("alice")));
+
     let (answer, told) = subscribe(&mut bench, json!({"since": 5}));
     assert_eq!((answer, told.len()), (json!({"seq": 5, "gap": false}), 0));
+
     let (answer, told) = subscribe(&mut bench, json!({"since": 6}));
     assert_eq!(
         (answer, told.len()),
         (json!({"seq": 5, "gap": true}), 0),
         "a number that is not there yet"
     );
+
     bench.daemons[ALICE].events.clear();
     arrives(&mut bench, BOB, ALICE, None, super::line(60, "new"));
     assert_eq!(

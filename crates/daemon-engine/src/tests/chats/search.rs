@@ -18,6 +18,7 @@ fn every_word_must_occur_somewhere_newest_first() {
     arrives(&mut bench, BOB, ALICE, None, line(1, "the deployment failed"));
     arrives(&mut bench, CAROL, ALICE, None, line(2, "failed: redeployment of ops"));
     say(&mut bench, ALICE, "channel:ops", "deployment works").unwrap();
+
     assert_eq!(
         find(&mut bench, "deployment"),
         ["deployment works", "failed: redeployment of ops", "the deployment failed"]
@@ -30,15 +31,18 @@ fn every_word_must_occur_somewhere_newest_first() {
     );
     assert_eq!(find(&mut bench, "failed xy"), Vec::<String>::new());
     assert_eq!(find(&mut bench, "   "), Vec::<String>::new());
+
     let hits =
         bench.call(ALICE, CONN, "search", json!({"query": "deployment", "limit": 2})).unwrap();
     assert_eq!(
         (&hits["more"], &hits["hits"][0]["conversation"]),
         (&json!(true), &json!("channel:ops"))
     );
+
     let hits =
         bench.call(ALICE, CONN, "search", json!({"query": "deployment", "limit": 3})).unwrap();
     assert_eq!(hits["more"], false);
+
     for (room, count) in [("dm:bob", 1), ("dm:carol", 1), ("channel:ops", 1), ("dm:alice", 0)] {
         let params = json!({"query": "deployment", "conversation": room});
         let hits = bench.call(ALICE, CONN, "search", params).unwrap();
@@ -130,6 +134,7 @@ fn a_large_room_is_searched_like_a_small_one() {
     bench.start(ALICE, store);
     bench.settle();
     bench.admin(ALICE);
+
     for room in [json!("dm:bob"), Value::Null] {
         let mut params = json!({"query": "number 17", "limit": 100});
         if !room.is_null() {
@@ -140,6 +145,7 @@ fn a_large_room_is_searched_like_a_small_one() {
         assert_eq!(hits["hits"][0]["text"], "line number 5017");
     }
     assert_eq!(find(&mut bench, "5099"), ["line number 5099"]);
+
     // One- and two-character terms: in the newest messages, in much older ones, and at the end of a
     // text.
     for (query, count, first) in [
@@ -155,6 +161,7 @@ fn a_large_room_is_searched_like_a_small_one() {
             "{query}"
         );
     }
+
     let store = bench.kill(ALICE);
     let store = super::super::bench::write(store, |tx| {
         for n in 0..3_000_u64 {
@@ -171,6 +178,7 @@ fn a_large_room_is_searched_like_a_small_one() {
     bench.start(ALICE, store);
     bench.settle();
     bench.admin(ALICE);
+
     assert_eq!(find(&mut bench, "明日"), ["会議は明日"]);
     assert_eq!(find(&mut bench, "日"), ["会議は明日"]);
     assert_eq!(find(&mut bench, "q"), ["xq", "q"]);
@@ -191,6 +199,7 @@ fn one_call_looks_at_so_much_and_says_that_there_is_more() {
         }
         Ok(())
     });
+
     let bob = "dm:bob".parse().unwrap();
     let asked = |query: &str, room: bool, looks: Looks| {
         let terms = Terms::of(query).unwrap();
@@ -199,6 +208,7 @@ fn one_call_looks_at_so_much_and_says_that_there_is_more() {
     };
     let lines = |lines| Looks { lines, bytes: usize::MAX };
     let bytes = |bytes| Looks { lines: u32::MAX, bytes };
+
     for room in [true, false] {
         for (query, few, all) in [
             ("x y", (0, true), (0, false)),

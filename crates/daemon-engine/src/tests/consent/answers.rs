@@ -120,6 +120,7 @@ fn an_answer_is_one_of_the_kind() {
 fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
     let mut town = Town::new();
     let id = town.writes("x");
+
     for (answer, sentence) in [
         ("once", "Deliver this request from alice to web once, guarded."),
         (
@@ -145,6 +146,7 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
             (&json!("message"), &json!({"name": "alice"}), &json!("api"), &json!("web"), &json!(1))
         );
     }
+
     let second = town.writes("y");
     let preview = town.preview(&second, "decline", true).unwrap();
     assert_eq!(
@@ -283,15 +285,18 @@ fn a_suggestion_is_listed_and_dismissed() {
     town.bench.start(1, store);
     town.bench.advance(3_000);
     town.bench.admin(1);
+
     assert_eq!(
         town.requests(1),
         [
             json!({"kind": "suggestion", "id": id, "agent": "web", "email": "dan@example.org", "at": 7})
         ]
     );
+
     for answer in ["once", "always", "accept", "block"] {
         assert_eq!(town.answer(id, answer).unwrap_err(), "invalid_request", "{answer}");
     }
+
     let preview = town.preview(id, "decline", false).unwrap();
     assert_eq!(
         preview["sentence"],
@@ -466,6 +471,7 @@ fn what_was_answered_is_no_news_any_more() {
         town.answer_all(&second, answer, true).unwrap();
         assert!(asks_told(&mut town).is_empty(), "{answer}");
     }
+
     // A request that ended without the person's answer keeps its notification, because they have
     // not seen it.
     let mut town = Town::new();
@@ -474,6 +480,7 @@ fn what_was_answered_is_no_news_any_more() {
     town.bench.advance(1_000);
     assert!(town.requests(1).is_empty());
     assert_eq!(asks_told(&mut town), [format!("r_{id}")]);
+
     // Dismissing a suggestion clears its notification too.
     let mut town = Town::new();
     let suggest =

@@ -247,6 +247,7 @@ fn two_hundred_asks_are_held_in_all() {
     let store = town.bench.kill(1);
     let device = town.bench.machine(0);
     let now = town.bench.now.wall;
+
     let store = super::super::bench::write(store, move |tx| {
         for number in 0..199u8 {
             let row = HeldRow {
@@ -267,6 +268,7 @@ fn two_hundred_asks_are_held_in_all() {
     });
     town.bench.start(1, store);
     town.bench.advance(3_000);
+
     for expected in ["held", "rejected rate_limited"] {
         let env = town.bench.forge(0, 1, mail("web", "ask"));
         town.bench.deliver(1, &env);
@@ -291,20 +293,24 @@ fn a_channels_grant_holds_for_whoever_is_in_it_here() {
     town.bench.advance(3_000);
     town.bench.admin(1);
     town.bob = town.bench.resume(&town.bob);
+
     let set = |town: &mut Town, params| town.bench.call(1, CONN, "grant.set", params);
     let set_open = json!({"subject": {"channel": "eng-2"}, "ask": "open"});
     let grant = set(&mut town, set_open).unwrap()["grant"].clone();
     assert_eq!(grant["subject"], json!({"channel": id, "name": "eng-2"}));
+
     let unknown = json!({"subject": {"channel": "eng"}, "ask": "open"});
     assert_eq!(set(&mut town, unknown).unwrap_err(), "not_found");
     let chat = json!({"subject": {"channel": "eng-2"}, "chat": "open"});
     assert_eq!(set(&mut town, chat).unwrap_err(), "invalid_request");
+
     let of_alice = town.bench.forge(0, 1, mail("web", "member"));
     town.bench.deliver(1, &of_alice);
     let of_carol = town.bench.forge(2, 1, mail("web", "stranger"));
     town.bench.deliver(1, &of_carol);
     assert_eq!(town.bench.answer_to(1, 0, &of_alice).unwrap(), "delivered");
     assert_eq!(town.bench.answer_to(1, 2, &of_carol).unwrap(), "held");
+
     // The grant for the person takes precedence.
     town.says("alice", json!({"ask": "no"}));
     let env = town.bench.forge(0, 1, mail("web", "again"));

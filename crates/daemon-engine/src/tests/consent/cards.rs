@@ -92,6 +92,7 @@ fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
     let mut town = Town::of(&FOUR);
     assert_eq!(reach(&mut town, 0, "bob")["can"], default());
     assert_eq!(reach(&mut town, 0, "bob")["source"], "default");
+
     let before = town.bench.now.wall;
     town.says("alice", json!({"chat": "muted", "agentMail": "blocked", "ask": "open"}));
     for at in [0, 2] {
@@ -102,13 +103,16 @@ fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
     assert!(town.bench.receipts(0, 1).is_empty(), "a card is answered with nothing");
     assert_eq!(about_cards(&town.bench, 1, 3), Vec::<String>::new(), "one's own have none");
     assert_eq!(reach(&mut town, 3, "alice")["source"], "default");
+
     // Clearing a grant sends a card too, and so does a grant made by answering a request.
     town.says("alice", json!({}));
     assert_eq!(reach(&mut town, 0, "bob")["can"], default());
+
     let id = town.bench.send(&town.alice, "bob/web@desk", "may I?");
     town.bench.advance(1_000);
     town.answer(&id, "always").unwrap();
     assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "open");
+
     // Trust is shown until it expires.
     let until = town.bench.now.wall.plus(DAY_MS);
     town.says("alice", json!({"ask": "open", "trustedUntil": until}));
@@ -116,6 +120,7 @@ fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
     town.bench.doze(DAY_MS);
     let can = reach(&mut town, 0, "bob")["can"].clone();
     assert_eq!((&can["ask"], can.get("trustedUntil")), (&json!("open"), None));
+
     // Grants for a channel or for oneself send no card.
     let told = about_cards(&town.bench, 1, 0).len();
     town.bench
@@ -232,18 +237,22 @@ fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
     let mut town = Town::of(&FOUR);
     const PHONE: usize = 3;
     let ask = |town: &mut Town| reach(town, 0, "bob")["can"]["ask"].clone();
+
     let newer = card(&town.bench, 1, "bob", 5, AskLevel::No);
     hand_over(&mut town, 1, newer);
     assert_eq!(ask(&mut town), "no");
+
     for seq in [4, 5] {
         let older = card(&town.bench, PHONE, "bob", seq, AskLevel::Open);
         hand_over(&mut town, PHONE, older);
         assert_eq!(ask(&mut town), "no", "{seq}");
     }
+
     // A card signed by another of Bob's devices is valid.
     let highest = card(&town.bench, PHONE, "bob", u64::from(u32::MAX), AskLevel::Open);
     hand_over(&mut town, 1, highest);
     assert_eq!(ask(&mut town), "open");
+
     // A card that is forged, meant for another person, or signed by another person's device is not
     // stored.
     let mut forged = card(&town.bench, 1, "bob", u64::from(u32::MAX) + 1, AskLevel::Request);
@@ -257,12 +266,14 @@ fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
     }
     let skipped = town.bench.daemons[0].log.iter().filter(|event| event.name() == "card.skipped");
     assert_eq!(skipped.count(), 3);
+
     // After the phone's removal, its card counts as absent despite its sequence number, and the
     // next card is stored.
     town.bench.cut(1);
     town.bench.relay.up = false;
     remove(&mut town.bench, PHONE);
     assert_eq!(reach(&mut town, 0, "bob")["source"], "default");
+
     let next = card(&town.bench, 1, "bob", 6, AskLevel::No);
     hand_over(&mut town, 1, next);
     assert_eq!(ask(&mut town), "no");

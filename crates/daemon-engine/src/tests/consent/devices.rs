@@ -92,8 +92,10 @@ fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
     let mixed = json!({"chat": "blocked", "agentMail": "open", "ask": "request"});
     let before = town.try_says(PHONE, "alice", mixed).unwrap();
     town.try_says(PHONE, "bob", json!({"discoverable": true})).unwrap();
+
     remove(&mut town.bench, PHONE);
     town.bench.advance(5_000);
+
     for at in [DESK, PAD] {
         let list = town.grants(at);
         let grants = list["grants"].as_array().unwrap();
@@ -105,16 +107,19 @@ fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
             (&json!("blocked"), None, None)
         );
         assert!(kept["resignedAt"].is_u64());
+
         let review = list["review"].as_array().unwrap();
         assert_eq!(review.len(), 2);
         let of_alice = review.iter().find(|item| item["subject"]["person"] == "alice").unwrap();
         assert_eq!((&of_alice["agentMail"], &of_alice["ask"]), (&json!("open"), &json!("request")));
         assert_eq!(of_alice.get("chat"), None);
+
         let env = town.bench.forge(0, at, mail("nobody", "x"));
         town.bench.deliver(at, &env);
         assert_eq!(town.bench.answer_to(at, 0, &env).unwrap(), "rejected refused", "still blocked");
     }
     assert_eq!(said(&mut town, DESK), said(&mut town, PAD), "the same signer on both");
+
     // Confirming the grant on one device removes it from the review list on both.
     town.says("alice", json!({"chat": "blocked", "agentMail": "open"}));
     for at in [DESK, PAD] {

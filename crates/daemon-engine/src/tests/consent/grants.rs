@@ -104,6 +104,7 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
     let mut town = Town::new();
     let mut preview = |params: Value| town.bench.call(1, CONN, "grant.set.preview", params);
     let alice = json!({"person": "alice"});
+
     for (levels, sentence) in [
         (
             json!({"chat": "muted", "agentMail": "blocked", "ask": "no"}),
@@ -132,6 +133,7 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
         }
         assert_eq!(preview(params).unwrap()["sentence"], sentence);
     }
+
     for (found, sentence) in [
         (
             true,
@@ -145,6 +147,7 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
         let params = json!({"subject": {"person": "bob"}, "discoverable": found});
         assert_eq!(preview(params).unwrap()["sentence"], sentence);
     }
+
     for params in [
         json!({"subject": alice, "trust": true}),
         json!({"subject": alice, "discoverable": true}),
@@ -163,12 +166,14 @@ fn the_person_is_told_a_week_before_trust_ends_and_once() {
     let week = 7 * 86_400_000;
     town.bench.skip(TRUST_DEFAULT_MS - week - 180_000);
     town.bench.advance(60_000);
+
     let alerts = |town: &mut Town| {
         let list = town.bench.call(1, CONN, "notice.list", json!({})).unwrap();
         let notices = list["notices"].as_array().unwrap().clone();
         notices.into_iter().filter(|notice| notice["category"] == "alert").collect::<Vec<_>>()
     };
     assert!(alerts(&mut town).is_empty());
+
     town.bench.advance(240_000);
     let told = alerts(&mut town);
     assert_eq!(told.len(), 1);
@@ -178,6 +183,7 @@ fn the_person_is_told_a_week_before_trust_ends_and_once() {
         told[0]["line"],
         "Trust you gave this person ends on 2027-02-14; renew it or let it lapse."
     );
+
     town.bench.call(1, CONN, "notice.ack", json!({"ids": [told[0]["id"]]})).unwrap();
     town.bench.skip(week / 2);
     // This also holds after the notification itself was swept.

@@ -39,8 +39,10 @@ fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an
     let bob = bench.person(BOB);
     super::get(&mut bench, ALICE, &bob).unwrap();
     bench.advance(1_200_000);
+
     refuse(&mut bench, "dir.sth", Code::Internal);
     refuse(&mut bench, "dir.lookup", Code::Internal);
+
     let mail = json!({"key": agent.key, "to": to, "parts": [{"text": "ping"}]});
     let sent = bench.wait(ALICE, agent.conn, "msg.send", mail).unwrap();
     let sent = &sent["results"][0];
@@ -48,15 +50,18 @@ fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an
         (&sent["stage"], &sent["code"]),
         (&json!("accepted"), &json!("directory_unavailable"))
     );
+
     let id = sent["envelopeId"].as_str().unwrap().to_owned();
     bench.advance(300_000);
     assert_eq!(sent_to(&bench, &device), 0, "what is known of Bob is too old for a first message");
     assert_eq!(bench.stage(&agent, &id), "accepted directory_unavailable");
+
     // The wait survives a restart.
     let store = bench.kill(ALICE);
     bench.start(ALICE, store);
     bench.advance(120_000);
     assert_eq!(sent_to(&bench, &device), 0);
+
     bench.directory.as_mut().unwrap().refuses.clear();
     bench.advance(120_000);
     assert_eq!(sent_to(&bench, &device), 1);

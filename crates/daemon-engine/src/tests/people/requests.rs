@@ -164,6 +164,7 @@ fn an_address_that_nobody_has_and_one_that_may_not_be_found_are_told_apart_by_no
     let hide = json!({"subject": {"person": carol}, "discoverable": false});
     bench.wait(CAROL, CONN, "grant.set", hide).unwrap();
     bench.advance(2_000);
+
     let mut errors = Vec::new();
     for email in ["nobody@home.test", "carol@home.test"] {
         let preview = bench.wait(ALICE, CONN, "contact.request.preview", json!({"email": email}));
@@ -175,12 +176,14 @@ fn an_address_that_nobody_has_and_one_that_may_not_be_found_are_told_apart_by_no
     }
     assert_eq!(errors[0], errors[1]);
     assert_eq!(errors[0]["data"]["code"], "not_found");
+
     // The setting is sent again on every connection, even by a newly started process.
     let store = bench.kill(CAROL);
     bench.start(CAROL, store);
     bench.advance(10_000);
     let said: Vec<bool> = discoverable(&bench, CAROL);
     assert_eq!(said, [true, false, false]);
+
     bench.admin(CAROL);
     let show = json!({"subject": {"person": carol}, "discoverable": true});
     bench.wait(CAROL, CONN, "grant.set", show).unwrap();

@@ -63,6 +63,7 @@ fn what_the_recipient_would_refuse_is_not_sent() {
     let narrow = json!({"scope": ["read"], "maxDepth": 3});
     let second = asked(&hand_on(&mut bench, &s[1], "carol/api", &first, narrow));
     let sends = bench.relay.sent_by(2).len();
+
     let refused = [
         (json!({"scope": ["read", "write"]}), "dave/api"),
         (json!({"maxDepth": 4}), "dave/api"),
@@ -84,12 +85,14 @@ fn what_the_recipient_would_refuse_is_not_sent() {
         let event = bench.daemons[2].events_of("task").pop().unwrap().clone();
         assert_eq!(event["origin"], "local");
     }
+
     assert_eq!(bench.relay.sent_by(2).len(), sends);
     assert_eq!(
         bench
             .count(2, "SELECT count(*) FROM tasks WHERE role = 'requester' AND grants IS NOT NULL"),
         0
     );
+
     let third = hand_on(&mut bench, &s[2], "dave/api", &second, json!({}));
     // The strictest grant in the chain limits the chain to three grants.
     let fourth = hand_on(&mut bench, &s[3], "erin/api", &asked(&third), json!({}));

@@ -264,12 +264,14 @@ fn results_that_expired_before_the_end_did_still_arrive() {
             let piece = json!({"artifact": super::artifact("r", text), "append": append});
             pair.update(&asked, piece).unwrap();
         }
+
         pair.bench.doze(DAY);
         pair.say(&asked, "COMPLETED");
         if is_end_known {
             let end = pair.sent(1, "task").pop().unwrap();
             pair.bench.deliver(0, &end);
         }
+
         // The artifacts have expired, but the final status has not.
         pair.bench.doze(TTL_MS - DAY + 2 * CLOCK_SKEW_MS);
         pair.alice = pair.bench.resume(&pair.alice);
@@ -278,6 +280,7 @@ fn results_that_expired_before_the_end_did_still_arrive() {
         let state = if is_end_known { "TASK_STATE_COMPLETED" } else { "TASK_STATE_SUBMITTED" };
         assert_eq!(requester["status"]["state"], state);
         assert_eq!(requester["artifacts"], json!([]));
+
         pair.bench.relay.holds_back = false;
         pair.bench.relay.redeliver();
         pair.bench.advance(1_000);

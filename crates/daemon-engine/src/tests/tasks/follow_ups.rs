@@ -11,8 +11,10 @@ fn a_follow_up_joins_the_task_on_both_sides_and_its_stage_is_known() {
     let (mut pair, asked) = Pair::asked();
     pair.say(&asked, "INPUT_REQUIRED");
     pair.events(1);
+
     let sent = pair.reply(&asked, "the blue one").unwrap();
     assert_eq!(sent["taskId"], json!(asked.task));
+
     let [requester, executor] = pair.records(&asked);
     for record in [&requester, &executor] {
         assert_eq!(record["history"][1]["parts"][0]["text"], "the blue one");
@@ -27,13 +29,16 @@ fn a_follow_up_joins_the_task_on_both_sides_and_its_stage_is_known() {
     assert_eq!(follow_up["envelopeId"], sent["envelopeId"]);
     assert_eq!(follow_up["messageId"], sent["messageId"]);
     assert_eq!(follow_up["stage"], "delivered");
+
     let item = pair.bench.daemons[1].events_of("inbox")[0]["item"].clone();
     assert_eq!((&item["kind"], &item["taskId"]), (&json!("message"), &json!(asked.task)));
     assert_eq!(item["replyTo"], json!(asked.request));
     assert_eq!(pair.events(1), ["peer INPUT_REQUIRED -"]);
+
     pair.bench.ask(&pair.bob, "item.read", json!({"id": sent["envelopeId"]})).unwrap();
     let [requester, _] = pair.records(&asked);
     assert_eq!(requester["followUps"][0]["stage"], "read");
+
     // The follow-up does not count as a reply to the request.
     assert_ne!(requester["delivery"]["stage"], "replied");
     let list = pair.bench.ask(&pair.alice, "task.list", json!({})).unwrap();

@@ -10,12 +10,14 @@ fn two_sessions_of_one_machine_share_a_task() {
     let mut bench = Bench::offline(&[("alice", "laptop")]);
     let boss = bench.session(0, "boss", json!({}));
     let hand = bench.session(0, "hand", json!({}));
+
     let result = request(&mut bench, &boss, "alice/hand", "do this", json!({}));
     assert_eq!(result["stage"], "delivered");
     let task = asked(&result);
     assert_eq!(record(&mut bench, &boss, &task)["role"], "requester");
     assert_eq!(record(&mut bench, &boss, &task)["delivery"]["stage"], "delivered");
     assert_eq!(record(&mut bench, &hand, &task)["role"], "executor");
+
     let done = json!({"state": "TASK_STATE_COMPLETED", "artifact": artifact("r", "x")});
     update(&mut bench, &hand, &task, done).unwrap();
     for session in [&boss, &hand] {
@@ -23,6 +25,7 @@ fn two_sessions_of_one_machine_share_a_task() {
         assert_eq!(record["status"]["state"], "TASK_STATE_COMPLETED");
         assert_eq!(record["artifacts"], json!([artifact("r", "x")]));
     }
+
     let origins: Vec<String> = bench.daemons[0]
         .events_of("task")
         .iter()

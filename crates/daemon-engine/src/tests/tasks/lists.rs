@@ -16,14 +16,17 @@ fn a_list_is_filtered_and_most_recently_updated_first() {
     let third = request(&mut pair.bench, &pair.alice, "bob/web", "third", more);
     let third = third["taskId"].as_str().unwrap().to_owned();
     pair.bench.advance(1_000);
+
     let list =
         |pair: &mut Pair, params: Value| pair.bench.ask(&pair.alice, "task.list", params).unwrap();
     let all = list(&mut pair, json!({}));
     assert_eq!(ids(&all), [&*third, &*second.task, &*first.task]);
     assert_eq!(all["total"], 3);
+
     pair.say(&first, "WORKING");
     let all = list(&mut pair, json!({}));
     assert_eq!(ids(&all), [&*first.task, &*third, &*second.task]);
+
     let after = all["tasks"][1]["updatedAt"].clone();
     for (filter, expected) in [
         (json!({"role": "requester"}), 3),

@@ -151,6 +151,7 @@ fn a_request_needs_a_chain_for_this_very_hop() {
     let (mut pair, _) = Pair::asked();
     let carol = Bench::connected(&super::THREE);
     drop(carol);
+
     let first = pair.sent(0, "message").remove(0);
     let payload = pair.bench.opened(1, &first);
     let twisted = |change: &dyn Fn(&mut serde_json::Value)| {
@@ -158,6 +159,7 @@ fn a_request_needs_a_chain_for_this_very_hop() {
         change(&mut payload);
         payload
     };
+
     let cases = [
         // Another task under the same grant.
         (twisted(&|p| p["message"]["taskId"] = json!("01ARZ3NDEKTSV4RRFFQ69G5FAV")), "forbidden"),
@@ -171,6 +173,7 @@ fn a_request_needs_a_chain_for_this_very_hop() {
         (twisted(&|p| drop(p.as_object_mut().unwrap().remove("delegation"))), "invalid_request"),
         (twisted(&|p| p["message"]["taskId"] = json!("not-a-ulid")), "invalid_request"),
     ];
+
     for (at, (payload, code)) in cases.into_iter().enumerate() {
         let mut env = first.clone();
         env["id"] = json!(format!("01ARZ3NDEKTSV4RRFFQ69G5FA{at}"));
@@ -180,6 +183,7 @@ fn a_request_needs_a_chain_for_this_very_hop() {
         let answer = pair.bench.answer_to(1, 0, &env);
         assert_eq!(answer, Some(format!("rejected {code}")));
     }
+
     assert_eq!(pair.bench.count(1, "SELECT count(*) FROM tasks"), 1);
     assert_eq!(pair.bench.count(1, "SELECT count(*) FROM inbox"), 1);
 }

@@ -14,11 +14,13 @@ fn work_goes_from_request_to_result() {
     let (mut pair, asked) = Pair::asked();
     pair.events(0);
     pair.events(1);
+
     pair.say(&asked, "WORKING");
     pair.say(&asked, "WORKING");
     let words = json!({"state": "TASK_STATE_INPUT_REQUIRED", "message": [{"text": "which one?"}]});
     pair.update(&asked, words).unwrap();
     assert_eq!(pair.state(&asked), "INPUT_REQUIRED: which one?");
+
     pair.say(&asked, "WORKING");
     for (text, append, last) in [("a", false, false), ("b", true, false), ("c", true, true)] {
         let chunk = json!({"artifact": artifact("r", text), "append": append, "lastChunk": last});
@@ -28,6 +30,7 @@ fn work_goes_from_request_to_result() {
         "message": [{"text": "done"}], "metadata": {"k": 1}});
     pair.update(&asked, done).unwrap();
     assert_eq!(pair.state(&asked), "COMPLETED: done");
+
     let [requester, _] = pair.records(&asked);
     assert_eq!(
         requester["artifacts"],
@@ -37,10 +40,12 @@ fn work_goes_from_request_to_result() {
         ])
     );
     assert_eq!(requester["status"]["message"]["role"], "ROLE_AGENT");
+
     let last = pair.bench.daemons[0].events_of("task").pop().unwrap()["update"].clone();
     assert_eq!(last["metadata"], json!({"k": 1}));
     let chunk = &pair.bench.daemons[0].events_of("task")[5]["update"];
     assert_eq!((&chunk["append"], &chunk["lastChunk"]), (&json!(true), &json!(false)));
+
     let seen = pair.events(0);
     assert!(seen.iter().all(|event| event.starts_with("peer")), "{seen:?}");
     let kinds: Vec<&str> = seen.iter().map(|event| event.rsplit(' ').next().unwrap()).collect();
@@ -49,6 +54,7 @@ fn work_goes_from_request_to_result() {
     expected.push("status");
     assert_eq!(kinds, expected);
     assert!(pair.events(1).iter().all(|event| event.starts_with("local")));
+
     // Every update replies to the request, names the executing session, and is acknowledged.
     for env in pair.sent(1, "task") {
         assert_eq!(env["replyTo"], json!(asked.request));
@@ -75,6 +81,7 @@ fn every_transition_is_as_the_table_says() {
             TaskState::Rejected => &["REJECTED"],
         }
     };
+
     for from in TaskState::ALL {
         for to in TaskState::ALL.into_iter().filter(|to| *to != TaskState::Submitted) {
             let asked = pair.ask("x");
@@ -97,6 +104,7 @@ fn every_transition_is_as_the_table_says() {
             pair.bench.advance(25_000);
         }
     }
+
     let asked = pair.ask("x");
     let answer = pair.update(&asked, json!({"state": "TASK_STATE_SUBMITTED"}));
     assert_eq!(answer, Err("invalid_request".into()));
@@ -204,6 +212,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
         [3, 1, 5, 0, 2, 4],
         [1, 3, 2, 5, 4, 0],
     ];
+
     for order in orders {
         let (mut pair, asked) = Pair::asked();
         pair.bench.relay.holds_back = true;
@@ -216,6 +225,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
         pair.update(&asked, done).unwrap();
         let sent = pair.sent(1, "task");
         assert_eq!(sent.len(), 6);
+
         pair.bench.relay.holds_back = false;
         for at in order.into_iter().chain(order) {
             pair.bench.deliver(0, &sent[at]);
@@ -224,6 +234,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
         for env in &sent {
             assert_eq!(pair.bench.answer_to(0, 1, env).as_deref(), Some("delivered"));
         }
+
         // An update sent after the task ended changes nothing.
         let before = pair.records(&asked);
         let late =

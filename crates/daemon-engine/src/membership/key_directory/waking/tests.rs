@@ -243,20 +243,24 @@ fn the_requests_of_the_named_agents_that_have_not_ended_may_wake_the_host() {
     bench.wait(1, CONN, "grant.set", set).unwrap();
     let [api, other] = ["api", "other"].map(|name| bench.session(0, name, json!({})));
     bench.advance(5_000);
+
     let tasks: Vec<(String, String)> = (0..3).map(|_| request(&mut bench, &api)).collect();
     request(&mut bench, &other);
     // Plain mail is not awaited, even though it may get a reply.
     send(&mut bench, &api, "message");
+
     let update = |task: &str, state: &str| json!({"taskId": task, "state": state});
     bench.ask(&bob, "task.update", update(&tasks[0].1, "TASK_STATE_WORKING")).unwrap();
     bench.advance(1_000);
     bench.ask(&bob, "task.update", update(&tasks[1].1, "TASK_STATE_COMPLETED")).unwrap();
     bench.advance(1_000);
+
     let sealed = ticket(&bench, "one");
     assert_eq!(
         arm_with(&mut bench, &sealed, &["api", "nobody"]),
         Ok(json!({"relay": "armed", "awaiting": 2}))
     );
+
     let frames = &bench.directory.as_ref().unwrap().heard;
     let awaited = frames.iter().rev().find_map(|(_, frame)| match frame {
         ClientFrame::Directory(request) => match &request.ask {

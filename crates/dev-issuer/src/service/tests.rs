@@ -230,11 +230,13 @@ fn the_feed_comes_in_pages_and_an_old_cursor_is_gone() {
     for account in ["a", "b", "b", "c"] {
         service.delete_account(account, AT).unwrap();
     }
+
     let mut number = 0;
     let mut read = |service: &mut AccountService, cursor: &str| {
         number += 1;
         read_feed(service, &assertion(&key, &json!({"jti": number.to_string()})), cursor)
     };
+
     let first = read(&mut service, "");
     let subs = |answer: &Answer| {
         let events = body(answer)["events"].as_array().unwrap().clone();
@@ -244,10 +246,12 @@ fn the_feed_comes_in_pages_and_an_old_cursor_is_gone() {
         (subs(&first), &body(&first)["more"]),
         (vec!["acc_a".into(), "acc_b".into()], &json!(true))
     );
+
     let cursor = body(&first)["cursor"].as_str().unwrap().to_owned();
     let second = read(&mut service, &cursor);
     assert_eq!((subs(&second), &body(&second)["more"]), (vec!["acc_c".into()], &json!(false)));
     assert_eq!(read(&mut service, "x").status, 400);
+
     service.forget_cursors();
     assert_eq!(read(&mut service, &cursor).status, 410);
     assert_eq!(read(&mut service, "").status, 200);

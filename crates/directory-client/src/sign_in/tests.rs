@@ -320,6 +320,7 @@ fn metadata_without_a_device_sign_in_for_the_resource_is_login_unsupported() {
                     jelly_resource_device_token_endpoint";
     let elsewhere = "Jelly ID's metadata names a device sign-in on another origin";
     let not_here = "Jelly ID offers no device sign-in for this realm's resource";
+
     for (changes, words) in [
         (json!({authorize: null, token: null}), none),
         (json!({authorize: null}), none),
@@ -446,6 +447,7 @@ fn only_a_clear_word_ends_a_sign_in_that_a_person_sees() {
         assert_eq!(code_of(&sign_in.answered(answer, at(7_100))), Some(expected));
         assert_eq!((sign_in.tick(at(MINUTE)), sign_in.deadline()), (None, None));
     }
+
     let undefined = [
         refusal("authorization_pending"),
         refusal("temporarily_unavailable"),
@@ -456,6 +458,7 @@ fn only_a_clear_word_ends_a_sign_in_that_a_person_sees() {
         says(200, &json!({"access_token": ""})),
         says(200, &json!({"token": "x"})),
     ];
+
     for answer in undefined.into_iter().chain(odd()) {
         let told = format!("{answer:?}");
         let (mut sign_in, _) = polling();

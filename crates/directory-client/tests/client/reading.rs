@@ -32,6 +32,7 @@ fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
     let _ = world.settled("bob");
     let person = world.person("bob");
     world.reads(alice, &person, Freshness::First).unwrap();
+
     let watched = |world: &World| {
         let mut lists = world.homes[alice].asks.iter().filter_map(|ask| match ask {
             DirAsk::Watch(persons) => Some(persons.clone()),
@@ -40,12 +41,14 @@ fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
         lists.next_back().unwrap()
     };
     assert_eq!(watched(&world), [world.person("alice"), person.clone()].into());
+
     world.homes[alice].events.clear();
     let second = world.settled("bob");
     let device = world.homes[second].device();
     world.pass(10_000);
     assert!(world.homes[alice].was_told(&Event::Person(person.clone())));
     assert!(world.homes[alice].client.view().unwrap().device(&device).is_some());
+
     // On the next connection they are watched and read again, because changes in between were not
     // notified.
     world.offline.insert(alice);

@@ -27,13 +27,16 @@ fn a_removed_device_verifies_its_removal_and_is_never_bound_again() {
         let _ = bob;
         let other = world.person("bob");
         world.reads(lost, &other, messaging_directory_client::Freshness::First).unwrap();
+
         if !online {
             world.offline.insert(lost);
             world.cut(lost);
         }
+
         let act = remove(&mut world, keeper, lost);
         world.does(keeper, act).unwrap();
         world.pass(20_000);
+
         world.homes[lost].asks.clear();
         world.offline.clear();
         world.until(|world| {
@@ -42,6 +45,7 @@ fn a_removed_device_verifies_its_removal_and_is_never_bound_again() {
         assert!(world.homes[lost].was_told(&Event::Removed));
         assert!(world.homes[lost].client.alarm().is_none(), "a removal is no restore");
         assert_eq!(world.homes[lost].client.wants(), Visit::Nothing);
+
         // Before authenticating, it used its key to read its own person and nobody else.
         for ask in &world.homes[lost].asks {
             if let DirAsk::Lookup(lookup) = ask {
@@ -49,8 +53,10 @@ fn a_removed_device_verifies_its_removal_and_is_never_bound_again() {
                 assert_eq!(lookup.persons[0].person, world.person("alice"));
             }
         }
+
         let token = world.token("alice", lost);
         assert_eq!(code(world.does(lost, Home::bind(token))), Code::InvalidState);
+
         world.restart(lost);
         assert!(matches!(world.homes[lost].client.binding(), BindingState::Removed { .. }));
         assert_eq!(world.homes[lost].client.wants(), Visit::Nothing);

@@ -32,27 +32,33 @@ fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
         let home = world.settled("alice");
         let other = world.settled("bob");
         let old = world.homes[home].device();
+
         // The keys are gone.
         world.homes[home].keys = None;
         world.restart(home);
         assert_eq!(replacing(world.does(home, replace(None))), Replacing::MakeKeys);
+
         let again = |world: &mut World| {
             if restarts {
                 world.restart(home);
             }
         };
+
         again(&mut world);
         assert_eq!(replacing(world.does(home, replace(None))), Replacing::MakeKeys);
+
         make_keys(&mut world, home);
         again(&mut world);
         let device = world.homes[home].device();
         let wanted = Replacing::Token { device, bound: false };
         assert_eq!(replacing(world.does(home, replace(None))), wanted);
+
         let token = world.token("alice", home);
         // As `device.bind` does it.
         let done = replacing(world.does(home, Home::bind(token)));
         let Replacing::Done { predecessor, device: now, .. } = done else { panic!("{done:?}") };
         assert_eq!((predecessor, now), (old, device));
+
         let told = &world.homes[home].events;
         let at = |event: &dyn Fn(&Event) -> bool| told.iter().position(event).unwrap();
         let bound = at(&|event| matches!(event, Event::Bound(_)));
@@ -63,9 +69,11 @@ fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
                     Event::Ended { outcome: Ok(Done::Replacing(Replacing::Done { .. })), .. }
                 ))
         );
+
         world.until(|world| world.homes[home].client.is_ready());
         assert!(matches!(world.homes[home].client.binding(), BindingState::Bound(_)));
         assert!(world.homes[home].client.alarm().is_none());
+
         // A sender who wrote to the old device finds the new one.
         let alice = world.person("alice");
         world.pass(10_000);
@@ -205,17 +213,20 @@ fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
         let home = world.settled("alice");
         let other = world.settled("bob");
         let first = world.homes[home].device();
+
         let sign_in = |world: &mut World| {
             let device = world.homes[home].device();
             let now = world.now.wall;
             let token = world.accounts.sign_in_token("alice", &device, now).unwrap();
             world.does(home, replace(Some(token))).unwrap()
         };
+
         // The second keys are bound, and lost before the first ones are removed.
         lose_keys(&mut world, home, 81);
         let second = world.homes[home].device();
         assert!(matches!(sign_in(&mut world), Done::Entry { .. }));
         assert_eq!(devices(&mut world, other, "alice").len(), 2);
+
         lose_keys(&mut world, home, 82);
         let third = world.homes[home].device();
         let done = if by_host {
@@ -231,6 +242,7 @@ fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
         let done = replacing(done);
         assert!(matches!(done, Replacing::Done { predecessor, .. } if predecessor == second));
         assert_eq!(devices(&mut world, other, "alice"), [third]);
+
         world.until(|world| world.homes[home].client.is_ready());
         let view = world.homes[other].client.view().unwrap();
         assert_eq!((view.successor(&first), view.successor(&second)), (Some(third), Some(third)));

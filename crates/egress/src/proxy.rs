@@ -261,9 +261,11 @@ mod tests {
         let through = |no: &str, host: &str| {
             place(&[("HTTPS_PROXY", "http://p:1"), ("NO_PROXY", no)], host) == "p:1"
         };
+
         for host in ["localhost", "127.0.0.1", "127.9.9.9", "::1", "LOCALHOST."] {
             assert!(!through("", host), "{host}");
         }
+
         for (no, host) in [
             ("*", "relay.example"),
             ("relay.example", "relay.example"),
@@ -280,6 +282,7 @@ mod tests {
         ] {
             assert!(!through(no, host), "{no} {host}");
         }
+
         for (no, host) in [
             ("", "relay.example"),
             ("lay.example", "relay.example"),

@@ -56,17 +56,20 @@ fn a_closed_loop_sends_everything_and_tells_it_second_by_second() {
     let words =
         "--teams 2 --senders 3 --recipients 2 --messages 61 --in-flight 4 --csv out.csv --json";
     let told = json(&run(folder.path(), words));
+
     assert_eq!(told["messages"], 61);
     assert_eq!(told["refused"], serde_json::json!({}));
     for figure in ["acknowledgedPerSecond", "deliveredPerSecond"] {
         assert!(told[figure].as_f64().unwrap() > 0.0, "{told}");
     }
+
     let ack = &told["acknowledged"];
     let delivered = &told["delivered"];
     for spread in [ack, delivered] {
         let times = ["p50Ms", "p90Ms", "p99Ms", "maxMs"].map(|name| spread[name].as_f64().unwrap());
         assert!(times[0] > 0.0 && times.is_sorted(), "{told}");
     }
+
     let machine = &told["machine"];
     for yardstick in ["verifyPerSecond", "probeMs", "commitsPerSecond"] {
         assert!(machine[yardstick].as_f64().unwrap() > 0.0, "{told}");
@@ -79,10 +82,12 @@ fn a_closed_loop_sends_everything_and_tells_it_second_by_second() {
             assert!(held["openFiles"].as_u64().unwrap() > 5, "a socket for each machine: {told}");
         }
     }
+
     let csv = std::fs::read_to_string(folder.path().join("out.csv")).unwrap();
     let sent =
         csv.lines().skip(1).map(|line| line.split(',').nth(1).unwrap().parse::<u32>().unwrap());
     assert_eq!(sent.sum::<u32>(), 61, "{csv}");
+
     std::fs::remove_file(folder.path().join("out.csv")).unwrap();
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "nothing is left behind");
 }

@@ -263,10 +263,12 @@ fn two_agents_talk_in_a_channel_that_their_persons_opened_to_them() {
     let (alice, bob) = house.two();
     alice.ok(&["channel", "create", "ops", "bob"]);
     wait("the channel", || (bob.run(&["channel", "show", "ops"]).status == 0).then_some(()));
+
     let opened = &["--channel", "ops"];
     let mut planner = Agent::start_with(&house, &alice, "planner", opened);
     let mut worker = Agent::start_with(&house, &bob, "worker", opened);
     let mut outsider = Agent::start(&house, &bob, "outsider");
+
     planner.call("send", json!({"to": "#ops", "text": "Who counts the files?"}));
     let lines = |agent: &mut Agent, count: usize| {
         wait("the lines", || {
@@ -277,14 +279,18 @@ fn two_agents_talk_in_a_channel_that_their_persons_opened_to_them() {
             (lines.len() == count).then_some(lines)
         })
     };
+
     let asked = lines(&mut worker, 1).remove(0);
     assert_eq!((&asked["author"], &asked["from"]["person"]), (&json!("peer"), &json!("alice")));
+
     let answer = json!({"to": "#ops", "text": "I do.", "replyTo": asked["id"]});
     worker.call("send", answer);
     let answered = lines(&mut planner, 2).remove(1);
     assert!(answered["text"].as_str().unwrap().contains(">I do.</messaging-peer-"));
+
     let found = planner.call("search", json!({"query": "counts"}));
     assert_eq!(found["hits"].as_array().unwrap().len(), 1);
+
     for (tool, arguments) in [
         ("read", json!({"with": "#ops"})),
         ("send", json!({"to": "#ops", "text": "x"})),

@@ -11,6 +11,7 @@ fn task_wait_returns_at_a_question_waits_after_its_answer_and_tells_how_the_task
     let alice = house.founder("alice", "laptop");
     let mut web = alice.agent("web");
     assert_eq!(alice.fails(&["task", "wait"]), failure(6, "not_found"));
+
     for (end, status) in [("TASK_STATE_COMPLETED", 0), ("TASK_STATE_FAILED", 1)] {
         let task = alice.json(&["task", "send", "web", "Run the tests."])["taskId"].take();
         web.call("task.update", json!({"taskId": task, "state": "TASK_STATE_INPUT_REQUIRED", "message": [{"text": "Which?"}]}));
@@ -22,6 +23,7 @@ fn task_wait_returns_at_a_question_waits_after_its_answer_and_tells_how_the_task
             "{}",
             asked.stderr
         );
+
         alice.ok(&["task", "reply", "last", "All."]);
         let answered = alice.run(&["task", "wait", "--timeout", "1s"]);
         assert!(
@@ -29,6 +31,7 @@ fn task_wait_returns_at_a_question_waits_after_its_answer_and_tells_how_the_task
             "{}",
             answered.stderr
         );
+
         std::thread::scope(|scope| {
             let home = alice.home();
             let waiting = scope.spawn(move || {

@@ -181,6 +181,7 @@ fn a_channel_is_founded_filled_changed_and_left() {
 fn lines_are_found_by_what_they_hold_and_a_query_is_no_language() {
     let house = House::new();
     let (alice, bob) = house.two();
+
     let said = [
         "well-known \"quotes\" and 100% of NEAR(x, y)",
         "日本語のテキスト",
@@ -193,6 +194,7 @@ fn lines_are_found_by_what_they_hold_and_a_query_is_no_language() {
         alice.ok(&["send", "bob", text]);
     }
     arrives(&bob, "alice", "plain words");
+
     for (query, found) in [
         ("well-known", Some(0)),
         ("\"quotes\"", Some(0)),

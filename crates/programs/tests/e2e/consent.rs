@@ -263,17 +263,20 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
     let mut at_phone = phone.agent("api");
     alice.knows("bob/api@phone");
     let mut web = alice.agent("web");
+
     let ids = ["desk", "phone"].map(|label| {
         let id = web.send(&format!("bob/api@{label}"), "may I?");
         assert_eq!(fate(&mut web, &id), "held");
         id
     });
+
     thread::scope(|scope| {
         let one = scope.spawn(|| desk.ok(&["request", "always", &ids[0], "--yes"]));
         let other = scope.spawn(|| phone.ok(&["request", "block", &ids[1], "--yes"]));
         one.join().unwrap();
         other.join().unwrap();
     });
+
     let grant = |machine: &Machine| machine.json(&["grant", "list", "alice"])["grants"].clone();
     let agreed = wait("one grant on both machines", || {
         let here = grant(&desk);
@@ -282,6 +285,7 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
         let settled = here == there && here[0]["id"].is_string();
         settled.then(|| here[0].clone())
     });
+
     let blocked = agreed["chat"] == "blocked";
     for (label, api) in [("desk", &mut at_desk), ("phone", &mut at_phone)] {
         let before = api.texts().len();

@@ -398,15 +398,19 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
     let (alice, bob) = two(&house);
     let carol = house.guest(&alice, "carol", "desk");
     let eve = house.founder("eve", "desk");
+
     let (path, bytes) = sample(house.path(), "big", 400_000);
     let sent = send(&alice, "bob/cli", &path);
     let id = stored(&bob, &sent).id;
+
     let ask = |machine: &Machine, team: &Machine, method: &str, target: &str, body: &str| {
         signed(&house, machine, team, method, target, body).0
     };
     let segment = format!("{id}/0");
     let new = format!("{}?size=1", Hex([7; 16]));
+
     assert_eq!(ask(&carol, &alice, "GET", &segment, ""), 200);
+
     alice.ok(&["team", "remove", "carol", "--yes"]);
     for (machine, team, method, target, status) in [
         (&carol, &alice, "GET", &segment, 403),

@@ -110,11 +110,13 @@ fn a_tampered_ticket_admits_nobody() {
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let bob = house.machine("bob");
     let other = opened(&alice.ok(&["team", "invite", "carol"]));
+
     let changed = |name: &str, value: Value| {
         let mut ticket = opened(&ticket);
         ticket[name] = value;
         sealed(&ticket)
     };
+
     // Tamper with the secret and the invite ID (another invite's, or an unknown one), and with the
     // person.
     let unknown = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -131,6 +133,7 @@ fn a_tampered_ticket_admits_nobody() {
             "{tampered}"
         );
     }
+
     // A malformed ticket is rejected without a join attempt.
     let mut cut = ticket.trim().to_owned();
     cut.truncate(cut.len() - 5);
@@ -144,6 +147,7 @@ fn a_tampered_ticket_admits_nobody() {
         let (status, code) = bob.join(&text, "desk").failure();
         assert_eq!((status, code.as_str()), (1, "invalid_request"), "{text}");
     }
+
     // The original ticket still works.
     assert_eq!(bob.join(&ticket, "desk").status, 0);
 }

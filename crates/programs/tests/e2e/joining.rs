@@ -93,6 +93,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
     let mut dice = Dice::new(5);
+
     for n in 0..12 {
         let ticket = alice.ok(&["team", "invite", "bob"]);
         let name = format!("bob{n}");
@@ -110,6 +111,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
             thread::sleep(Duration::from_micros(dice.below(60_000)));
             bob.kill();
         });
+
         bob.start();
         let again = bob.join(&ticket, &label);
         assert!(again.status == 0 || again.failure() == failure(1, "invalid_state"), "{again:?}");
@@ -118,6 +120,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
         assert_eq!(places.iter().filter(|place| place.ends_with(&format!("@{label}"))).count(), 1);
         assert_eq!(places.len(), 2 + n);
     }
+
     assert_eq!(alice.json(&["team", "list"])["invites"], serde_json::json!([]));
 }
 

@@ -43,6 +43,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
     alice.knows("bob/web@desk");
+
     for (text, stage) in [
         ("fine", "delivered"),
         ("forbidden", "rejected"),
@@ -54,21 +55,25 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
         api.reaches(&id, stage);
     }
     assert_eq!(web.texts(), ["fine"]);
+
     let pid = hanging(house.path());
     wait("the end of the judge's child", || {
         (Family::of(pid).is_none() || is_zombie(pid)).then_some(())
     });
+
     let asked = fs::read_to_string(house.path().join("asked")).unwrap();
     let first: Value = serde_json::from_str(asked.lines().next().unwrap()).unwrap();
     assert_eq!(
         first,
         json!({"side": "in", "from": "alice/api@laptop", "to": "bob/web@desk", "flags": [], "text": "fine"})
     );
+
     let listed = bob.ok(&["request", "list"]);
     assert!(
         listed.contains("override-cue") && listed.contains("a private [U+001B][2J reason"),
         "{listed}"
     );
+
     let log = fs::read_to_string(bob.home().join("logs/messagingd.log")).unwrap();
     assert!(
         log.contains("judge.verdict")

@@ -202,6 +202,7 @@ fn the_longest_members_of_a_message() {
         params[field] = value;
         params
     };
+
     for alphabet in ALPHABETS {
         for (field, most) in [("extensions", 256), ("referenceTaskIds", 128)] {
             let list = |length| with(field, json!([units(alphabet, length)]));
@@ -218,6 +219,7 @@ fn the_longest_members_of_a_message() {
         }
         pair.refused(&what, &metadata(room + 1), "invalid_request");
     }
+
     for (field, most) in [("messageId", 128), ("contextId", 128), ("idempotencyKey", 128)] {
         for length in [most - 1, most] {
             pair.arrives(field, &with(field, json!("~".repeat(length))));
@@ -226,10 +228,12 @@ fn the_longest_members_of_a_message() {
             pair.refused(field, &with(field, json!(value)), "invalid_request");
         }
     }
+
     for (field, most) in [("extensions", 32), ("referenceTaskIds", 32)] {
         pair.arrives(field, &with(field, json!(vec!["e"; most])));
         pair.refused(field, &with(field, json!(vec!["e"; most + 1])), "invalid_request");
     }
+
     pair.end_unharmed();
 }
 
@@ -269,6 +273,7 @@ fn the_longest_names_of_a_team() {
     let label = "l".repeat(32);
     let agent = "s".repeat(64);
     let url = house.relay.url();
+
     let mut machines = Vec::new();
     for (n, alphabet) in ALPHABETS.iter().enumerate() {
         let machine = house.machine(&format!("m{n}"));
@@ -286,10 +291,12 @@ fn the_longest_names_of_a_team() {
         assert_eq!(machine.json(&["team", "list"])["name"], units(alphabet, 64));
         machines.push(machine);
     }
+
     let founder = &machines[0];
     let guest = house.machine("guest");
     let ticket = founder.ok(&["team", "invite", &"q".repeat(32)]);
     assert_eq!(guest.join(&ticket, &label).status, 0);
+
     guest.welcome_all();
     let mut writer = founder.agent(&agent);
     let mut reader = guest.agent(&agent);

@@ -167,22 +167,26 @@ fn each_mode_of_hello_binds_what_it_may() {
     assert_eq!(server.connect().refusal("hello", json!({"protocol": "scp/1"})), "invalid_params");
     assert_eq!(server.hello(json!({"resume": api.hello["token"]})).address(), "me/api");
     assert_eq!(server.hello(json!({"human": true})).address(), "me/");
+
     let mut observer = server.hello(json!({"observe": true}));
     let mut hook = server.hook("api");
     assert_eq!((hook.address(), &hook.hello["token"]), ("me/api", &Value::Null));
     for client in [&mut observer, &mut hook] {
         assert_eq!(client.refusal("send", json!({"to": "api", "body": "x"})), "unauthorized");
     }
+
     observer.call("watch", json!({}));
     hook.call("event", json!({"kind": "tool", "tool": "Bash"}));
     hook.call("status", json!({"state": "blocked", "note": "stuck"}));
     api.send("me/", "a body");
     assert_eq!(observer.call("snapshot", json!({}))["unread"]["me/"], 1);
+
     for (params, rows) in [(json!({}), 1), (json!({"activity": 0}), 0)] {
         assert_eq!(observer.call("snapshot", params)["activity"].as_array().unwrap().len(), rows);
     }
     assert_eq!(column(&json!(observer.events), "/type"), ["activity", "status", "message"]);
     assert!(!json!(observer.events).to_string().contains("a body"));
+
     for (params, code) in [
         (json!({"resume": "kre_0"}), "unauthorized"),
         (json!({"claim": {"grant": "krt_0"}}), "unauthorized"),
@@ -461,6 +465,7 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
     let mut person = connect(&server, 0);
     let mut seen = BTreeMap::new();
     let mut last = json!([]);
+
     for round in 0..100 {
         let send = json!({"to": "api", "body": round.to_string(), "client_id": round.to_string()});
         let mut native = alice.ipc();
@@ -471,12 +476,14 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
         for _ in 0..below(&mut rng, 12) {
             native.call("daemon.health", &json!({})).unwrap().unwrap();
         }
+
         if below(&mut rng, 2) == 0 {
             server.kill_and_start();
         } else {
             alice.kill();
             alice.start();
         }
+
         let first = person.result();
         person = connect(&server, 0);
         api = connect(&server, 1);
@@ -484,6 +491,7 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
         if let Ok(first) = first {
             assert_eq!(first["deliveries"][0]["seq"], sent["deliveries"][0]["seq"]);
         }
+
         let unread = wait("the inbox", || api.try_call("inbox", json!({})).ok())["messages"].take();
         for message in unread.as_array().unwrap() {
             let text = &message["body"]["text"];
@@ -491,6 +499,7 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
         }
         last = unread.as_array().unwrap().iter().map(|message| message["seq"].clone()).collect();
     }
+
     let all: Vec<Value> = (0..100).map(|round| json!(round.to_string())).collect();
     assert_eq!(seen.into_values().collect::<Vec<_>>(), all);
 }

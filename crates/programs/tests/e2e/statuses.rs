@@ -86,6 +86,7 @@ fn every_json_output_is_one_document() {
     let id = sent["envelopeId"].as_str().unwrap();
     wait("the mail", || (bob.json(&["inbox"])["unread"] == 1).then_some(()));
     let invite = alice.json(&["team", "invite", "carol"]);
+
     for words in [
         "status",
         "daemon status",
@@ -111,15 +112,18 @@ fn every_json_output_is_one_document() {
         let value = bob.json(&args);
         assert!(value.is_object() || value.is_array(), "{words}: {value}");
     }
+
     // Terminal control characters are escaped, and the value is preserved.
     let text = bob.ok(&["read", id, "--json"]);
     assert!(text.is_ascii() && !text.contains('\u{1b}'), "{text}");
     let read: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(read["message"]["parts"][0]["text"], "peer text \u{1b}[31m\u{200f}");
+
     alice.json(&["team", "revoke", invite["inviteId"].as_str().unwrap()]);
     alice.json(&["team", "role", "bob@desk", "admin"]);
     assert_eq!(bob.json(&["mailbox", "remove", "--yes"])["ok"], true);
     bob.json(&["team", "leave", "--yes"]);
+
     // An error is one line on stderr, and stdout is empty.
     let failed = alice.run(&["send", "nobody/api", "x", "--json"]);
     assert_eq!((failed.status, failed.stdout.as_str()), (6, ""));

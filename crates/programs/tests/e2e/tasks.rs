@@ -122,6 +122,7 @@ fn a_task_is_cancelled_in_every_state() {
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
+
     for before in [
         "TASK_STATE_SUBMITTED",
         "TASK_STATE_WORKING",
@@ -134,6 +135,7 @@ fn a_task_is_cancelled_in_every_state() {
         }
         is(&alice, &task, before);
         api.events_left();
+
         assert_eq!(alice.json(&["task", "cancel", &task, "--reason", "found it"])["sent"], true);
         let told = change(&mut api, &task);
         assert_eq!(told["task"]["status"]["state"], "TASK_STATE_CANCELED", "{before}");
@@ -142,6 +144,7 @@ fn a_task_is_cancelled_in_every_state() {
         assert_eq!(seen["status"], told["task"]["status"]);
         assert_eq!(seen["status"]["message"]["parts"][0]["text"], "found it");
     }
+
     for ended in ["TASK_STATE_COMPLETED", "TASK_STATE_FAILED", "TASK_STATE_REJECTED"] {
         let task = ask(&alice, &mut api, ended);
         report(&mut api, &task, ended);

@@ -422,6 +422,7 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
     let (mut ada, mut bob) = contacts(&house);
     bob.tau(&["set", "max_auto_replies_per_hour", "100"]);
     bob.tau(&["auto-reply", "--yes", "--", "/bin/sh", "-c", "tail -n 2 | head -n 1"]);
+
     // Run the hubs in the foreground, so that they can be restarted immediately.
     let start = |tau: &Tau| {
         let arguments =
@@ -440,6 +441,7 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
         wait("no hub", || tau.tau(&["status"])["hub"]["pid"].is_null().then_some(()));
         start(tau)
     });
+
     let mut rng = SeededRandom::new(28);
     let texts = Vec::from_iter((0..50).map(|n| format!("text {n}")));
     for text in &texts {
@@ -464,6 +466,7 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
         }
         assert_eq!(send.join().unwrap().status, 0);
     }
+
     for tau in [&bob, &ada] {
         tau.is_mailed("text 49");
         let mail = tau.mail().into_iter().filter(|item| item["from"]["agent"] != "tau");

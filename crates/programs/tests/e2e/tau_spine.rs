@@ -97,6 +97,7 @@ fn a_sender_may_queue_60_an_hour_and_the_mailbox_holds_1000() {
 fn a_card_that_is_wrong_large_endless_slow_or_elsewhere_is_refused() {
     let (spine, _folder) = start(&NO_LIMITS);
     const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
+
     let peers = [
         TauPeer::serving(|card, stream| {
             write!(stream, "{OK}{}", card.to_string().replace("127.0.0.1", "localhost"))
@@ -115,12 +116,14 @@ fn a_card_that_is_wrong_large_endless_slow_or_elsewhere_is_refused() {
             write!(stream, "HTTP/1.1 302 Found\r\nLocation: /card\r\n\r\n{card}")
         }),
     ];
+
     for peer in peers {
         assert_eq!(
             post(&spine, &envelope(&spine, &peer.unwrap(), |_| {})),
             "502 sender_card_unavailable"
         );
     }
+
     let largest =
         TauPeer::serving(|card, stream| write!(stream, "{OK}{:8192}", card.to_string())).unwrap();
     assert_eq!(post(&spine, &envelope(&spine, &largest, |_| {})), "202 queued");
@@ -236,6 +239,7 @@ fn cloud_mode_warns_and_keeps_state_files_and_sessions() {
     let (mut spine, _folder) =
         start(&[("TAU_MODE", "cloud"), ("BRAIN_URL", &format!("http://{}", brain.address))]);
     assert!(spine.process().unwrap().words().concat().contains("unencrypted"));
+
     let large = json!({"value": "x".repeat(1 << 20)}).to_string();
     for (line, body, answer) in [
         ("PUT /hub/state/net.log", r#"{"value": [1]}"#, "200"),
@@ -259,6 +263,7 @@ fn cloud_mode_warns_and_keeps_state_files_and_sessions() {
     ] {
         assert_eq!(brief(&hub(&spine, line, body)), answer, "{line}");
     }
+
     spine.start_again().unwrap();
     for (path, pointer, value) in [
         ("state/net.log", "/value", json!([1])),

@@ -38,6 +38,7 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
     let mut web = bob.agent("web");
     bob.knows("alice/api@desk");
     let mut ui = open(&alice);
+
     let task = json!({"to": "alice/api", "kind": "task", "parts": [{"text": "Profile the build"}]});
     let id = web.call("msg.send", task)["results"][0]["taskId"].clone();
     play(
@@ -51,11 +52,14 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
         ],
     );
     assert!(api.texts().is_empty(), "the first key only asks");
+
     // This agent has no waiter, so the approved request still needs its person.
     play(&mut ui, &[("y", "unseen"), ("4", "submitted")]);
     assert_eq!(api.event("inbox")["item"]["taskId"], id);
+
     api.call("task.update", json!({"taskId": id, "state": "TASK_STATE_WORKING"}));
     play(&mut ui, &[("", "working")]);
+
     let artifact = json!({"parts": [{"raw": "Y29sZA==", "filename": "cause.txt"}]});
     api.call(
         "task.update",
@@ -71,6 +75,7 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
         ],
     );
     assert_eq!(std::fs::read_to_string(alice.home().join("out/cause.txt")).unwrap(), "cold");
+
     ui.press("q").unwrap();
     assert_eq!((ui.ended().unwrap().code(), ui.is_restored()), (Some(0), true));
 }
@@ -239,6 +244,7 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
     let mut demo = command(folder.path(), &["demo", "--ui"]);
     demo.env("TMPDIR", folder.path());
     let mut ui = Terminal::start(demo, 100, 30).unwrap();
+
     play(
         &mut ui,
         &[
@@ -248,10 +254,12 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
             ("y", "now and in future"),
         ],
     );
+
     play(
         &mut ui,
         &[("2G", ""), ("k", "Worker tests"), ("x", "Stop the worker"), ("y", "Stopping tests")],
     );
+
     ui.until("the worker's end", |screen| !screen.contains("└ tests")).unwrap();
     play(
         &mut ui,
@@ -262,6 +270,7 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
             ("", "Following your advice"),
         ],
     );
+
     ui.press("\u{4}q").unwrap();
     assert_eq!(ui.ended().unwrap().code(), Some(0));
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);

@@ -93,6 +93,7 @@ fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
         crate::harness::skip("only root can be another user");
         return;
     };
+
     let home = own_folder(&house, "home");
     let on = |args: &[&str]| -> Ran {
         let mut command = Process::command(&program, "messaging");
@@ -100,9 +101,11 @@ fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
         command.arg("--home").arg(&home).args(args);
         run(command, b"")
     };
+
     let started = on(&["daemon", "start", "--json"]);
     assert_eq!(started.status, 0, "{started:?}");
     let lock = fs::read_to_string(home.join("run/messagingd.lock")).unwrap();
+
     // As in a sandbox, the sockets exist but cannot be opened.
     for socket in ["admin.sock", "agent.sock"] {
         set_mode(&home.join("run").join(socket), 0o000);
@@ -110,9 +113,11 @@ fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
     let doctor = on(&["doctor", "--json"]);
     assert_eq!(doctor.status, 9, "{doctor:?}");
     assert!(doctor.stdout.contains("socket_unreachable"), "{doctor:?}");
+
     let second = on(&["daemon", "start"]);
     assert_ne!(second.status, 0, "{second:?}");
     assert_eq!(fs::read_to_string(home.join("run/messagingd.lock")).unwrap(), lock);
+
     for socket in ["admin.sock", "agent.sock"] {
         set_mode(&home.join("run").join(socket), 0o600);
     }

@@ -108,11 +108,13 @@ fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
 fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
     let house = House::new();
     let (alice, mut bob) = house.two();
+
     let script = house.path().join("wake");
     let told = house.path().join("told");
     let text = format!("#!/bin/sh\ncat >> '{}'\necho noise\nexit 3\n", told.display());
     fs::write(&script, text).unwrap();
     fs::set_permissions(&script, fs::Permissions::from_mode(0o700)).unwrap();
+
     let file = bob.home().join("config.json");
     let mut config: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     config["wake"] = json!({"hosts": {"web": {"kind": "command", "argv": [script]}}});
@@ -120,11 +122,14 @@ fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
     fs::write(&file, config.to_string()).unwrap();
     bob.start();
     bob.connected();
+
     let mut api = alice.agent("api");
     let web = bob.registered(json!({"agent": "codex", "name": "web", "tier": "push"}));
     alice.knows("bob/web@desk");
+
     let heard = api.send("bob/web", "you are there");
     api.reaches(&heard, "delivered");
+
     drop(web);
     wait("the agent away", || {
         let list = alice.call("contacts.list", json!({}));
@@ -132,6 +137,7 @@ fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
         let web = entries.find(|entry| entry["address"] == "bob/web@desk")?;
         (web["kept"] == true).then_some(())
     });
+
     let id = api.send("bob/web", "wake up");
     let line = wait("the command", || {
         let text = fs::read_to_string(&told).ok()?;
@@ -139,11 +145,13 @@ fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
     });
     let line: Value = serde_json::from_str(line.trim_end()).unwrap();
     assert_eq!(line, json!({"session": "web", "envelopeIds": [id]}));
+
     wait("its end in the log", || {
         let log = fs::read_to_string(bob.home().join("logs/messagingd.log")).unwrap();
         assert!(!log.contains("noise"));
         let mut lines = log.lines();
         lines.any(|line| line.contains("wake.call") && line.contains("\"failed\"")).then_some(())
     });
+
     bob.stop();
 }

@@ -33,6 +33,7 @@ fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
     let mut lead = lead(&house, &alice);
+
     for cwd in ["..", "/", "up"] {
         let outside = json!({"harness": "codex", "prompt": "x", "cwd": cwd});
         assert_eq!(lead.refusal("spawn", outside).unwrap(), "forbidden");
@@ -41,6 +42,7 @@ fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
         lead.refusal("send", json!({"to": "tree:children", "text": "x"})).unwrap(),
         "no_recipients"
     );
+
     for name in ["a", "b"] {
         let worker =
             lead.call("spawn", json!({"harness": "codex", "prompt": "wait", "name": name}));
@@ -49,6 +51,7 @@ fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
             (&json!("lead"), &json!("running"))
         );
     }
+
     let mail = json!({"to": "tree:children", "text": "Status?", "requireReply": true, "key": "k"});
     let sent = lead.call("send", mail.clone())["results"].clone();
     assert_eq!(
@@ -56,13 +59,16 @@ fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
         (&json!("delivered"), &sent[0]["contextId"])
     );
     assert_eq!(lead.call("send", mail)["results"][1]["id"], sent[1]["id"]);
+
     let output = wait("the output so far", || {
         let peeked = lead.call("workers", json!({"action": "peek", "names": ["a"]}));
         peeked["output"].as_str().filter(|text| text.contains("exec wait")).map(ToOwned::to_owned)
     });
     assert!(output.starts_with("<messaging-peer-") && !output.contains("<system>"), "{output}");
+
     let waited = lead.call("workers", json!({"action": "wait", "wait": 0}));
     assert_eq!(waited["workers"][1]["state"], "running");
+
     let stopped = lead.call("workers", json!({"action": "stop", "names": ["a", "b"]}));
     let result = &stopped["workers"][0]["result"];
     assert_eq!(

@@ -223,6 +223,7 @@ fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
 fn every_descendant_ends_however_it_has_left_its_parent() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
+
     for ending in ["exit", "stop", "limit", "lost"] {
         let marker = house.path().join(ending);
         std::fs::write(&marker, "").unwrap();
@@ -237,12 +238,15 @@ fn every_descendant_ends_however_it_has_left_its_parent() {
         escapes.extend((ending != "lost").then(|| format!("(setsid env -i {tail} &)")));
         let count =
             || command_lines(&tail).unwrap().iter().filter(|line| line.starts_with(&tail)).count();
+
         let exit = marker.with_extension("fifo");
         assert!(std::process::Command::new("mkfifo").arg(&exit).status().unwrap().success());
         let script = format!("{}\nread line < {}", escapes.join("\n"), exit.display());
         let limit = if ending == "limit" { "3" } else { "600" };
+
         let worker = started(&alice, &["--name", "w", "--limit", limit], &script);
         wait("its children", || (count() == escapes.len()).then_some(()));
+
         match ending {
             "exit" => std::fs::write(&exit, "\n").unwrap(),
             "stop" => drop(alice.ok(&["workers", "stop", "w"])),
@@ -284,6 +288,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
     let mut rng = SeededRandom::new(26);
     let key = "the-key-of-a-watching-terminal";
     let mut ended = 0;
+
     for round in 0..rounds {
         let name = format!("w{round}");
         let marker = house.path().join(format!("marker{round}"));
@@ -294,6 +299,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
             "tail -f {} & echo out; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done",
             marker.display()
         );
+
         let args = ["spawn", "--name", &name, "--", "sh", "-c", &script];
         let mut spawning = command(alice.home(), &args);
         let mut spawning = spawning
@@ -302,6 +308,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
             .stderr(std::process::Stdio::null())
             .spawn()
             .unwrap();
+
         let mut ipc = alice.ipc();
         ipc.call("session.register", &json!({"key": key, "agent": "cli", "name": "watcher"}))
             .unwrap()
@@ -319,6 +326,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
                 }
             }
         };
+
         let member = ["pid", "keeperPid", "keeperPid"][round % 3];
         let worker = look(member);
         // This waits for nothing: it picks the moment of the kill.
@@ -331,11 +339,13 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
             alice.start();
         }
         spawning.wait().unwrap();
+
         let first = result(&alice, &name);
         wait("the keeper's exit", || (!lives(pid(&worker["keeperPid"]))).then_some(()));
         assert_eq!(result(&alice, &name), first);
         let left = command_lines(marker.to_str().unwrap()).unwrap();
         assert!(left.is_empty(), "round {round}: {first}: {left:?}");
+
         let task = alice.call("agents.task", json!({"taskId": worker["task"]}));
         let outputs = task["task"]["artifacts"]
             .as_array()
@@ -346,6 +356,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
         assert_eq!(task["task"]["status"]["state"] == "TASK_STATE_COMPLETED", first["exit"] == 0);
         ended += 1;
     }
+
     assert_eq!(alice.json(&["task", "list", "--all"])["total"], ended);
 }
 

@@ -163,6 +163,7 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
     let mut ui = shop.command(&["ui"]);
     ui.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
     let mut ui = Terminal::start(ui, 160, 50).unwrap();
+
     play(
         &mut ui,
         &[
@@ -174,6 +175,7 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
             ("v", "+Say hello"),
         ],
     );
+
     shop.sh("echo done > ~/gate");
     play(
         &mut ui,
@@ -185,6 +187,7 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
             ("", "Nothing needs you"),
         ],
     );
+
     assert_eq!(shop.sh("cat b"), "Say hello\n");
     shop.assert_nothing_is_left();
 }
@@ -357,6 +360,7 @@ fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
         git -c protocol.file.allow=always submodule -q add ../lib lib; printf '.env\nbuild/\n*.key\n' > .gitignore
         git add .; git commit -qm more; rm -rf ../lib
         echo secret > .env; echo note > 'my notes'; echo k > a.key; mkdir build; touch build/out; echo edit > a"#);
+
     for list in [
         r".env\nmy notes\n",
         r"\357\273\277.env\r\n# comment\r\nmy notes ",
@@ -374,6 +378,7 @@ fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
             "{notes}"
         );
     }
+
     for (script, outside, status) in [
         ("echo changed > lib/l", "lib", 1),
         ("echo more >> .env", ".env", 1),
@@ -532,6 +537,7 @@ fn clean_leaves_the_worktrees_that_the_person_moved_locked_or_made() {
 fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
     let shop = Shop::new();
     let detach = "git commit -q --allow-empty -m one; git switch -q --detach HEAD^; touch b";
+
     for (work, person, kept) in [
         (
             "touch b",
@@ -555,6 +561,7 @@ fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
         let own = format!("worker-{}", folder.rsplit('/').next().unwrap());
         shop.sh(&person.replace("OWN", &own).replace("TREE", &format!("'{folder}'")));
         assert_eq!(shop.workers("clean w").status, 1, "{person}");
+
         shop.ok("clean w --force");
         let left = shop.sh("git branch --format='%(refname:short)' | sed /^main$/d");
         assert_eq!(left, kept.replace("OWN", &own), "{work}; {person}");

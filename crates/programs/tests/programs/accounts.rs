@@ -277,9 +277,11 @@ fn a_sign_in_that_came_to_nothing_says_why_and_what_to_do() {
             "device.login" => Step::Result(start("bind")),
             _ => Step::Result(state_now.clone()),
         });
+
         let ran = with(&daemon, &["login"]);
         assert_eq!((ran.status, ran.stdout.as_str()), (exit, ""), "{ran:?}");
         assert!(ran.stderr.contains(said), "{}", ran.stderr);
+
         // Polling a sign-in prints its state, and the exit status tells a waiting script the
         // outcome.
         let ran = with(&daemon, &["login", "status", "--wait", "5", "--json"]);
@@ -462,8 +464,10 @@ fn the_alarms_of_a_directory_lead_to_new_keys_or_to_other_people() {
             }
             _ => Step::Refuse(Refusal::code(Code::NotFound)),
         });
+
         let said = with(&daemon, &["status"]).stdout;
         assert!(said.starts_with("Alarm\t") && said.contains(shown), "{said}");
+
         let ran = with(&daemon, &["doctor", "--full"]);
         assert_eq!(ran.status, 9, "{ran:?}");
         assert!(ran.stdout.contains(step), "{alarm}: {}", ran.stdout);

@@ -39,6 +39,7 @@ fn every_command_that_needs_a_daemon_says_so() {
             "{line}"
         );
     }
+
     let (ran, _home) = alone(&["status", "--json"]);
     let error: Value = serde_json::from_str(&ran.stderr).unwrap();
     assert_eq!(error["error"]["code"], "daemon_unavailable");
@@ -72,6 +73,7 @@ fn usage_errors_are_status_2_in_both_forms() {
         );
         assert!(plain.stderr.lines().last().unwrap().starts_with("Next: "), "{line}");
         assert_eq!(plain.stdout, "");
+
         let mut command = clean(&messaging());
         let json = ran(command.args(&args).arg("--json"));
         assert_eq!(json.status, 2);

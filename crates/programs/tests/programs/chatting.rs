@@ -307,6 +307,7 @@ fn following_prints_a_document_for_each_line_until_the_channel_is_gone() {
         }
         _ => Step::Refuse(Refusal::code(Code::NotFound)),
     });
+
     let ran = with(&daemon, &["chat", "#ops", "--follow", "--json"]);
     assert_eq!((ran.status, ran.stderr.as_str()), (0, ""), "{ran:?}");
     let told: Vec<Value> =
@@ -316,6 +317,7 @@ fn following_prints_a_document_for_each_line_until_the_channel_is_gone() {
     assert_eq!(told[1]["line"]["text"], "x\u{1b}[2J");
     assert_eq!(told[2]["deleted"], true);
     assert!(!ran.stdout.contains('\u{1b}'));
+
     let ran = with(&daemon, &["chat", "#ops", "--follow"]);
     assert_eq!(ran.stdout.lines().count(), 2, "{ran:?}");
     assert!(ran.stderr.contains("no longer in #ops"), "{ran:?}");
@@ -424,6 +426,7 @@ fn each_list_is_a_table() {
 #[test]
 fn channels_are_changed_by_their_name() {
     let daemon = others();
+
     for (args, method, params, text) in [
         (
             &["channel", "create", "ops", "bob", "carol"][..],
@@ -460,16 +463,19 @@ fn channels_are_changed_by_their_name() {
         assert_eq!((ran.status, ran.stdout.as_str()), (0, text), "{args:?}: {}", ran.stderr);
         assert_eq!(last(&daemon, method), params);
     }
+
     let left = calls(&daemon, "channel.leave");
     assert_eq!(with(&daemon, &["channel", "leave", "ops"]).status, 2);
     assert_eq!(with(&daemon, &["channel", "leave", "other", "--yes"]).status, 6);
     assert_eq!(with(&daemon, &["channel", "invite", "ops"]).status, 2);
     assert_eq!(with(&daemon, &["channel", "create", "No!"]).status, 2);
+
     let many: Vec<String> = (0..32).map(|n| format!("p{n}")).collect();
     let mut args = vec!["channel", "create", "ops"];
     args.extend(many.iter().map(String::as_str));
     assert_eq!(with(&daemon, &args).status, 2);
     assert_eq!(calls(&daemon, "channel.leave"), left);
+
     let (screen, status) = typed(command(&daemon, &["channel", "leave", "ops"]), "[y/N]", "y\n");
     assert_eq!(status, Some(0));
     assert!(

@@ -138,16 +138,19 @@ fn a_change_writes_the_whole_grant_anew_from_the_current_one() {
         set.as_object_mut().unwrap().remove("subject");
         assert_eq!(set, expected, "{args:?}");
     };
+
     let kept = || json!({"chat": "muted", "ask": "open", "trustedUntil": until});
     check(&["grant", "set", "bob", "--agent-mail", "blocked"], {
         let mut grant = kept();
         grant["agentMail"] = json!("blocked");
         grant
     });
+
     check(
         &["grant", "set", "bob", "--chat", "default"],
         json!({"ask": "open", "trustedUntil": until}),
     );
+
     check(&["grant", "set", "bob", "--ask", "request"], json!({"chat": "muted", "ask": "request"}));
     check(
         &["grant", "set", "bob", "--trusted-until", "2026-12-31T00:00:00Z"],
@@ -157,6 +160,7 @@ fn a_change_writes_the_whole_grant_anew_from_the_current_one() {
         &["grant", "set", "bob", "--trust"],
         json!({"chat": "muted", "ask": "open", "trust": true}),
     );
+
     check(&["grant", "clear", "bob"], json!({}));
     check(&["grant", "mute", "bob"], kept());
     check(&["grant", "block", "bob"], {
@@ -164,6 +168,7 @@ fn a_change_writes_the_whole_grant_anew_from_the_current_one() {
         grant["chat"] = json!("blocked");
         grant
     });
+
     check(&["consent", "unblock", "bob"], json!({"ask": "open", "trustedUntil": until}));
     check(&["grant", "untrust", "bob"], json!({"chat": "muted", "ask": "open"}));
     check(&["grant", "discoverable", "on"], json!({"discoverable": true}));
@@ -253,6 +258,7 @@ fn an_answer_says_what_else_of_the_sender_waits_and_how_it_is_answered() {
         ask["person"] = json!(person);
         ask
     };
+
     let second = "01ARZ3NDEKTSV4RRFFQ69G5FAW";
     let third = "01ARZ3NDEKTSV4RRFFQ69G5FAX";
     let check = |waiting: Vec<Value>, args: &[&str], expected: &str| {
@@ -266,6 +272,7 @@ fn an_answer_says_what_else_of_the_sender_waits_and_how_it_is_answered() {
         let ran = with(&daemon, args);
         assert_eq!((ran.status, ran.stderr.as_str()), (0, expected), "{args:?}: {ran:?}");
     };
+
     let all = || vec![ask(ULID, "bob"), ask(second, "bob"), ask(third, "bob")];
     let always = ["request", "always", ULID, "--yes"];
     check(

@@ -285,6 +285,7 @@ fn each_fault_of_a_set_up_is_named() {
     let gemini = ".gemini/settings.json";
     let qwen = ".qwen/settings.json";
     let plugin = r#"{"enabledPlugins": {"messaging@messaging": true},"#;
+
     for (harness, file, old, new, code) in [
         ("claude-code", claude, " --pointers", "", "setup_outdated"),
         ("claude-code", claude, "PostToolBatch", "Other", "setup_outdated"),

@@ -98,11 +98,13 @@ fn a_send_goes_from_the_terminals_own_mailbox() {
         (ran.status, ran.stdout.as_str(), ran.stderr.as_str()),
         (0, "accepted to bob/api@laptop (will see it at its next turn)\n", "")
     );
+
     let register = params(&daemon, "session.register");
     assert_eq!(
         (&register["agent"], &register["name"], &register["tier"]),
         (&json!("cli"), &json!("cli"), &json!("pull"))
     );
+
     let send = params(&daemon, "msg.send");
     assert_eq!(send["key"], register["key"]);
     assert_eq!(
@@ -123,9 +125,11 @@ fn a_send_goes_from_the_terminals_own_mailbox() {
             &json!("c1")
         )
     );
+
     // The next command uses the same key.
     with(&daemon, &["send", "bob/api", "again"]);
     assert_eq!(params(&daemon, "session.register")["key"], register["key"]);
+
     let ran = with(&daemon, &["send", "bob/api", "x", "--json"]);
     assert_eq!(ran.json()["envelopeId"], ULID);
 }
@@ -310,6 +314,7 @@ fn a_wait_follows_the_message_and_ends_at_its_time() {
         )
         .unwrap()
     };
+
     let reads = AtomicBool::new(true);
     let daemon = FakeDaemon::start(move |method, params| match method {
         "session.register" => Step::Result(
@@ -327,6 +332,7 @@ fn a_wait_follows_the_message_and_ends_at_its_time() {
             Step::Events(events, sent("accepted"))
         }
     });
+
     let ran = with(&daemon, &["send", "bob/api", "x", "--wait=read"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "read by bob/api@laptop\n"));
     let order: Vec<String> = daemon.seen().into_iter().map(|(method, _)| method).collect();
@@ -335,8 +341,10 @@ fn a_wait_follows_the_message_and_ends_at_its_time() {
         ["daemon.status", "session.register", "events.subscribe", "msg.send"],
         "nothing can be missed"
     );
+
     let ran = with(&daemon, &["send", "bob/api", "x", "--wait=read", "--timeout", "1"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (8, "delivered to bob/api@laptop\n"));
+
     let ran = with(&daemon, &["send", "bob/api", "x", "--wait"]);
     assert_eq!(ran.status, 0);
 }

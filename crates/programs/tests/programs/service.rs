@@ -34,6 +34,7 @@ fn a_unit_is_written_once_and_removed_again() {
     let printed = user.run(&[&ON_SYSTEMD[..], &["--print"]].concat());
     assert_eq!(printed.status, 0, "{printed:?}");
     assert!(!user.unit().exists(), "printing writes nothing");
+
     let home = user.0.path().join(".messaging");
     let line = format!(
         "ExecStart=@\"{}\" messagingd --home \"{}\"",
@@ -41,14 +42,17 @@ fn a_unit_is_written_once_and_removed_again() {
         home.display()
     );
     assert!(printed.stdout.lines().any(|at| at == line), "{printed:?}");
+
     let written = user.run(&ON_SYSTEMD);
     assert_eq!(written.status, 0, "{written:?}");
     assert!(written.stdout.contains("systemctl --user enable --now messagingd"));
     assert!(written.stdout.contains("loginctl enable-linger"), "what happens at logout");
     assert_eq!(std::fs::read_to_string(user.unit()).unwrap(), printed.stdout);
     assert!(!home.exists(), "no home is made");
+
     let again = user.run(&[&ON_SYSTEMD[..], &["--json"]].concat());
     assert_eq!(again.json()["written"], false);
+
     // Enabling the unit creates a link, which must be removed with the file.
     let wants = user.unit().parent().unwrap().join("default.target.wants");
     std::fs::create_dir(&wants).unwrap();
@@ -56,9 +60,11 @@ fn a_unit_is_written_once_and_removed_again() {
     let remove = ["daemon", "uninstall", "--keeper", "systemd"];
     let would = user.run(&[&remove[..], &["--print"]].concat());
     assert!(would.stdout.contains("messagingd.service") && user.unit().exists());
+
     let removed = user.run(&remove);
     assert!(removed.stdout.contains("removed") && removed.stdout.contains("systemctl --user stop"));
     assert!(!user.unit().exists() && std::fs::read_dir(&wants).unwrap().next().is_none());
+
     let gone = user.run(&[&remove[..], &["--json"]].concat());
     assert_eq!((gone.status, &gone.json()["removed"]), (0, &Value::Bool(false)));
 }

@@ -73,6 +73,7 @@ fn founding_says_what_to_do_next() {
         ],
     );
     insta::assert_snapshot!("founding_says_what_to_do_next", ran.transcript(daemon.home()));
+
     // Without a label, one is derived from the hostname, whatever that is.
     let ran = with(
         &daemon,
@@ -90,6 +91,7 @@ fn founding_says_what_to_do_next() {
     assert_eq!(ran.status, 0, "{ran:?}");
     let label = last(&daemon, "team.create").unwrap()["label"].as_str().unwrap().to_owned();
     assert!(messaging_core::ids::Label::parse(&label).is_ok());
+
     let ran = with(
         &daemon,
         &[

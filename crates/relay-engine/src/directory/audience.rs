@@ -109,6 +109,7 @@ mod tests {
                 Ok(())
             })
             .unwrap();
+
         let sees = |watcher: &str, of: &str| {
             let watcher = person(watcher);
             let of = person(of);
@@ -123,16 +124,21 @@ mod tests {
             let pair = Pair { last_at: now, line_at, request_at: None };
             store.write(|tx| pairs::put(tx, &person(sender), &person(target), &pair)).unwrap();
         };
+
         assert!(sees("eve", "eve"));
         assert!(sees("ann", "bob"));
         assert!(!sees("eve", "eva"), "two individuals are of no organisation");
         assert!(!sees("ann", "eve"));
+
         wrote("eve", "ann", Some(now));
         assert!(!sees("ann", "eve"), "one side alone");
+
         wrote("ann", "eve", None);
         assert!(!sees("ann", "eve"), "receipts are nothing that anybody wrote");
+
         wrote("ann", "eve", Some(now.minus(MEMORY_MS - 1)));
         assert!(sees("ann", "eve"));
+
         wrote("ann", "eve", Some(now.minus(MEMORY_MS)));
         assert!(!sees("ann", "eve"), "a month ago");
     }

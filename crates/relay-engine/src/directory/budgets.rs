@@ -226,6 +226,7 @@ mod tests {
                 assert_eq!(budgets.ask(budget, &one, Mono(5)), Ok(()), "{budget:?}");
                 assert_eq!(budgets.take(budget, &one, Mono(5)), Ok(()), "{budget:?}");
             }
+
             let refusal = budgets.take(budget, &one, Mono(5)).unwrap_err();
             assert_eq!(budgets.ask(budget, &one, Mono(5)), Err(refusal));
             assert_eq!(refusal.failure.code, Code::RateLimited);

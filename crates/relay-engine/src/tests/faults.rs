@@ -133,11 +133,13 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
         rig.pass(120_000);
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
+
         let env = rig.mail(&team, &alice, &bob);
         rig.say(a, &send(&env));
         for _ in 0..2 {
             rig.say(b, &json!({"t": "ping"}));
         }
+
         rig.relay.set_faults(FaultPlan::nth(1, how, StoreError::Io));
         errored(&rig.ask(b, &ack_of(&env)), "internal");
         rig.pass(9_000);
@@ -151,6 +153,7 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
             );
             continue;
         }
+
         rig.pass(1_000);
         assert_eq!(rig.frames(b), [delivered(&env)]);
         assert_eq!(rig.ask(b, &ack_of(&env)), Vec::<Value>::new(), "still paid for");

@@ -396,12 +396,14 @@ fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
         let bob = team.bob.clone();
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
+
         rig.stuck.push(b);
         let big = "A".repeat(9_000);
         for _ in 0..3 {
             let env = rig.mail_with(&team, &alice, &bob, |env| env["body"] = json!(big));
             rig.say(a, &send(&env));
         }
+
         let before = rig.relay.machine().gauges();
         match way {
             "replaced" => drop(rig.connect(&bob, &team.id)),
@@ -416,9 +418,11 @@ fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
         assert!(matches!(rig.look(b).last(), Some(Seen::Closed(_))), "{way}");
         let after = rig.relay.machine().gauges();
         assert!(after.buffered_bytes >= before.buffered_bytes, "{way}: {after:?}");
+
         rig.turn(vec![In::Drained { conn: b, bytes: 20_000 }]);
         let drained = rig.relay.machine().gauges();
         assert_eq!(drained.buffered_bytes, after.buffered_bytes - 20_000, "{way}");
+
         rig.turn(vec![In::Closed { conn: b }]);
         assert!(rig.relay.machine().gauges().buffered_bytes < 20_000, "{way}");
         assert!(rig.look(b).is_empty(), "{way}: nothing more is said of it");

@@ -88,6 +88,7 @@ fn the_checks_and_their_codes() {
     let mut s = Sender::new();
     let carol = s.team.carol.clone();
     let id = |byte| json!(Hash::from_bytes(&[byte; 32]));
+
     s.refused("invalid_request", |env| env["type"] = json!("telepathy"));
     s.refused("invalid_request", |env| env["exp"] = json!("soon"));
     s.refused("invalid_request", |env| env["class"] = json!("self"));
@@ -107,11 +108,13 @@ fn the_checks_and_their_codes() {
     s.refused("expired", |env| env["ts"] = json!(START.wall.0 + 300_001));
     s.refused("expired", |env| env["exp"] = json!(START.wall.0));
     s.refused("expired", |env| env["exp"] = json!(START.wall.0 + 604_800_001));
+
     let alice = s.team.alice.clone();
     let bob = s.team.bob.clone();
     let mut env = s.rig.mail(&s.team, &alice, &bob);
     env["body"] = json!("AAAB");
     nacked(&s.rig.ask(s.conn, &send(&env)), &env["id"], "bad_signature");
+
     let to_self = s.rig.mail(&s.team, &alice, &alice);
     nacked(&s.rig.ask(s.conn, &send(&to_self)), &to_self["id"], "invalid_request");
 }
@@ -124,6 +127,7 @@ fn bounds_are_inclusive() {
     let (env, replies) =
         s.send(|env| env["anchor"] = json!({"kind": "roster", "seq": 0, "hash": genesis}));
     assert_eq!(replies, [acked(&env)]);
+
     for change in [
         (|env| env["body"] = json!("A".repeat(699_072))) as fn(&mut Value),
         |env| env["ts"] = json!(START.wall.0 + 300_000),
@@ -132,6 +136,7 @@ fn bounds_are_inclusive() {
         let (env, replies) = s.send(change);
         assert_eq!(replies, [acked(&env)]);
     }
+
     // The header limit covers the whole envelope except its body, including the signature.
     for (over, code) in [(0, None), (1, Some("too_large"))] {
         let (env, replies) = s.send(|env| {
@@ -158,6 +163,7 @@ fn the_first_broken_rule_gives_the_code() {
     let carol = s.team.carol.clone();
     let head = json!(Hash::from_bytes(&[1; 32]));
     let big = json!(long(699_076));
+
     let cases: Vec<(&str, Vec<(&str, Value)>)> = vec![
         ("invalid_request", vec![("class", json!("self")), ("pad", pad.clone())]),
         ("too_large", vec![("pad", pad), ("from", end(&carol))]),
@@ -186,6 +192,7 @@ fn the_first_broken_rule_gives_the_code() {
         ),
         ("too_large", vec![("body", big), ("exp", json!(START.wall.0))]),
     ];
+
     for (code, faults) in cases {
         let alice = s.team.alice.clone();
         let bob = s.team.bob.clone();
@@ -368,6 +375,7 @@ fn presence_is_judged_like_a_send() {
     let alice = s.team.alice.clone();
     let carol = s.team.carol.clone();
     let conn = s.conn;
+
     let mut check = |code: &str, change: &dyn Fn(&mut Value)| {
         let env = s.rig.presence_with(&s.team, &alice, 1, change);
         nacked(&s.rig.ask(conn, &json!({"t": "presence", "env": env})), &env["id"], code);
@@ -378,6 +386,7 @@ fn presence_is_judged_like_a_send() {
         json!({"agent": format!("a{n}"), "client": "cli", "state": "idle", "tier": "pull", "since": 1,
             "repo": "r".repeat(200), "branch": "b".repeat(200), "doing": "d".repeat(200)})
     };
+
     check("invalid_request", &|env| env["body"]["sessions"] = json!("many"));
     check("too_large", &|env| env["pad"] = json!(long(4_096)));
     check("forbidden", &|env| env["from"]["device"] = json!(carol.machine()));
@@ -386,9 +395,11 @@ fn presence_is_judged_like_a_send() {
     check("roster_conflict", &|env| env["anchor"]["hash"] = id(4));
     check("too_large", &|env| env["body"]["sessions"] = (0..100).map(session).collect());
     check("expired", &|env| env["exp"] = env["ts"].clone());
+
     let mut env = s.rig.presence(&s.team, &alice, 1);
     env["body"]["seq"] = json!(2);
     nacked(&s.rig.ask(conn, &json!({"t": "presence", "env": env})), &env["id"], "bad_signature");
+
     let bob = s.team.bob.clone();
     let mail = s.rig.mail(&s.team, &alice, &bob);
     nacked(
@@ -396,6 +407,7 @@ fn presence_is_judged_like_a_send() {
         &mail["id"],
         "invalid_request",
     );
+
     let presence = s.rig.presence(&s.team, &alice, 1);
     nacked(&s.rig.ask(conn, &send(&presence)), &presence["id"], "invalid_request");
 }
@@ -408,6 +420,7 @@ fn the_first_broken_rule_of_a_presence_gives_the_code() {
     let conn = s.conn;
     let other = || json!(Hash::from_bytes(&[4; 32]));
     type Break = Box<dyn Fn(&mut Value)>;
+
     let rules: [(&str, Break); 9] = [
         ("invalid_request", Box::new(|env| env["class"] = json!("self"))),
         ("too_large", Box::new(|env| env["pad"] = json!(long(4_096)))),
@@ -424,6 +437,7 @@ fn the_first_broken_rule_of_a_presence_gives_the_code() {
         ("invalid_request", Box::new(|env| env["body"] = json!(7))),
         ("invalid_request", Box::new(|env| drop(env.as_object_mut().unwrap().remove("body")))),
     ];
+
     let mut check = |code: &str, breaks: &[&Break]| {
         let mut env = s.rig.presence(&s.team, &alice, 1);
         breaks.iter().for_each(|break_it| break_it(&mut env));
@@ -435,6 +449,7 @@ fn the_first_broken_rule_of_a_presence_gives_the_code() {
         nacked(&s.rig.ask(conn, &json!({"t": "presence", "env": env})), &env["id"], code);
         assert_eq!(s.rig.count("SELECT COUNT(*) FROM presence"), 0);
     };
+
     for (n, (code, first)) in rules.iter().enumerate() {
         check(code, &[first]);
         for (_, second) in rules.iter().skip(n + 1) {

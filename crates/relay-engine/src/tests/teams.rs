@@ -422,11 +422,13 @@ fn pages_hold_256_entries_and_say_when_there_are_more() {
     let mut team = rig.team();
     let conn = rig.connect(&team.alice, &team.id);
     let alice = team.alice.clone();
+
     for n in team.roster.entries().len()..600 {
         let enc = messaging_core::ids::EncKey::from_bytes(&[u8::try_from(n % 251).unwrap(); 32]);
         let entry = team.entry(&Op::MemberRekey { machine: alice.machine(), enc }, rig.now, &alice);
         assert_eq!(rig.append(conn, "k", &entry)[0]["t"], "roster.ok");
     }
+
     let mut page = |after: Option<u64>| {
         let mut frame = json!({"t": "roster.sync", "req": "s"});
         if let Some(after) = after {
@@ -441,6 +443,7 @@ fn pages_hold_256_entries_and_say_when_there_are_more() {
             .collect();
         (seqs.first().copied(), seqs.len(), reply.get("more").cloned())
     };
+
     assert_eq!(page(None), (Some(0), 256, Some(json!(true))));
     assert_eq!(page(Some(255)), (Some(256), 256, Some(json!(true))));
     assert_eq!(page(Some(511)), (Some(512), 88, None));

@@ -217,9 +217,11 @@ proptest! {
             let next = (at + events.len()).to_string();
             page(&events, &next, at + 1 < names.len())
         };
+
         let mut rig = Rig::new();
         let mut erased = std::collections::BTreeSet::new();
         let calm = std::iter::repeat_n((0, true), 2 * names.len());
+
         for (what, stored) in steps.into_iter().chain(calm) {
             let due = rig.feed.due.unwrap();
             let wait = due.since(rig.now.mono);
@@ -239,6 +241,7 @@ proptest! {
                 rig.feed.lost(rig.now.mono);
             }
         }
+
         let all: std::collections::BTreeSet<_> = names.iter().map(|name| person(name)).collect();
         prop_assert_eq!(erased, all);
     }

@@ -272,6 +272,7 @@ proptest! {
         let mut rig = Rig::new();
         let mut history: Vec<Taken> = Vec::new();
         let names = ["ann", "bob", "cas"];
+
         for (wait, sender, target, device, kind, times, undone) in steps {
             rig.now = rig.now.plus(wait);
             for _ in 0..times {

@@ -60,6 +60,7 @@ fn a_ticket_is_read_and_not_verified() {
     let judged = |header: Value, claims: Value| judged(URL, &header, &claims, Some("hst_1"));
     let claims = json!({"exp": exp(60_000), "aud": URL, "sub": "hst_1", "jti": "x"});
     assert!(judged(good_header(), claims).is_ok());
+
     for header in [
         json!({"alg": "EdDSA"}),
         json!({"typ": "jelly-resource+jwt", "alg": "EdDSA"}),
@@ -68,6 +69,7 @@ fn a_ticket_is_read_and_not_verified() {
         let refused = judged(header, json!({"exp": exp(60_000)}));
         assert_eq!(refused, Err(Failure::invalid("ticket.header")));
     }
+
     let longest = 7 * 86_400_000 + 60_000;
     assert!(judged(good_header(), json!({"exp": exp(longest)})).is_ok());
     for claims in [
@@ -78,6 +80,7 @@ fn a_ticket_is_read_and_not_verified() {
     ] {
         assert_eq!(judged(good_header(), claims), Err(Failure::invalid("ticket.exp")));
     }
+
     for (claim, value) in
         [("aud", json!("https://id.example")), ("aud", json!([URL])), ("sub", json!("hst_2"))]
     {
@@ -85,6 +88,7 @@ fn a_ticket_is_read_and_not_verified() {
         claims[claim] = value;
         assert!(judged(good_header(), claims).is_err(), "{claim}");
     }
+
     let armed = Armed { url: URL, ticket: "no.ticket", agents: &[], awaiting: &[] };
     let host = "hst_1".parse().unwrap();
     assert_eq!(judge(&armed, ISSUER, Some(&host), NOW), Err(Failure::invalid("ticket")));
@@ -156,6 +160,7 @@ fn own_mail_to_an_armed_agent_and_awaited_updates_wake_and_nothing_else() {
     let bob: SessionName = "bob".parse().unwrap();
     let ours = awaited();
     let other = "01HF7YAT00CCCCCCCCCCCCCCCC".parse().unwrap();
+
     let wakes = |kind, own, agent: Option<&SessionName>, reply_to: Option<&Ulid>| match Rig::new()
         .arrives(&Arrived { kind, own, agent, reply_to })
     {
@@ -166,6 +171,7 @@ fn own_mail_to_an_armed_agent_and_awaited_updates_wake_and_nothing_else() {
         Call::Nothing => None,
         Call::Budget => panic!("the first one"),
     };
+
     use SealedType::{Message, Receipt, TaskArtifact, TaskCancel, TaskStatus};
     assert_eq!(wakes(Message, true, Some(&ada), None), Some(Why::Own));
     assert_eq!(wakes(TaskStatus, false, Some(&bob), Some(&ours)), Some(Why::Awaited));

@@ -94,6 +94,7 @@ fn a_first_binding_is_judged_in_order() {
     let mut rig = Rig::directory();
     rig.bind("alice", 1);
     let conn = rig.open();
+
     let refused = |rig: &mut Rig, entry: Value, code: &str| {
         let conn = rig.open();
         rig.look(conn);
@@ -101,11 +102,13 @@ fn a_first_binding_is_judged_in_order() {
         nacked(&rig.ask(conn, &frame), &json!("b"), code);
         rig.turn(vec![In::Closed { conn }]);
     };
+
     rig.look(conn);
     refused(&mut rig, json!({"op": "bind"}), "invalid_request");
     let itself =
         rig.entry("bob", &LogOp::Unbind { reason: UnbindReason::Itself }, 2, Authority::Itself, 2);
     refused(&mut rig, itself, "admission_required");
+
     let token = rig.token("bob", 2);
     let by_another = rig.entry("bob", &bind_op(), 3, token.clone(), 2);
     refused(&mut rig, by_another, "admission_required");
@@ -113,15 +116,18 @@ fn a_first_binding_is_judged_in_order() {
     refused(&mut rig, bound_to_another, "admission_invalid");
     let of_another = rig.entry("carol", &bind_op(), 2, token.clone(), 2);
     refused(&mut rig, of_another, "admission_invalid");
+
     let again = rig.bind_entry("bob", 1);
     refused(&mut rig, again, "binding_invalid");
     let mut broken = rig.bind_entry("bob", 2);
     broken["label"] = json!("other");
     refused(&mut rig, broken, "binding_invalid");
+
     let stale = rig.bind_entry("bob", 2);
     rig.now.wall = rig.now.wall.plus(900_000);
     refused(&mut rig, stale, "admission_invalid");
     assert_eq!(rig.log_head("bob"), None, "nothing was kept");
+
     let first = rig.bind_entry("bob", 2);
     rig.bind("bob", 3);
     refused(&mut rig, first, "log_conflict");

@@ -140,11 +140,13 @@ fn what_followed_from_dropped_entries_goes_with_them() {
     let mut rig = Rig::directory();
     let bob = rig.join("bob", 2);
     rig.epoch();
+
     let dave = rig.join("dave", 5);
     let mail = rig.letter(("bob", 2), ("dave", 5));
     assert_eq!(rig.ask(bob, &send(&mail)), [acked(&mail)]);
     let here = rig.here("dave", 5, 1);
     rig.say(dave, &json!({"t": "presence", "env": here}));
+
     let of_dave = |rig: &Rig| {
         let person = person("dave");
         let rows = ["dir_persons", "dir_terms", "presence"].map(|table| {
@@ -153,10 +155,12 @@ fn what_followed_from_dropped_entries_goes_with_them() {
         (rows.map(|rows| rows > 0), rig.queued())
     };
     assert_eq!(of_dave(&rig), ([true; 3], 1));
+
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     rig.pass(60_000);
     rig.now = Now { wall: rig.now.wall.plus(1_300_000), mono: rig.now.mono.plus(1_300_000) };
     let mut rig = rig.again();
+
     // A full disk must not cause retries in a tight loop.
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     rig.now.mono = rig.now.mono.plus(5_000);
@@ -164,6 +168,7 @@ fn what_followed_from_dropped_entries_goes_with_them() {
         rig.turn(vec![In::Tick]);
     }
     assert!(rig.relay.deadline().is_some_and(|at| at > rig.now.mono));
+
     rig.relay.set_faults(FaultPlan::none());
     rig.pass(70_000);
     assert_eq!(of_dave(&rig), ([false; 3], 0), "as if he had never been there");

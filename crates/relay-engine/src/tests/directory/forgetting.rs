@@ -126,6 +126,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
     let mut rig = rig();
     let alice = rig.join("alice", 1);
     let _ = rig.join("bob", 2);
+
     for _ in 0..2 {
         let op = LogOp::Attest { label: None, kind: None };
         let entry = rig.entry("alice", &op, 1, rig.token("alice", 1), 1);
@@ -133,6 +134,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
         assert_eq!(reply[0]["t"], "dir.ok");
     }
     rig.epoch();
+
     let secrets: Vec<String> = {
         let copy = Store::copy_of(&rig.relay.view(), &DIRECTORY_RELAY).unwrap();
         let rows = copy.view();
@@ -147,6 +149,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
         secrets
     };
     assert_eq!(secrets.len(), 4);
+
     let folder = tempfile::TempDir::new().unwrap();
     let found = |rig: &Rig, name: &str| {
         let path = folder.path().join(name);
@@ -162,7 +165,9 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
         };
         secrets.iter().filter(|secret| is_held(secret)).count()
     };
+
     assert_eq!(found(&rig, "before"), 4);
+
     rig.outside().feed.push_back(deleted(&["alice"], "1"));
     rig.pass(21_600_000);
     assert_eq!(found(&rig, "after"), 0);

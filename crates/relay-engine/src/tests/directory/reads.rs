@@ -73,6 +73,7 @@ fn tree_heads_are_proven_at_every_size() {
     for _ in 0..6 {
         rig.pass(600_000);
     }
+
     let size = rig.size();
     for at in 1..=size {
         for (from, epoch) in (1..=at).zip(0..) {
@@ -93,6 +94,7 @@ fn tree_heads_are_proven_at_every_size() {
             adopt_tree_head(&realm, &first, Some(&held), &sth, Some(&path), &[]).unwrap();
         }
     }
+
     for (name, value) in
         [("size", 0), ("size", size + 1), ("from", 0), ("from", size + 1), ("epoch", size)]
     {
@@ -100,6 +102,7 @@ fn tree_heads_are_proven_at_every_size() {
         ask[name] = json!(value);
         nacked(&rig.ask(alice, &ask), &json!("s"), "invalid_request");
     }
+
     let reply = rig.ask(alice, &json!({"t": "dir.sth", "req": "s"})).remove(0);
     for absent in ["consistency", "epoch", "rotation", "rotations"] {
         assert!(reply.get(absent).is_none(), "{absent}");
@@ -171,6 +174,7 @@ fn a_full_frame_holds_fewer_views_and_the_rest_is_asked_again() {
     let mut rig = Rig::directory();
     let alice = rig.join("alice", 1);
     let names: Vec<String> = (0..40).map(|n| format!("p{n}")).collect();
+
     for (name, number) in names.iter().zip(10..) {
         rig.bind(name, number);
         let conn = rig.enter(name, number);
@@ -190,6 +194,7 @@ fn a_full_frame_holds_fewer_views_and_the_rest_is_asked_again() {
         }
     }
     rig.epoch();
+
     let mut left: Vec<Value> = names.iter().map(|name| json!({"person": person(name)})).collect();
     let mut frames = 0;
     while !left.is_empty() {
@@ -203,5 +208,6 @@ fn a_full_frame_holds_fewer_views_and_the_rest_is_asked_again() {
         left.drain(..got.len());
         frames += 1;
     }
+
     assert_eq!(frames, 2);
 }

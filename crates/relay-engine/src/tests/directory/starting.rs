@@ -213,16 +213,19 @@ fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
     rig.bind("alice", 1);
     rig.bind("bob", 2);
     rig.epoch();
+
     let damage =
         "UPDATE dir_log SET entry = replace(entry, '\"desk\"', '\"dusk\"') WHERE person = ?1";
     rig.relay.store().write(|tx| tx.execute(damage, [person("alice").as_str()])).unwrap();
     let mut rig = rig.again();
+
     let bob = rig.enter("bob", 2);
     let conn = rig.open();
     rig.look(conn);
     let hello = rig.hosted(conn, "alice", 1);
     rig.say(conn, &hello);
     closed(&rig.look(conn), "unknown_device", 4001);
+
     let mut ask = |persons: &[&str]| {
         let asked: Vec<Value> = persons.iter().map(|of| json!({"person": person(of)})).collect();
         let reply =
@@ -230,11 +233,13 @@ fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
         let got = reply["persons"].as_array().unwrap().clone();
         got.into_iter().map(|view| view["person"].clone()).collect::<Vec<_>>()
     };
+
     assert_eq!(ask(&["alice"]), [] as [Value; 0]);
     assert_eq!(ask(&["alice", "bob"]), [json!(person("bob"))], "she hides nobody");
     assert_eq!(rig.relay.machine().gauges().directory.unwrap().refused, 1);
     let told = |event: &Event| matches!(event, Event::PersonRefused { .. });
     assert_eq!(rig.logs.iter().filter(|event| told(event)).count(), 1);
+
     let mut reader = Reader::new(&rig, bob);
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "bob")), [device(2)]);

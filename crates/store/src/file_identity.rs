@@ -160,6 +160,7 @@ mod tests {
             let mut store = held(&path);
             add(&store, 1);
             assert_eq!((store.is_in_place(), store.put_back(&Layout::PLAIN)), (Ok(()), Ok(false)));
+
             for suffix in gone {
                 fs::remove_file(beside(&path, suffix)).unwrap();
             }
@@ -168,6 +169,7 @@ mod tests {
             assert_eq!(store.is_in_place(), Err(StoreError::Gone), "{gone:?}");
             assert_eq!(store.put_back(&Layout::PLAIN), Ok(true), "{gone:?}");
             assert_eq!(store.is_in_place(), Ok(()));
+
             add(&store, 4);
             // As after a crash, another connection reads the files as they are.
             let copy = folder.path().join("copy.db");
@@ -179,6 +181,7 @@ mod tests {
                 7,
                 "{gone:?}"
             );
+
             drop(store);
             assert_eq!(
                 sum(&Store::open(&path, &Layout::PLAIN, &[]).unwrap().view()),

@@ -128,10 +128,12 @@ mod tests {
         let path = folder.path().join("x.db");
         let store = Store::open(&path, &LAYOUT, &[]).unwrap();
         churn(&store, 3);
+
         let reader = rusqlite::Connection::open(&path).unwrap();
         reader.execute_batch("BEGIN; SELECT count(*) FROM mail").unwrap();
         let copy = folder.path().join("copy.db");
         std::fs::copy(&path, &copy).unwrap();
+
         let mut followed = Vec::new();
         for _ in 0..8 {
             // Write past the automatic checkpoint size.
@@ -143,17 +145,20 @@ mod tests {
             assert!(log.starts_with(&followed), "what was copied stands");
             followed = log;
         }
+
         let last = |store: &Store| {
             store.view().row("SELECT max(seq), sum(length(body)) FROM mail", (), |row| {
                 Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)?))
             })
         };
         let expected = last(&store).unwrap();
+
         // The host is lost, along with what is written from here on.
         churn(&store, 1);
         std::fs::write(beside(&copy, "-wal"), &followed).unwrap();
         let back = Store::open(&copy, &LAYOUT, &[]).unwrap();
         assert_eq!(last(&back).unwrap(), expected);
+
         back.checkpoint().unwrap();
         drop(back);
         assert!(Store::is_sound(&copy, &LAYOUT).unwrap());

@@ -169,6 +169,7 @@ fn stores_of_others_are_refused_and_unchanged() {
         ),
         ("INSERT INTO meta VALUES ('generation','2'), ('min_reader','1')", Refusal::Record("kind")),
     ];
+
     for (sql, expected) in cases {
         for wal in [false, true] {
             let folder = Folder::new();

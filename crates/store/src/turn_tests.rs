@@ -412,6 +412,7 @@ proptest! {
             plan = plan.and(Fault { from: step, until: step + 1, how, error: StoreError::Io });
         }
         book.set_faults(plan);
+
         let mut expected: BTreeMap<i64, i64> = BTreeMap::new();
         let mut unsure: Vec<i64> = Vec::new();
         for input in &inputs {
@@ -438,6 +439,7 @@ proptest! {
                 }
             }
         }
+
         let rows = all(book.into_store().view());
         for (k, v) in expected {
             prop_assert!(unsure.contains(&k) || rows.get(&k) == Some(&v));

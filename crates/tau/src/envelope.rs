@@ -165,6 +165,7 @@ mod tests {
         let [alice, bob] = [(); 2].map(|()| Identity::generate(&mut rng));
         let id = Id::random(&mut rng);
         let from = Address::parse("alice.example").unwrap();
+
         let header = Header {
             thread: id.to_string(),
             id,
@@ -175,18 +176,21 @@ mod tests {
             reply_to: None,
             hops: 0,
         };
+
         let sealed =
             SealedBox::seal(br#"{"text":"hi"}"#, header.binding(), &bob.box_key(), &mut rng)
                 .unwrap();
         let envelope = Envelope::parse(&header.sign(&sealed, &alice)).unwrap();
         assert_eq!(envelope.header, header);
         assert!(envelope.verifies(&alice.sign_key()) && !envelope.verifies(&bob.sign_key()));
+
         let bound = header.binding();
         assert_eq!(
             envelope.sealed.open(bound, &bob),
             Some(Content::Message { text: "hi".into(), sub: None })
         );
         assert_eq!(sealed.open(bound, &alice), None);
+
         for moved in [
             Binding { id: "x", ..bound },
             Binding { from: "x", ..bound },

@@ -24,20 +24,24 @@ fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
     let mut bench = Bench::new();
     let home = bench.settled("alice");
     bench.pass(10_000);
+
     let second = bench.home();
     let start = bench.ask(second, "device.login", json!({"label": "phone", "kind": "other"}));
     bench.decide(&start, Some("alice"));
     bench.until_identity(second);
     bench.pass(10_000);
+
     // Link the third device from the second. A device raises no alert about its own action, so the
     // first must not be the approver.
     let third = linked(&mut bench, second);
     bench.pass(10_000);
     bench.bind(third, "alice");
     bench.pass(10_000);
+
     let device = bench.device(second);
     bench.ask(second, "device.remove", json!({"device": device}));
     bench.pass(20_000);
+
     let told = alerts(&mut bench, home);
     assert_eq!(
         texts(&told),
@@ -50,10 +54,12 @@ fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
     );
     let ids: Vec<&str> = told.iter().map(|alert| alert["id"].as_str().unwrap()).collect();
     assert_eq!(ids, ["a_dev1", "a_dev2", "a_dev3", "a_dev4"]);
+
     // A restart repeats no alert, and a new home gets no alerts about earlier events.
     bench.restart(home);
     bench.pass(10_000);
     assert_eq!(alerts(&mut bench, home).len(), 4);
+
     let late = bench.settled("alice");
     bench.pass(10_000);
     assert_eq!(alerts(&mut bench, late), [] as [Value; 0]);

@@ -13,6 +13,7 @@ fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
     let home = bench.settled("alice");
     let other = bench.settled("alice");
     bench.pass(10_000);
+
     let shown = bench.ask(home, "directory.erase.preview", json!({"token": "is not read"}));
     assert_eq!(shown["devices"].as_array().unwrap().len(), 2);
     assert_eq!((&shown["signIns"], &shown["perDay"]), (&json!(1), &json!(10)));
@@ -28,14 +29,17 @@ fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
             )
         )
     );
+
     let start = bench.ask(home, "directory.erase", json!({}));
     assert_eq!((&start["state"], &start["purpose"]), (&json!("sign-in"), &json!("erase")));
     bench.decide(&start, Some("alice"));
     let done = bench.ask(home, "device.login.status", json!({"waitMs": 60_000}));
     assert_eq!((&done["state"], &done["person"]), (&json!("done"), &shown["person"]));
+
     for home in [home, other] {
         bench.look_until(home, "device.status", |status| status["binding"] == "removed");
     }
+
     // An erased account cannot be bound again.
     let new = bench.home();
     let token = bench.token("alice", new);

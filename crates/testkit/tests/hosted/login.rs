@@ -17,6 +17,7 @@ fn the_page_the_code_and_the_fingerprint_are_shown_and_then_the_device_is_bound(
     let mut bench = Bench::new();
     let home = bench.home();
     follow(&mut bench, home);
+
     for (purpose, kind) in [("bind", "server"), ("attest", "laptop")] {
         let start = bench.ask(home, "device.login", json!({"label": "desk", "kind": kind}));
         let mut members: Vec<&String> = start.as_object().unwrap().keys().collect();
@@ -29,19 +30,23 @@ fn the_page_the_code_and_the_fingerprint_are_shown_and_then_the_device_is_bound(
         assert_eq!(start["fingerprint"], status["fingerprint"]);
         let code = start["userCode"].as_str().unwrap();
         assert!(!start["verificationUri"].as_str().unwrap().contains(code), "no link has the code");
+
         let mut pending = start.clone();
         pending["state"] = json!("pending");
         assert_eq!(bench.ask(home, "device.login.status", json!({})), pending);
+
         bench.decide(&start, Some("alice"));
         let done = bench.ask(home, "device.login.status", json!({"waitMs": 60_000}));
         assert_eq!((&done["state"], &done["purpose"]), (&json!("done"), &json!(purpose)));
         assert_eq!(done["device"], status["device"]);
+
         bench.until_identity(home);
         bench.pass(10_000);
         let status = bench.ask(home, "device.status", json!({}));
         let is = (&status["via"], &status["label"], &status["deviceKind"]);
         assert_eq!(is, (&json!("browser"), &json!("desk"), &json!(kind)));
     }
+
     let told = bench.events(home, "login");
     let event = |state, purpose| json!({"type": "login", "state": state, "purpose": purpose});
     assert_eq!(

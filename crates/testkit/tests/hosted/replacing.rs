@@ -46,6 +46,7 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
     let other = bench.settled("alice");
     bench.pass(10_000);
     let old = bench.device(home);
+
     let shown = preview(&mut bench, home);
     assert_eq!(
         (&shown["signIns"], &shown["alarm"], shown.get("device")),
@@ -57,6 +58,7 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
         "Replace this device's keys with new ones: 'device' is removed as replaced, and mail still queued for it at the relay is lost."
     );
     assert_eq!(bench.device(home), old, "a preview changes nothing");
+
     let start = replace(&mut bench, home);
     let new = bench.device(home);
     assert_ne!(new, old);
@@ -66,17 +68,21 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
     );
     let status = bench.ask(home, "device.status", json!({}));
     assert_eq!((&status["binding"], &status["predecessor"]), (&json!("replace"), &json!(old)));
+
     sign_in(&mut bench, home, &start);
     assert_eq!(preview(&mut bench, home)["signIns"], 1);
+
     let start = replace(&mut bench, home);
     sign_in(&mut bench, home, &start);
     let shown = preview(&mut bench, home);
     assert_eq!((&shown["signIns"], &shown["device"]), (&json!(0), &json!(new)));
+
     let done = replace(&mut bench, home);
     assert_eq!(
         (&done["state"], &done["device"], &done["predecessor"]),
         (&json!("done"), &json!(new), &json!(old))
     );
+
     bench.until_identity(home);
     bench.pass(20_000);
     let notices = bench.ask(other, "notice.list", json!({}));
@@ -86,12 +92,14 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
         lines,
         ["'device' was replaced by 'device' (laptop), signed in through the browser."]
     );
+
     let own = bench.ask(home, "notice.list", json!({}))["notices"].clone();
     assert_eq!(
         (own[0]["id"].as_str(), own.get(1)),
         (Some("a_dev1"), None),
         "only the other one came"
     );
+
     // The next replacement starts from the beginning.
     assert_eq!(preview(&mut bench, home)["signIns"], 2);
 }
@@ -226,6 +234,7 @@ fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
         bench.bind(home, "alice");
         bench.pass(10_000);
         let old = bench.device(home);
+
         bench.begin(home, "identity.replace", json!({}));
         bench.pass(dies_after);
         bench.restart(home);
@@ -233,11 +242,13 @@ fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
         assert_eq!(wants["state"], "token", "{dies_after}");
         let new = bench.device(home);
         assert_ne!(new, old);
+
         let token = bench.token("alice", home);
         bench.begin(home, "device.bind", json!({"token": token}));
         bench.pass(dies_after);
         bench.restart(home);
         bench.pass(10_000);
+
         let mut said = replace(&mut bench, home);
         if said["state"] == "token" {
             let token = bench.token("alice", home);
@@ -245,6 +256,7 @@ fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
         }
         let is = (&said["state"], &said["device"], &said["predecessor"]);
         assert_eq!(is, (&json!("done"), &json!(new), &json!(old)), "{dies_after}");
+
         bench.until_identity(home);
         let devices = bench.ask(home, "device.list", json!({}));
         let reasons: Vec<&Value> = devices["devices"]

@@ -10,9 +10,11 @@ use crate::bench::Bench;
 fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
     let mut bench = Bench::new();
     let home = bench.home();
+
     let device = bench.ask(home, "device.status", json!({}));
     assert_eq!((&device["kind"], &device["binding"]), (&json!("directory"), &json!("none")));
     assert!(device["device"].is_string() && device["fingerprint"].is_string());
+
     let status = bench.ask(home, "daemon.status", json!({}));
     assert_eq!(status["realm"], json!({"kind": "directory", "id": device["realm"]}));
     assert_eq!(
@@ -21,12 +23,15 @@ fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
     );
     assert!(status["relay"]["url"].is_string());
     assert_eq!(status["relay"]["state"], "offline", "there is nothing to say there");
+
     let health = bench.ask(home, "daemon.health", json!({}));
     assert_eq!((&health["directory"], &health["alarm"]), (&json!("ok"), &Value::Null));
+
     // An agent may register, but gets no address yet.
     let key = "0123456789abcdef0123456789";
     let session = json!({"key": key, "agent": "opencode"});
     assert_eq!(bench.ask(home, "session.register", session).get("address"), None);
+
     let person = format!("p_{}", "a".repeat(26));
     let room = format!("dm:{person}");
     for (method, params) in [
@@ -51,6 +56,7 @@ fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
         let words = refused["message"].as_str().unwrap();
         assert!(words.contains("sign in, or approve it from another device"), "{method}: {words}");
     }
+
     for (method, params) in [("team.list", json!({})), ("team.prepare", json!({}))] {
         assert_eq!(bench.refused(home, method, params), Code::InvalidState, "{method}");
     }

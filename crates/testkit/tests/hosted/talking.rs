@@ -287,23 +287,27 @@ fn what_is_sealed_to_an_older_view_waits_until_that_was_looked_at_again() {
     let (ada, ben) = two(&mut bench);
     ada.send(&mut bench, &ben.address, "hello", json!({}));
     bench.pass(10_000);
+
     bench.world.set_cut_off(ada.home, true);
     // The cache is valid for a day. After that the directory must be queried, but it is
     // unreachable.
     bench.pass(3_600_000);
     let early = ada.send(&mut bench, &ben.address, "within a day", json!({}));
     assert_eq!(early.get("code"), None);
+
     bench.pass(90_000_000);
     let late = ada.send(&mut bench, &ben.address, "after it", json!({}));
     assert_eq!(
         (&late["stage"], &late["code"]),
         (&json!("accepted"), &json!("directory_unavailable"))
     );
+
     // Sending fails for a person who is not in the cache.
     let stranger = format!("p_{}", "a".repeat(26));
     let params = json!({"to": stranger, "parts": [{"text": "who are you"}]});
     let refused = ada.call(&mut bench, "msg.send", params).unwrap_err();
     assert_eq!(refused["data"]["code"], "directory_unavailable");
+
     bench.world.set_cut_off(ada.home, false);
     bench.pass(600_000);
     for sent in [early, late] {

@@ -390,6 +390,7 @@ mod tests {
         let many = vec![json!({}); 11];
         let crowd: Vec<Value> =
             (0..65).map(|n| json!(format!("p_{:a>26}", "b".repeat(n % 26)))).collect();
+
         for value in [
             json!({"t": "dir.bind", "req": "r", "entry": "x"}),
             json!({"t": "dir.keys", "req": "r"}),

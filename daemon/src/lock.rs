@@ -211,15 +211,18 @@ mod tests {
             "1.5\n",
             "+7\n",
         ];
+
         for text in cases {
             std::fs::write(home.run().join("messagingd.lock"), text).unwrap();
             assert_eq!(read_pid(&home.run().join("messagingd.lock")), (text == init).then_some(1));
             // The home can be locked whatever the pid file contains.
             HomeLock::take(&home).unwrap().release();
         }
+
         std::fs::write(home.run().join("messagingd.lock"), vec![0xff; 1 << 20]).unwrap();
         assert_eq!(read_pid(&home.run().join("messagingd.lock")), None);
         HomeLock::take(&home).unwrap().release();
+
         std::fs::create_dir(home.run().join("messagingd.lock")).unwrap();
         assert_eq!(read_pid(&home.run().join("messagingd.lock")), None);
     }

@@ -139,10 +139,12 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     };
     let trusts = |file: &Path| ways(None, file);
+
     let good = authority.relay(&["localhost"], |_| {}).await;
     let other = Authority::new();
     let end = outcome(trusts(&other.file()), "localhost", good).await.err();
     assert_eq!(end, Some(LinkFault::UnknownIssuer));
+
     for (relay, why) in [
         (authority.relay(&["other.test"], |_| {}).await, LinkFault::OtherName),
         (authority.relay(&["localhost"], expired).await, LinkFault::Expired),
@@ -152,6 +154,7 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
         let end = outcome(trusts(&authority.file()), "localhost", relay).await.err();
         assert_eq!(end, Some(why));
     }
+
     // A relay that speaks no TLS at all.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();

@@ -188,27 +188,32 @@ async fn a_registration_counts_only_as_its_live_owner_wrote_it() {
     let own = std::process::id();
     assert_eq!(call(None, own).await, WakeEnd::NoRegistration);
     assert_eq!(call(Some(Path::new("/nonexistent/x")), own).await, WakeEnd::NoRegistration);
+
     for mode in [0o620, 0o602, 0o666] {
         std::fs::set_permissions(double.file(), Permissions::from_mode(mode)).unwrap();
         assert_eq!(double.called().await, WakeEnd::NotPrivate, "{mode:o}");
     }
     std::fs::set_permissions(double.file(), Permissions::from_mode(0o644)).unwrap();
     assert_eq!(double.called().await, WakeEnd::Done, "others may read it");
+
     let link = double.folder.path().join("link");
     symlink(double.file(), &link).unwrap();
     assert_eq!(call(Some(&link), own).await, WakeEnd::NotPrivate);
     assert_eq!(call(Some(double.folder.path()), own).await, WakeEnd::NotPrivate);
+
     // The registration names a different process than the session's, and then one that has exited.
     assert_eq!(call(Some(&double.file()), own + 1).await, WakeEnd::OtherProcess);
     let mut gone = std::process::Command::new("true").spawn().unwrap();
     gone.wait().unwrap();
     double.registers(&json!({"pid": gone.id(), "url": double.url()}));
     assert_eq!(call(Some(&double.file()), gone.id()).await, WakeEnd::OtherProcess);
+
     double.registers(&json!({"pid": own, "url": "http://192.0.2.1:80"}));
     assert_eq!(double.called().await, WakeEnd::NotLoopback);
     double.registers(&json!({"pid": own, "url": double.url(), "pad": "x".repeat(4_096)}));
     assert_eq!(double.called().await, WakeEnd::Malformed);
     assert_eq!(double.asked().len(), 1, "nobody else was called");
+
     if rustix::process::geteuid().is_root() {
         double.registers(&json!({"pid": own, "url": double.url()}));
         std::os::unix::fs::chown(double.file(), Some(65_534), None).unwrap();

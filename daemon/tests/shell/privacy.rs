@@ -89,6 +89,7 @@ fn a_link_in_the_place_of_any_file_of_a_home_is_never_written_through() {
     let elsewhere = folder.path().join("elsewhere");
     let mut rig = Rig::start_in(folder);
     rig.stop();
+
     for (name, status) in [
         ("identity.json", Some(77)),
         ("pairing.json", Some(77)),
@@ -103,6 +104,7 @@ fn a_link_in_the_place_of_any_file_of_a_home_is_never_written_through() {
         let _ = std::fs::rename(&path, &saved);
         std::fs::write(&elsewhere, b"theirs").unwrap();
         symlink(&elsewhere, &path).unwrap();
+
         match status {
             Some(status) => assert_eq!(refusal(&home).exit_status(), status, "{name}"),
             None => {
@@ -111,6 +113,7 @@ fn a_link_in_the_place_of_any_file_of_a_home_is_never_written_through() {
             }
         }
         assert_eq!(std::fs::read(&elsewhere).unwrap(), b"theirs", "{name}");
+
         let _ = std::fs::remove_file(&path);
         let _ = std::fs::rename(&saved, &path);
     }

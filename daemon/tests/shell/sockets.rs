@@ -51,6 +51,7 @@ fn each_socket_serves_its_tiers() {
 fn a_line_that_is_no_request_is_answered_and_the_connection_goes_on() {
     let rig = Rig::start();
     let mut client = rig.admin();
+
     let cases = [
         ("not json", -32_700, Value::Null),
         ("{\"a\":1,\"a\":2}", -32_700, Value::Null),
@@ -71,6 +72,7 @@ fn a_line_that_is_no_request_is_answered_and_the_connection_goes_on() {
             json!(7),
         ),
     ];
+
     for (line, code, id) in cases {
         client.write(format!("{line}\n \t\r\n\n").as_bytes());
         let answer = client.read().unwrap();
@@ -78,6 +80,7 @@ fn a_line_that_is_no_request_is_answered_and_the_connection_goes_on() {
         assert_eq!(answer["id"], id, "{line}");
         assert_eq!(answer["error"]["data"]["code"], "invalid_request");
     }
+
     assert!(client.call("daemon.health", &json!({})).is_ok());
 }
 

@@ -253,8 +253,10 @@ mod tests {
             }),
             ..Config::loopback(folder.path().join(db))
         };
+
         let good = config("relay.db", 1);
         check(&good).unwrap();
+
         let mut settings = ["relay-id", "deletion-feed", "sth-witness"].map(|name| Setting {
             name: name.to_owned(),
             value: None,
@@ -264,6 +266,7 @@ mod tests {
         let values = settings.each_ref().map(|setting| setting.value.as_deref());
         assert_eq!(values[1..], [Some("off"), witness.to_str()]);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "it changes nothing");
+
         let log = Logger::to(Level::Error, std::io::sink());
         let mut lost = good.clone();
         if let Some(settings) = &mut lost.directory {
@@ -272,10 +275,12 @@ mod tests {
         let refused = Relay::start(lost, log.clone()).await.err();
         assert_eq!(refused, Some(StartError::Witness(WitnessError::Io(ErrorKind::NotFound))));
         assert!(!good.db.exists(), "a start that is refused founds no directory");
+
         let relay = Relay::start(good.clone(), log).await.unwrap();
         check(&good).unwrap();
         relay.serve(async {}).await.unwrap();
         check(&good).unwrap();
+
         let other_key = check(&config("relay.db", 2)).unwrap_err();
         assert_eq!(other_key, StartError::Directory(DirectoryRefused::EpochKey));
         let behind = check(&config("new.db", 1)).unwrap_err();
@@ -284,6 +289,7 @@ mod tests {
             StartError::Directory(DirectoryRefused::BehindWitness { held: 0, .. })
         );
         assert!(is_behind, "{behind}");
+
         std::fs::write(&witness, "notes\n").unwrap();
         let damaged = check(&good).unwrap_err();
         assert_eq!(damaged, StartError::Witness(WitnessError::Unreadable { line: 1 }));

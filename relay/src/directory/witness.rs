@@ -282,15 +282,18 @@ mod tests {
             let size = NonZeroU64::new(number).unwrap();
             WitnessLine { size, ..line(1, 1) }.print().unwrap()
         };
+
         let lines: Vec<String> = (1..=5_000).map(text).collect();
         let long = lines.concat();
         assert!(long.len() as u64 > 2 * TAIL_BYTES);
+
         // The middle is not read, because that would take time proportional to the file's length.
         let damaged = |at: usize| {
             let mut lines = lines.clone();
             lines[at] = lines[at].replace("realm", "reals");
             lines.concat()
         };
+
         for (text, last) in [
             (long.clone(), Ok(5_000)),
             (format!("{long}{{\"leaf"), Ok(5_000)),
@@ -311,6 +314,7 @@ mod tests {
                 (found, last) => assert_eq!(found, last),
             }
         }
+
         std::fs::write(&path, &long).unwrap();
         let (mut witness, _) = WitnessFile::open(&path).unwrap();
         witness.append(&[line(1, 200)]).unwrap();

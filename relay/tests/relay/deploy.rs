@@ -84,6 +84,7 @@ fn every_metric_and_every_word_of_its_labels_is_told() {
     let told = told();
     let names: BTreeSet<&str> = told.iter().map(|one| one["name"].as_str().unwrap()).collect();
     let mut seen = BTreeSet::new();
+
     for (path, text) in
         ["deploy/monitoring", "docs/operators/runbook.md"].into_iter().flat_map(files)
     {
@@ -110,6 +111,7 @@ fn every_metric_and_every_word_of_its_labels_is_told() {
             }
         }
     }
+
     assert!(seen.len() > 20, "{seen:?}");
 }
 
@@ -155,12 +157,14 @@ fn every_variable_flag_and_command_is_the_programs() {
     let mut flags = BTreeSet::from(["--help".to_owned(), "--version".to_owned()]);
     let mut variables = BTreeSet::new();
     let mut commands = BTreeSet::new();
+
     for of in std::iter::once(&command).chain(command.get_subcommands()) {
         commands.insert(of.get_name().to_owned());
         flags.extend(of.get_arguments().filter_map(|flag| Some(format!("--{}", flag.get_long()?))));
         let twins = of.get_arguments().filter_map(|flag| flag.get_env()?.to_str());
         variables.extend(twins.map(str::to_owned));
     }
+
     for (path, text) in for_operators() {
         for (word, _) in words(&text, |c| c.is_ascii_uppercase() || c == '_') {
             if word.starts_with("MESSAGING_RELAY_") && word != "MESSAGING_RELAY_" {

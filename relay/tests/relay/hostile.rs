@@ -64,6 +64,7 @@ async fn whoever_is_slow_at_any_stage_is_dropped() {
         config.limits.hello_timeout_ms = 300;
     })
     .await;
+
     let hello = frame(0x81, br#"{"t":"hello","team":"x"}"#);
     let stages: [(&str, Vec<u8>); 7] = [
         ("says nothing", vec![]),
@@ -77,6 +78,7 @@ async fn whoever_is_slow_at_any_stage_is_dropped() {
             [UPGRADE.as_bytes(), &frame(0x81, &[b'x'; 30_000])[..9]].concat(),
         ),
     ];
+
     let mut sockets = Vec::new();
     for (stage, begin) in stages {
         let address = relay.address;
@@ -96,6 +98,7 @@ async fn whoever_is_slow_at_any_stage_is_dropped() {
             trickle.abort();
         }));
     }
+
     for socket in sockets {
         soon(socket).await.unwrap();
     }
@@ -107,6 +110,7 @@ async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
     let relay = TestRelay::start().await;
     let deep = |depth| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     let wide: String = (0..3_000).map(|n| format!(r#","m{n}":0"#)).collect();
+
     for (what, text) in [
         ("an array", "[]".to_owned()),
         ("a number", "1".to_owned()),
@@ -129,6 +133,7 @@ async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
             "{what}"
         );
     }
+
     // A frame that is just within the limits is accepted, however many members it has.
     let (mut client, _) = Client::dial(&relay).await;
     for text in [format!(r#"{{"t":"ping","x":{}}}"#, deep(31)), format!(r#"{{"t":"ping"{wide}}}"#)]
@@ -145,6 +150,7 @@ async fn what_is_no_websocket_message_closes_with_4002() {
     let ping = br#"{"t":"ping"}"#;
     let mut unmasked = frame(0x81, ping);
     unmasked[1] &= 0x7f;
+
     for (what, bytes) in [
         ("text that is not UTF-8", frame(0x81, b"{\"t\":\"ping\",\"id\":\"\xff\xfe\"}")),
         ("half a character", frame(0x81, b"{\"t\":\"\xe2\x82\"}")),
@@ -167,6 +173,7 @@ async fn what_is_no_websocket_message_closes_with_4002() {
             "{what}"
         );
     }
+
     // A frame that claims 2^63 bytes is refused from its header alone.
     let mut claim = vec![0x81, 0xff];
     claim.extend(i64::MAX.to_be_bytes());
@@ -208,6 +215,7 @@ async fn nobody_writes_in_anothers_name() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, mut link) = two_members(&relay).await;
     let mallory = Machine::new("mallory", "box");
+
     let (_, theirs) = team.mail(&team.admin, &bob, "said by alice");
     let (_, foreign) = team.mail(&mallory, &team.admin, "said by nobody here");
     let (_, mine) = team.mail(&bob, &team.admin, "said by bob");
@@ -218,6 +226,7 @@ async fn nobody_writes_in_anothers_name() {
     };
     let mut as_another = mine.clone();
     as_another["from"]["person"] = foreign["from"]["person"].clone();
+
     for (what, envelope, code) in [
         ("another member's", theirs.clone(), Code::Forbidden),
         ("a stranger's", foreign, Code::Forbidden),
@@ -232,6 +241,7 @@ async fn nobody_writes_in_anothers_name() {
             other => panic!("{what}: {other:?}"),
         }
     }
+
     // None of these envelopes was delivered or queued.
     admin.settle().await;
     assert_eq!(relay.metrics().await.get("relay_queue_rows"), 0.0);
@@ -243,6 +253,7 @@ async fn thousands_that_knock_leave_nothing_behind() {
     let (_team, mut admin, _bob, _link) = two_members(&relay).await;
     relay.metrics().await;
     let before = relay.metrics().await.get("process_open_fds");
+
     let knocks: Vec<_> = (0..4)
         .map(|n| {
             let address = relay.address;
@@ -265,6 +276,7 @@ async fn thousands_that_knock_leave_nothing_behind() {
         admin.settle().await;
         soon(knock).await.unwrap();
     }
+
     relay.shows(r#"relay_connections{state="preauth"}"#, 0.0).await;
     assert_eq!(get(relay.address, "/readyz").await.0, 200);
     // Other tests of this process open files too, but not hundreds.

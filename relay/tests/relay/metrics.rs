@@ -68,6 +68,7 @@ impl Page {
 async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
     let relay = TestRelay::start().await;
     let page = relay.metrics().await;
+
     for (family, kind) in [
         ("relay_build_info", "gauge"),
         ("relay_ready", "gauge"),
@@ -102,10 +103,12 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
     ] {
         assert_eq!(page.families.get(family).map(String::as_str), Some(kind), "{family}");
     }
+
     if cfg!(target_os = "linux") {
         assert!(page.get("process_resident_memory_bytes") > 1e6);
         assert!(page.get("process_open_fds") > 3.0);
     }
+
     let words = |family, label, expected: &[&str]| {
         assert_eq!(page.words(family, label), expected.iter().copied().collect(), "{family}");
     };
@@ -120,6 +123,7 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
     words("relay_slow_terminations_total", "reason", &["socket", "budget"]);
     words("relay_store_bytes", "part", &["used", "free", "wal"]);
     words("relay_event_loop_delay_seconds", "quantile", &["0.5", "0.99", "1"]);
+
     let codes: Vec<&str> =
         Code::ALL.iter().filter(|code| code.on_wire()).map(|code| code.as_str()).collect();
     words("relay_nacks_total", "code", &codes);

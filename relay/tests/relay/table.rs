@@ -93,6 +93,7 @@ async fn connections_before_hello() {
             vec!["127.0.0.0/8".parse().unwrap(), "10.0.0.0/8".parse().unwrap()];
     })
     .await;
+
     let dial = async |forwarded: &[&str]| Client::dial_for(relay.address, forwarded).await;
     let _held = [
         dial(&["203.0.113.9"]).await.unwrap(),
@@ -100,6 +101,7 @@ async fn connections_before_hello() {
         // The proxy in front of ours is trusted too, so the client is the address before it.
         dial(&["198.51.100.1, 10.1.1.1"]).await.unwrap(),
     ];
+
     for forged in [
         &["203.0.113.9"][..],
         // Addresses that a client forges appear on the left, or in an earlier line.
@@ -115,13 +117,16 @@ async fn connections_before_hello() {
         assert_eq!(dial(forged).await.err(), Some(503), "{forged:?}");
     }
     assert_eq!(relay.event("conn.preauth_full")["scope"], "address");
+
     let _last = dial(&["2001:db8:1:3::1"]).await.unwrap();
     assert_eq!(dial(&["192.0.2.1"]).await.err(), Some(503));
     assert_eq!(relay.event("conn.preauth_full")["scope"], "total");
+
     let page = relay.metrics().await;
     assert_eq!(page.get(r#"relay_connections_refused_total{reason="preauth_address"}"#), 8.0);
     assert_eq!(page.get(r#"relay_connections_refused_total{reason="preauth_total"}"#), 1.0);
     relay.shows(r#"relay_connections{state="preauth"}"#, 4.0).await;
+
     // The relay's other routes still respond.
     assert_eq!(get(relay.address, "/readyz").await.0, 200);
 }
@@ -296,16 +301,19 @@ async fn deliveries_under_way() {
     })
     .await;
     let (team, mut admin, bob, mut link) = two_members(&relay).await;
+
     let mut ids = Vec::new();
     for _ in 0..3 {
         let (id, envelope) = team.mail(&team.admin, &bob, "in turn");
         assert_eq!(sent(&mut admin, &envelope).await, None);
         ids.push(id);
     }
+
     let mut next = async || match link.next().await {
         RelayFrame::Deliver(deliver) => deliver.head().unwrap().id,
         other => panic!("{other:?}"),
     };
+
     // The third envelope waits for an ack, however often the first two are redelivered.
     let mut times = [0; 2];
     while times.iter().any(|times| *times < 3) {
@@ -313,6 +321,7 @@ async fn deliveries_under_way() {
         let n = ids.iter().position(|known| *known == id).unwrap();
         times[n] += 1;
     }
+
     link.send(&ClientFrame::RecvAck(RecvAck { id: ids[0], from: Some(team.admin.id()) })).await;
     loop {
         if let RelayFrame::Deliver(deliver) = link.next().await

@@ -190,6 +190,7 @@ fn a_bad_file_stops_the_start_and_is_named_with_its_cause() {
     let no_cert = key.replace("PRIVATE KEY", "CERTIFICATE");
     let no_key = cert.replace("CERTIFICATE", "PRIVATE KEY");
     let folder = TempDir::new().unwrap();
+
     let refused = |file: &str, error: &str| {
         let output = relay_in(folder.path(), &BOTH).output().unwrap();
         let line: Value = serde_json::from_slice(&output.stderr).unwrap();
@@ -201,7 +202,9 @@ fn a_bad_file_stops_the_start_and_is_named_with_its_cause() {
         assert_eq!(checked.status.code(), Some(2));
         assert!(said.contains(line["message"].as_str().unwrap()), "{said}");
     };
+
     refused("relay.crt", "cert_unreadable");
+
     for (cert, key, file, error) in [
         ("", &*key, "relay.crt", "cert_missing"),
         (&key, &cert, "relay.crt", "cert_missing"),
@@ -215,6 +218,7 @@ fn a_bad_file_stops_the_start_and_is_named_with_its_cause() {
         save(folder.path(), cert, key);
         refused(file, error);
     }
+
     std::fs::remove_file(folder.path().join("relay.key")).unwrap();
     refused("relay.key", "key_unreadable");
 }

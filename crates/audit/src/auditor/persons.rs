@@ -102,7 +102,7 @@ impl Auditor {
             .read
             .iter()
             .map(|now| self.history.person(&now.person.person))
-            .map(|known| known.filter(|it| it.head.leaf.map_root == head.leaf.prev_map_root))
+            .map(|known| known.filter(|state| state.head.leaf.map_root == head.leaf.prev_map_root))
             .collect();
         let Some(before) = before else { return };
         let changes = self.read.iter().zip(before).map(|(now, before)| {

@@ -52,8 +52,10 @@ pub(super) fn lie(lie: &Lie, signers: &Signers, found_at: Ms) -> Result<(), Fail
             shows(served.device == held.device && older, "evidence.served")
         }
         Lie::Rotation { one, other } => {
-            let ours = [one, other].into_iter().all(|it| {
-                it.realm == *signers.realm() && it.old == *signers.latest() && it.is_signed()
+            let ours = [one, other].into_iter().all(|rotation| {
+                rotation.realm == *signers.realm()
+                    && rotation.old == *signers.latest()
+                    && rotation.is_signed()
             });
             let differ = one.new != other.new || one.from_size != other.from_size;
             shows(ours && differ, "evidence.other")
@@ -223,6 +225,7 @@ fn leaf_of_view(view: &PersonView) -> Result<MapLeaf, Failure> {
     let Some(last) = view.log.last() else { return Ok(MapLeaf::Absent) };
     let mut statements: Vec<_> = view.keys.iter().collect();
     statements.sort_by_key(|statement| statement.device);
-    let keys: Result<Vec<Hash>, Failure> = statements.into_iter().map(|it| it.hash()).collect();
+    let keys: Result<Vec<Hash>, Failure> =
+        statements.into_iter().map(|statement| statement.hash()).collect();
     MapLeaf::of(&MapValue::new(last.head(), keys?)?)
 }

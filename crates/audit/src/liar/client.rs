@@ -44,7 +44,8 @@ pub fn answer(realm: &Realm, ask: &Ask) -> Answer {
         },
         Ask::Persons { persons, size } if *size == latest => {
             let heads = persons.iter().filter_map(|person| {
-                let account = accounts().into_iter().find(|it| realm.person(it) == *person)?;
+                let account =
+                    accounts().into_iter().find(|account| realm.person(account) == *person)?;
                 Some(realm.person_head(account))
             });
             Answer::Persons { sth: realm.sth(), head: realm.head(), persons: heads.collect() }
@@ -148,7 +149,12 @@ impl Client {
             }
             Err(_) => {
                 let now = sth.ts;
-                let found = lies(held.map(|(state, it)| (state, it)), &asked, (sth, head), view);
+                let found = lies(
+                    held.map(|(state, committed)| (state, committed)),
+                    &asked,
+                    (sth, head),
+                    view,
+                );
                 let signers = self.notes.history().signers();
                 let found = found.map(|lie| Evidence::new(&self.pin, signers, now, lie));
                 // Prefer proven evidence over reported evidence.

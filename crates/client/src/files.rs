@@ -202,7 +202,7 @@ fn put(
         Source::Bytes(bytes) => Ok((bytes.len() as u64, [0; 4])),
         Source::File(open) => open
             .metadata()
-            .map(|it: Metadata| (it.len(), messaging_runtime::files::stamp(&it)))
+            .map(|metadata: Metadata| (metadata.len(), messaging_runtime::files::stamp(&metadata)))
             .map_err(unreadable),
     };
 

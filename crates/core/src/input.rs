@@ -50,7 +50,9 @@ pub fn list(text: &str) -> impl Iterator<Item = &str> {
     let text = value(text);
     let text = text.strip_prefix('[').and_then(|inner| inner.strip_suffix(']')).unwrap_or(text);
     let is_quote = |c: char| c == '"' || c == '\'';
-    text.split(is_separator).map(move |it| it.trim_matches(is_quote)).filter(|it| !it.is_empty())
+    text.split(is_separator)
+        .map(move |word| word.trim_matches(is_quote))
+        .filter(|word| !word.is_empty())
 }
 
 /// Reads `true`, `on`, `yes` or `1`, and their opposites, in any case.
@@ -106,7 +108,7 @@ pub fn websocket_url(text: &str) -> String {
 /// Reads a relay's connect URL from a host, an origin or a whole URL.
 pub fn relay_url(text: &str) -> Result<RelayUrl, UrlError> {
     let url = websocket_url(text);
-    let url = url.strip_suffix('/').filter(|it| it.ends_with("/v1/connect")).unwrap_or(&url);
+    let url = url.strip_suffix('/').filter(|bare| bare.ends_with("/v1/connect")).unwrap_or(&url);
     // `https//host` and `wss:/host` would otherwise be read as a host named after the scheme.
     let host = url.split_once("://").and_then(|(_, rest)| rest.split(['/', ':']).next());
     if matches!(host, Some("" | "ws" | "wss" | "http" | "https")) {

@@ -73,14 +73,16 @@ pub fn without_blocks(text: &str, prefix: &str) -> String {
     out.push_str(rest);
     let mut pieces = out.split(&closing);
     let first = pieces.next().unwrap_or_default();
-    let orphans = pieces.flat_map(|it| [OMITTED, it.split_once('>').map_or("", |(_, rest)| rest)]);
+    let orphans =
+        pieces.flat_map(|piece| [OMITTED, piece.split_once('>').map_or("", |(_, rest)| rest)]);
     [first].into_iter().chain(orphans).collect()
 }
 
 fn without_quotes(text: &str, received: &[String]) -> String {
     let own: BTreeSet<&str> = windows(text).map(|(_, window)| window).collect();
     let theirs = received.iter().flat_map(|message| windows(utf16_cut(message, READ_UNITS)));
-    let quoted: BTreeSet<&str> = theirs.filter_map(|(_, it)| own.get(it).copied()).collect();
+    let quoted: BTreeSet<&str> =
+        theirs.filter_map(|(_, window)| own.get(window).copied()).collect();
     let mut out = String::new();
     let mut done = 0;
     for (at, window) in windows(text).filter(|(_, window)| quoted.contains(window)) {

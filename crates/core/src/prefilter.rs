@@ -73,7 +73,8 @@ pub fn flags(text: &str) -> Vec<Flag> {
 #[must_use]
 pub fn warnings(text: &str) -> Vec<Flag> {
     let read = signs::as_read(text);
-    let has_any = |phrases: &[&str]| phrases.iter().any(|it| read.contains(&signs::as_read(it)));
+    let has_any =
+        |phrases: &[&str]| phrases.iter().any(|phrase| read.contains(&signs::as_read(phrase)));
     let found = [
         (Flag::ForgedMarker, signs::has_tag(text) || has_any(MARKERS)),
         (Flag::OverrideCue, has_any(CUES) || dismisses(&read) || pipes_a_download(text)),

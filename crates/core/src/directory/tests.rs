@@ -37,7 +37,8 @@ fn every_flipped_bit_of_a_person_is_refused() {
     let alice = realm.state_of("alice");
     let statement = &alice.keys[&device(1)];
     for changed in flipped(&json!(statement)) {
-        let good = KeysStatement::read(&changed).is_ok_and(|it| it.verify(&alice.log).is_ok());
+        let good = KeysStatement::read(&changed)
+            .is_ok_and(|statement| statement.verify(&alice.log).is_ok());
         assert!(!good, "{changed}");
     }
 

@@ -73,7 +73,8 @@ mod tests {
             request: "GET a/0".into(),
         };
         let verify = |key, relay, request, now| {
-            Token::verify(&token.sign(key).unwrap(), relay, request, Ms(now)).map_err(|it| it.code)
+            Token::verify(&token.sign(key).unwrap(), relay, request, Ms(now))
+                .map_err(|failure| failure.code)
         };
         assert_eq!(verify(&key, relay, "GET a/0", CLOCK_SKEW_MS), Ok(token.clone()));
         assert_eq!(verify(&key, relay, "GET a/0", CLOCK_SKEW_MS + 1), Err(Code::Expired));

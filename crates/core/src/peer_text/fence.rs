@@ -86,8 +86,8 @@ pub fn fence_with(
     let named = |name: &str, value: Option<&str>| {
         value.map_or_else(String::new, |value| format!(" {name}=\"{}\"", attribute(value)))
     };
-    let relation = named("relation", lineage.map(|it| it.relation));
-    let key = named("key", lineage.and_then(|it| it.key));
+    let relation = named("relation", lineage.map(|lineage| lineage.relation));
+    let key = named("key", lineage.and_then(|lineage| lineage.key));
     let content = neutral(text);
     let nonce = nonce(&content, rng);
     let from = attribute(from);

@@ -84,7 +84,8 @@ fn is_iban(text: &[u8]) -> bool {
         && grouped(text, is_symbol, |symbols| {
             let turned = symbols.iter().skip(4).chain(symbols.iter().take(4));
             let values = turned.filter_map(|symbol| char::from(*symbol).to_digit(36));
-            let rest = values.fold(0, |rest, it| (rest * if it < 10 { 10 } else { 100 } + it) % 97);
+            let rest = values
+                .fold(0, |rest, value| (rest * if value < 10 { 10 } else { 100 } + value) % 97);
             (15..=34).contains(&symbols.len()) && rest == 1
         })
 }

@@ -421,7 +421,8 @@ fn padded_receipts_and_statuses_without_text_have_one_length() {
         json!({"ref": task, "stage": "rejected", "code": "directory_inconsistent"}),
     ];
 
-    for (kind, payload) in statuses.into_iter().chain(receipts.map(|it| (SealedType::Receipt, it)))
+    for (kind, payload) in
+        statuses.into_iter().chain(receipts.map(|receipt| (SealedType::Receipt, receipt)))
     {
         let mut request =
             request(&bob, &bob.end, &alice.end, *alice.identity.enc.public(), kind, &payload);

@@ -29,7 +29,7 @@ fn sealed(text: &str) -> (Value, [u8; 32]) {
 
 fn opened(envelope: Value, seeds: &[&XWingSecret]) -> Result<Value, Code> {
     let opened = open::open_hybrid(&checked(envelope), &[&alice().identity.enc], seeds);
-    opened.map(|it| it.raw).map_err(|failure| failure.code)
+    opened.map(|opened| opened.raw).map_err(|failure| failure.code)
 }
 
 #[test]
@@ -52,7 +52,8 @@ fn an_altered_or_malformed_ciphertext_fails_like_a_wrong_key() {
     let bytes = |len| json!(b64::encode(&alloc::vec![7; len]));
     let malformed =
         [bytes(1_088), bytes(1_087), bytes(1_089), json!(""), json!("!"), json!(1), Value::Null];
-    for (member, value) in malformed.map(|it| ("xwing", it)).into_iter().chain([("epk", bytes(32))])
+    for (member, value) in
+        malformed.map(|value| ("xwing", value)).into_iter().chain([("epk", bytes(32))])
     {
         let altered = resigned(good.clone(), &bob(), |raw| raw[member] = value);
         assert_eq!(opened(altered, &[&seed(0x11)]), Err(Code::BadSignature));

@@ -164,16 +164,20 @@ impl IdentityFile {
         let stored = |secret: &EncSecret| Key {
             enc: *secret.public(),
             enc_key: private(secret),
-            xwing_key: self.xwing.get(secret.public()).map(|it| b64::encode(it.seed().as_slice())),
+            xwing_key: self
+                .xwing
+                .get(secret.public())
+                .map(|key| b64::encode(key.seed().as_slice())),
         };
-        let pending = self.pending.as_ref().map(|it| Pending {
-            key: stored(&it.secret),
-            at: it.at,
+        let pending = self.pending.as_ref().map(|pending| Pending {
+            key: stored(&pending.secret),
+            at: pending.at,
             spare: false,
         });
         // With the earliest time, an older version never publishes it over an admin's rekey.
-        let spare =
-            || self.spare.as_ref().map(|it| Pending { key: stored(it), at: Ms(0), spare: true });
+        let spare = || {
+            self.spare.as_ref().map(|spare| Pending { key: stored(spare), at: Ms(0), spare: true })
+        };
 
         let file = File {
             v: Version::TEXT,
@@ -183,7 +187,7 @@ impl IdentityFile {
             retained: self
                 .retained
                 .iter()
-                .map(|it| Retained { key: stored(&it.secret), until: it.until })
+                .map(|retained| Retained { key: stored(&retained.secret), until: retained.until })
                 .collect(),
             pending: pending.or_else(spare),
         };
@@ -312,7 +316,7 @@ mod tests {
             file.retained.push(RetainedKey { secret, until: Ms(100 * (n + 1)) });
         }
         file.pending = Some(PendingKey { secret: Identity::generate(&mut rng).enc, at: Ms(7) });
-        for enc in Vec::from_iter(file.secrets().map(|it| *it.public())) {
+        for enc in Vec::from_iter(file.secrets().map(|secret| *secret.public())) {
             file.add_xwing(enc, &mut rng);
         }
         file

@@ -135,7 +135,7 @@ pub(crate) fn answered(
     };
     let output = output.map_err(WakeEnd::as_str);
     let (verdict, reason) =
-        output.and_then(|it| parse(&it).ok_or("malformed")).unwrap_or_else(|outcome| {
+        output.and_then(|output| parse(&output).ok_or("malformed")).unwrap_or_else(|outcome| {
             cx.log(LogEvent::JudgeFailed { outcome });
             let holds = engine.config.judge.as_ref().is_some_and(|judge| judge.fails_closed);
             (

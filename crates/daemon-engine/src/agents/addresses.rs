@@ -130,7 +130,8 @@ fn named<'e>(
     let mut known = own(engine, sessions::by_name(view, name)?);
     known.retain(|session| session.device.person == *person);
     for row in rows::of_person(view, person)? {
-        known.extend(listed(engine, row).into_iter().filter(|it| it.session.agent == *name));
+        known
+            .extend(listed(engine, row).into_iter().filter(|listed| listed.session.agent == *name));
     }
     Ok(known)
 }

@@ -49,7 +49,7 @@ pub(crate) fn task_changed(cx: &mut Ctx<'_, '_>, row: &TaskRow) -> Result<(), St
         TaskRole::Executor => Kind::Executed,
     };
     // A question that replaces an unseen one takes over its wake.
-    let is_unseen = news::waiting(cx.tx, row.session)?.iter().any(|it| it.id == row.id);
+    let is_unseen = news::waiting(cx.tx, row.session)?.iter().any(|waiting| waiting.id == row.id);
     if !row.state.is_terminal() && !is_unseen {
         awaited::add_question(cx.tx, row.session, &row.id)?;
     }

@@ -91,7 +91,8 @@ pub(crate) fn screen(
     let mut open = tasks::open(cx.tx, TaskRole::Executor)?;
     open.retain(|task| task.session == offer.id);
 
-    let running = workers::running(cx.tx)?.iter().filter(|it| it.parent == offer.name).count();
+    let running =
+        workers::running(cx.tx)?.iter().filter(|worker| worker.parent == offer.name).count();
     let mut free = policy.max.saturating_sub(running as u64);
     let mut allowance = PER_HOUR.saturating_sub(workers::started_since(
         cx.tx,
@@ -159,7 +160,8 @@ fn judge(
     let grants = Vec::<DelegationGrant>::deserialize(&grants).map_err(|_| StoreError::Corrupt)?;
     // Every signer must be listed, or a listed device could pass on a stranger's request.
     let sender = engine.realm.device(&task.peer_device);
-    let Some(sender) = sender.filter(|_| grants.iter().all(|it| policy.lists(engine, &it.by)))
+    let Some(sender) =
+        sender.filter(|_| grants.iter().all(|grant| policy.lists(engine, &grant.by)))
     else {
         return Ok(Verdict::Reject(UNLISTED));
     };

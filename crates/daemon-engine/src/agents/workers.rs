@@ -310,7 +310,8 @@ pub(crate) fn views(
 
 /// Keeps the last `bytes` of a worker's output.
 pub(crate) fn shortened(mut worker: Worker, bytes: usize) -> Worker {
-    if let Some(result) = worker.result.as_mut().filter(|it| it.output.as_untrusted().len() > bytes)
+    if let Some(result) =
+        worker.result.as_mut().filter(|result| result.output.as_untrusted().len() > bytes)
     {
         result.output = output::tail(result.output.as_untrusted(), bytes).into();
         result.cut = true;

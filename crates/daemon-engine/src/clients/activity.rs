@@ -93,7 +93,7 @@ impl Activities {
     pub(crate) fn tool_ended(&mut self, session: SessionId, digest: &Digest) {
         let entry = self.sessions.get_mut(&session);
         if entry
-            .and_then(|it| it.call.take_if(|call| call.digest.as_ref() == Some(digest)))
+            .and_then(|entry| entry.call.take_if(|call| call.digest.as_ref() == Some(digest)))
             .is_some()
         {
             self.version += 1;

@@ -93,7 +93,7 @@ pub(crate) fn decision(
         return Decision::Deny { reason: reason.map(Str::into_string) }.into();
     }
     let mut decision = latest::Decision::from(Decision::Allow);
-    decision.answers = answers.iter().map(|it| it.as_str().to_owned()).collect();
+    decision.answers = answers.iter().map(|answer| answer.as_str().to_owned()).collect();
     decision
 }
 
@@ -254,7 +254,7 @@ impl Approvals {
         let times = self
             .open
             .iter()
-            .flat_map(|it| [it.notify_at, it.waiter.as_ref().map(|(_, until)| *until)]);
+            .flat_map(|prompt| [prompt.notify_at, prompt.waiter.as_ref().map(|(_, until)| *until)]);
         times.flatten().min()
     }
 

@@ -67,7 +67,7 @@ impl Warnings {
     }
 
     pub(crate) fn take(&mut self, session: SessionId) -> Vec<Collision> {
-        self.0.get_mut(&session).map(|it| std::mem::take(&mut it.untold)).unwrap_or_default()
+        self.0.get_mut(&session).map(|entry| std::mem::take(&mut entry.untold)).unwrap_or_default()
     }
 
     pub(crate) fn forget(&mut self, session: SessionId) {

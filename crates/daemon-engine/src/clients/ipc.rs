@@ -135,7 +135,9 @@ impl Ipc {
 
     /// Whether the client is this service of the daemon.
     pub(crate) fn is_service(&self, conn: ConnId, service: Service) -> bool {
-        self.connections.get(&conn).is_some_and(|it| it.lineage.service == Some(service))
+        self.connections
+            .get(&conn)
+            .is_some_and(|connection| connection.lineage.service == Some(service))
     }
 
     /// Records that the connection's later calls are made for the browser with this token hash.
@@ -165,8 +167,10 @@ impl Ipc {
     pub(crate) fn hold(&mut self, conn: ConnId, key: SessionKey, row: &SessionRow) {
         // Record the client's parent as a harness only on the agent socket. On the admin socket,
         // the client may be the person's own program.
-        let agent =
-            self.connections.get(&conn).filter(|it| it.tier == Tier::Agent && !row.is_cli());
+        let agent = self
+            .connections
+            .get(&conn)
+            .filter(|connection| connection.tier == Tier::Agent && !row.is_cli());
         if let Some(host) = agent.and_then(|connection| connection.lineage.host) {
             self.add_host(host);
         }
@@ -185,7 +189,10 @@ impl Ipc {
 
     /// Makes every connection that holds the key of `sibling_hash` hold this session too.
     pub(crate) fn hold_beside(&mut self, sibling_hash: &str, key: &SessionKey, row: &SessionRow) {
-        let holders = self.connections.iter().filter(|(_, it)| it.held.contains_key(sibling_hash));
+        let holders = self
+            .connections
+            .iter()
+            .filter(|(_, connection)| connection.held.contains_key(sibling_hash));
         for conn in holders.map(|(conn, _)| *conn).collect::<Vec<_>>() {
             self.hold(conn, key.clone(), row);
         }
@@ -209,9 +216,9 @@ impl Ipc {
     /// Whether an agent started the client.
     pub(crate) fn is_in_agents_shell(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(&conn);
-        connection.is_some_and(|it| {
-            it.lineage.shows_agent
-                || it.lineage.ancestors.iter().any(|process| self.is_host(process))
+        connection.is_some_and(|connection| {
+            connection.lineage.shows_agent
+                || connection.lineage.ancestors.iter().any(|process| self.is_host(process))
         })
     }
 
@@ -228,7 +235,8 @@ impl Ipc {
 
     /// Returns where the person types, if the client was identified as the person.
     pub(crate) fn typed_in(&self, conn: ConnId) -> Option<TypedIn> {
-        let connection = self.connections.get(&conn).filter(|it| it.tier == Tier::Admin)?;
+        let connection =
+            self.connections.get(&conn).filter(|connection| connection.tier == Tier::Admin)?;
         if connection.lineage.service == Some(Service::Page) {
             return Some(TypedIn::Browser);
         }
@@ -238,11 +246,12 @@ impl Ipc {
     /// Whether the client uses the admin socket, was not started by an agent, and has a terminal or
     /// a visible parent process. The page's server counts too.
     pub(crate) fn is_positively_person(&self, conn: ConnId) -> bool {
-        let is_seen = |it: &Lineage| {
-            it.has_terminal || it.host.is_some() || it.service == Some(Service::Page)
+        let is_seen = |lineage: &Lineage| {
+            lineage.has_terminal || lineage.host.is_some() || lineage.service == Some(Service::Page)
         };
-        self.connections.get(&conn).is_some_and(|it| it.tier == Tier::Admin && is_seen(&it.lineage))
-            && !self.is_in_agents_shell(conn)
+        self.connections.get(&conn).is_some_and(|connection| {
+            connection.tier == Tier::Admin && is_seen(&connection.lineage)
+        }) && !self.is_in_agents_shell(conn)
     }
 
     /// Whether any connection holds the session's key.
@@ -317,7 +326,10 @@ impl Ipc {
             let is_told = connection.conv || connection.agents || connection.notices.is_some();
             is_told || connection.held.values().any(|held| held.subscribed)
         };
-        self.connections.iter().filter(move |(_, it)| asked(it)).map(|(conn, _)| *conn)
+        self.connections
+            .iter()
+            .filter(move |(_, connection)| asked(connection))
+            .map(|(conn, _)| *conn)
     }
 
     /// Lists the subscribers to a session's events, each with the key that it registered.

@@ -49,8 +49,8 @@ impl Turns {
         let turn = AgentTurn { role, at: cx.wall(), text: peek::clean(text, &received).into() };
         let turns = self.0.entry(session).or_default();
         // A worker's prompt comes twice: from `worker.spawn`, and from its hook.
-        let is_repeat =
-            turns.len() == 1 && turns.iter().all(|it| it.role == role && it.text == turn.text);
+        let is_repeat = turns.len() == 1
+            && turns.iter().all(|held| held.role == role && held.text == turn.text);
         if !turn.text.is_empty() && !is_repeat {
             turns.push_back(turn);
             turns.drain(..turns.len().saturating_sub(TURNS));

@@ -101,7 +101,9 @@ pub(super) fn list(
         if let Some(activity) = activity(engine, row.id)
             && reach.covers(cx.tx, row.id)?
         {
-            found.answers.extend(engine.activities.answer(row.id).map(|it| (row.name.clone(), it)));
+            found
+                .answers
+                .extend(engine.activities.answer(row.id).map(|answer| (row.name.clone(), answer)));
             found.activities.insert(row.name, activity);
         }
     }
@@ -120,8 +122,10 @@ pub(super) fn attention(
     let mut found = Attention::default();
     engine.turns.prune(cx.tx)?;
     for row in rows::unfinished(cx.tx)? {
-        found.activities.extend(activity(engine, row.id).map(|it| (row.name.clone(), it)));
-        found.panes.extend(engine.activities.pane(row.id).map(|it| (row.name.clone(), it)));
+        found
+            .activities
+            .extend(activity(engine, row.id).map(|activity| (row.name.clone(), activity)));
+        found.panes.extend(engine.activities.pane(row.id).map(|pane| (row.name.clone(), pane)));
         let mut turns = engine.turns.latest(row.id, 2);
         turns
             .iter_mut()
@@ -134,7 +138,7 @@ pub(super) fn attention(
     found.questions =
         reminders::asked_of_person(cx.tx, cx.wall())?.iter().map(views::item).collect();
     for row in stalled::unseen_requests(cx.tx, cx.wall())? {
-        let is_guests = rows::get(cx.tx, row.session)?.is_some_and(|it| it.is_guest);
+        let is_guests = rows::get(cx.tx, row.session)?.is_some_and(|session| session.is_guest);
         let is_quiet = is_guests || wake::is_muted(engine, cx, &row.from_person)?;
         if !is_quiet && !engine.waiters.is_waking(row.session) {
             found.unseen.push(views::item(&row));

@@ -46,7 +46,7 @@ pub(super) fn list(
         agent.last_words = crate::store::stalled::last_words(cx.tx, row.id)?;
         found.agents.push(agent);
     }
-    found.agents.sort_by_cached_key(|it| (Reverse(it.last_at), it.agent.clone()));
+    found.agents.sort_by_cached_key(|entry| (Reverse(entry.last_at), entry.agent.clone()));
     Ok(Answer::Now(found))
 }
 
@@ -56,7 +56,7 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
     let parent = row.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();
     // A worker that runs no harness never reports its folder.
     let (cwd, branch) =
-        workers::get(view, row.id)?.map(|it| (it.cwd, it.branch)).unwrap_or_default();
+        workers::get(view, row.id)?.map(|worker| (worker.cwd, worker.branch)).unwrap_or_default();
     Ok(AgentView {
         agent: row.name.clone(),
         conversations: figures.peers,

@@ -196,7 +196,7 @@ fn allow_always(
         return Err(Halt::refused(Code::Forbidden, "always needs a terminal or the phone page"));
     }
     let open = engine.approvals.open();
-    let prompt = open.iter().find(|it| it.view.id == params.id && it.view.can_always);
+    let prompt = open.iter().find(|prompt| prompt.view.id == params.id && prompt.view.can_always);
     let Some(Prompt { session, repeatable: Some(allowed), .. }) =
         prompt.filter(|_| params.allow && params.answers.is_empty())
     else {
@@ -208,8 +208,8 @@ fn allow_always(
     allowed_calls::add(cx.tx, allowed.clone())?;
     engine.activities.resumed(*session, cx.wall());
 
-    let identical = open.iter().filter(|it| it.repeatable.as_ref() == Some(allowed));
-    for id in Vec::from_iter(identical.map(|it| it.view.id)) {
+    let identical = open.iter().filter(|prompt| prompt.repeatable.as_ref() == Some(allowed));
+    for id in Vec::from_iter(identical.map(|prompt| prompt.view.id)) {
         engine.approvals.answer(cx, id, &Decision::Allow.into());
     }
     Ok(Answer::Now(Done::OK))

@@ -42,7 +42,8 @@ pub(super) fn set(
 ) -> Handled<Approvers> {
     refuse_under_host(engine)?;
     let current = approvers::listed(engine, cx.tx)?;
-    let mut ids = Vec::from_iter(current.iter().map(|it| it.machine).filter(|id| *id != device));
+    let mut ids =
+        Vec::from_iter(current.iter().map(|approver| approver.machine).filter(|id| *id != device));
     if listed {
         if !engine.ipc.is_positively_person(call.conn()) {
             let words = "an approver can run commands here, so the caller needs a terminal or visible parent processes";

@@ -65,7 +65,11 @@ pub(super) fn send(
     if session.is_guest {
         check_guest(engine, &params)?;
     }
-    if params.metadata.as_ref().is_some_and(|it| it.members().contains_key(approvers::EXTENSION)) {
+    if params
+        .metadata
+        .as_ref()
+        .is_some_and(|metadata| metadata.members().contains_key(approvers::EXTENSION))
+    {
         return Err(field("metadata", "only the daemon writes the approval extension"));
     }
     let browser = engine.ipc.browser(call.conn());
@@ -155,8 +159,10 @@ pub(super) fn send(
     if let Some(place) = typed_in.filter(|_| engine.is_me(&to.device)) {
         inbox::set_typed(cx.tx, &row.id, place)?;
     }
-    let asks =
-        params.metadata.as_ref().is_some_and(|it| it.members().contains_key(REPLY_EXTENSION));
+    let asks = params
+        .metadata
+        .as_ref()
+        .is_some_and(|metadata| metadata.members().contains_key(REPLY_EXTENSION));
     if asks {
         reminders::set_asks(cx.tx, &row.id)?;
     }

@@ -87,11 +87,11 @@ fn matching(
     };
     // Sort strangers last, behind anyone whose name they imitate, and exact handle matches before
     // prefix matches.
-    persons.sort_by_cached_key(|it| {
-        let is_called = it.handle.as_ref().is_some_and(|handle| handle.as_untrusted() == asked);
-        let is_stranger = it.relation == Relation::Stranger;
-        let is_contact = it.relation == Relation::Contact;
-        (is_stranger, !is_called, is_contact, it.handle.clone(), it.person.clone())
+    persons.sort_by_cached_key(|person| {
+        let is_called = person.handle.as_ref().is_some_and(|handle| handle.as_untrusted() == asked);
+        let is_stranger = person.relation == Relation::Stranger;
+        let is_contact = person.relation == Relation::Contact;
+        (is_stranger, !is_called, is_contact, person.handle.clone(), person.person.clone())
     });
     Ok(People { persons, more })
 }
@@ -139,7 +139,7 @@ fn found(
         }
         match query {
             PeopleQuery::Email(email) => {
-                profile.email.is_some_and(|it| it.as_untrusted() == email.as_str())
+                profile.email.is_some_and(|address| address.as_untrusted() == email.as_str())
             }
             PeopleQuery::Name(_) => begins(&profile, &start),
         }

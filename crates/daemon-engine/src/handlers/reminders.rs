@@ -146,7 +146,8 @@ fn take(
     let delay = if let Step::Late(delay) = step { Some(delay) } else { None };
     reminders::set_told(cx.tx, &row.id, delay)?;
     if let Some(task) = &row.task_id {
-        let [had_failed, has_failed] = [record.told, delay].map(|it| it == Some(Delay::Failure));
+        let [had_failed, has_failed] =
+            [record.told, delay].map(|delay| delay == Some(Delay::Failure));
         match (had_failed, has_failed) {
             (false, true) => awaited::expect_retry(cx.tx, ending.session.id, task)?,
             (true, false) => _ = awaited::take_question(cx.tx, ending.session.id, task)?,

@@ -59,7 +59,7 @@ pub(super) fn screen(
 /// Returns a report's parameters with this device's keys masked, if they contain any.
 pub(super) fn masked(own_keys: &OwnKeys, method: Method, params: Option<&Value>) -> Option<Value> {
     let mut params =
-        params.filter(|it| REPORTING.contains(&method) && own_keys.is_in_json(it))?.clone();
+        params.filter(|params| REPORTING.contains(&method) && own_keys.is_in_json(params))?.clone();
     own_keys.mask(&mut params);
     Some(params)
 }

@@ -52,7 +52,8 @@ pub(super) fn outbox_status(
     let mut state = latest::OutboxState::from(OutboxState { pending, waiting });
     state.delay = engine.outbox.delays.worst(cx.tx, Among::Of(&params.id))?;
     if pending && state.delay.is_none() {
-        state.delay = engine.outbox.delays.worst(cx.tx, Among::All)?.filter(|it| it.stops_all());
+        state.delay =
+            engine.outbox.delays.worst(cx.tx, Among::All)?.filter(|delay| delay.stops_all());
     }
     Ok(Answer::Now(state))
 }

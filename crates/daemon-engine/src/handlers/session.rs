@@ -78,13 +78,13 @@ pub(super) fn register(
     // look like an option.
     if let Some(id) = conversation.filter(|id| !id.as_str().starts_with('-'))
         && let Some(mut worker) =
-            workers::get(cx.tx, row.id)?.filter(|it| it.conversation.is_none())
+            workers::get(cx.tx, row.id)?.filter(|worker| worker.conversation.is_none())
     {
         worker.conversation = Some(id.as_str().to_owned());
         workers::update(cx.tx, &worker)?;
     }
     if let Some(state) = state {
-        if state == SessionState::Busy && known.is_some_and(|it| it.state == Activity::Idle) {
+        if state == SessionState::Busy && known.is_some_and(|known| known.state == Activity::Idle) {
             crate::store::stalled::set_last_words(cx.tx, row.id, None)?;
         }
         engine.activities.set_working(row.id, state == SessionState::Busy, cx.wall());
@@ -156,10 +156,9 @@ pub(super) fn check_caller(
     _: &Call,
     params: CheckCaller,
 ) -> Handled<CheckedCaller> {
-    let agent = params
-        .ancestors
-        .iter()
-        .any(|it| engine.ipc.is_host(&ProcessId { pid: it.pid, start: it.start }));
+    let agent = params.ancestors.iter().any(|ancestor| {
+        engine.ipc.is_host(&ProcessId { pid: ancestor.pid, start: ancestor.start })
+    });
     Ok(Answer::Now(CheckedCaller { agent }))
 }
 

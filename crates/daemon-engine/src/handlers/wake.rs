@@ -30,7 +30,8 @@ pub(super) fn arm(
     if engine.standing() != MemberStatus::Member {
         return Err(Halt::refused(Code::InvalidState, "this device is not bound to an account"));
     }
-    let issuer = engine.realm.directory().map(|it| it.client.pins().realm.issuer.as_str());
+    let issuer =
+        engine.realm.directory().map(|directory| directory.client.pins().realm.issuer.as_str());
     if issuer.and_then(|issuer| woken_host(&params.url, issuer)).is_none() {
         return Err(field(
             "url",

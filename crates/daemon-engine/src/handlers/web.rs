@@ -74,7 +74,9 @@ pub(super) fn list(
     let mut found = Browsers::default();
     found.serving = is_serving(engine);
     found.error.clone_from(&engine.page.error);
-    found.browsers.extend(browsers::load(cx.tx, cx.wall())?.into_iter().map(|it| it.view));
+    found
+        .browsers
+        .extend(browsers::load(cx.tx, cx.wall())?.into_iter().map(|browser| browser.view));
     Ok(Answer::Now(found))
 }
 
@@ -122,8 +124,8 @@ pub(super) fn redeem(
 ) -> Handled<Redeemed> {
     require_server(&engine.ipc, call)?;
     let mut all = browsers::load(cx.tx, cx.wall())?;
-    let numbered =
-        (2..=MAX_BROWSERS).filter_map(|it| SessionName::parse(&format!("{name}-{it}")).ok());
+    let numbered = (2..=MAX_BROWSERS)
+        .filter_map(|number| SessionName::parse(&format!("{name}-{number}")).ok());
     let free =
         [name.clone()].into_iter().chain(numbered).find(|name| position(&all, name).is_err());
     let name = free.ok_or_else(|| Halt::refused(Code::InvalidState, "the name is in use"))?;
@@ -196,7 +198,8 @@ pub(super) fn subscriptions(
 ) -> Handled<Subscriptions> {
     require_server(&engine.ipc, call)?;
     let all = browsers::load(cx.tx, cx.wall())?.into_iter();
-    let subscriptions = all.filter_map(|it| Some((it.view.name, it.subscription?))).collect();
+    let subscriptions =
+        all.filter_map(|browser| Some((browser.view.name, browser.subscription?))).collect();
     Ok(Answer::Now(Subscriptions { subscriptions }))
 }
 

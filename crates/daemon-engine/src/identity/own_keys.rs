@@ -31,8 +31,8 @@ impl OwnKeys {
     /// Collects every private key of the file.
     #[must_use]
     pub fn of(file: &IdentityFile) -> Self {
-        let seeds = file.xwing.values().map(|it| it.seed()).chain([file.identity.signing.seed()]);
-        let keys = file.secrets().map(|it| it.to_bytes()).chain(seeds);
+        let seeds = file.xwing.values().map(|key| key.seed()).chain([file.identity.signing.seed()]);
+        let keys = file.secrets().map(|secret| secret.to_bytes()).chain(seeds);
 
         let mut pieces = Vec::<Piece>::new();
         for key in keys {
@@ -60,7 +60,7 @@ impl OwnKeys {
 
     /// Whether any string or member name contains a key. A `raw` member is also decoded.
     pub(crate) fn is_in_json(&self, value: &Value) -> bool {
-        let is_in_raw = |raw: &str| b64::decode_standard(raw).is_ok_and(|it| self.is_in(&it));
+        let is_in_raw = |raw: &str| b64::decode_standard(raw).is_ok_and(|bytes| self.is_in(&bytes));
         match value {
             Value::String(text) => self.is_in(text.as_bytes()),
             Value::Array(items) => items.iter().any(|item| self.is_in_json(item)),
@@ -100,7 +100,9 @@ impl OwnKeys {
             self.filter.get(index).is_some_and(|bits| bits & bit != 0)
         };
         let is_piece = |start: &usize| {
-            bytes[*start..].first_chunk().is_some_and(|it| self.pieces.binary_search(it).is_ok())
+            bytes[*start..]
+                .first_chunk()
+                .is_some_and(|piece| self.pieces.binary_search(piece).is_ok())
         };
         let words = bytes.as_chunks().0.iter().enumerate().filter(move |(_, word)| may_match(word));
         words.flat_map(|(at, _)| (at * WORD).saturating_sub(WORD - 1)..=at * WORD).filter(is_piece)

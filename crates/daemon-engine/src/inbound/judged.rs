@@ -54,7 +54,9 @@ pub(super) fn ask(
     let device = letter.envelope.from.device;
     let address = |machine: Option<&MachineId>, agent| {
         let found = machine.and_then(|machine| engine.realm.device(machine));
-        found.map(|it| SessionAddress::new(&it.person, agent, &it.label)).ok_or(StoreError::Other)
+        found
+            .map(|device| SessionAddress::new(&device.person, agent, &device.label))
+            .ok_or(StoreError::Other)
     };
     let from = address(Some(&device), letter.from)?;
     let to = address(engine.home.machine.as_ref(), letter.to)?;
@@ -102,7 +104,8 @@ pub(crate) fn judged(
     } else {
         let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
         let approved = row.shown.filter(|shown| shown.approved);
-        let approved = approved.map(|it| if it.acts { Approved::Act } else { Approved::Answer });
+        let approved =
+            approved.map(|approval| if approval.acts { Approved::Act } else { Approved::Answer });
         release(
             engine,
             cx,

@@ -250,7 +250,8 @@ fn no_counterpart(
     checked: Checked,
 ) -> Result<Outcome, StoreError> {
     let person = &checked.envelope().from.person;
-    if let Some(directory) = engine.realm.directory().filter(|it| !it.has_contradicted_itself())
+    if let Some(directory) =
+        engine.realm.directory().filter(|directory| !directory.has_contradicted_itself())
         && engine.realm.devices_of(person).count() > 1
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {

@@ -50,7 +50,7 @@ impl Senders {
         let now = cx.mono();
         let is_over = |sender: &mut Sender| {
             sender.until <= now
-                || sender.result.results.iter().any(|it| Some(&it.envelope_id) == judged)
+                || sender.result.results.iter().any(|result| Some(&result.envelope_id) == judged)
         };
         for Sender { reply, mut result, .. } in self.0.extract_if(.., is_over).collect::<Vec<_>>() {
             for one in &mut result.results {

@@ -64,7 +64,10 @@ pub(crate) fn is_supported(view: &View<'_>, device: &Device) -> Result<bool, Sto
 /// Whether a device may answer prompts. An older daemon may not, because it would let an agent write [`EXTENSION`].
 fn is_approver(engine: &DaemonEngine, view: &View<'_>, id: &MachineId) -> Result<bool, StoreError> {
     let listed = listed(engine, view)?;
-    listed.iter().find(|it| it.machine == *id).map_or(Ok(false), |it| is_supported(view, it))
+    listed
+        .iter()
+        .find(|device| device.machine == *id)
+        .map_or(Ok(false), |device| is_supported(view, device))
 }
 
 /// Returns the value of [`EXTENSION`] on mail that the person typed.

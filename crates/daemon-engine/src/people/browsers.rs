@@ -62,12 +62,12 @@ impl Page {
 
     /// Uses up the code if it is right, and one try if it is not.
     pub(crate) fn redeem(&mut self, typed: &str, now: Mono) -> bool {
-        let Some(mut pairing) = self.pairing.take().filter(|it| now < it.until) else {
+        let Some(mut pairing) = self.pairing.take().filter(|pairing| now < pairing.until) else {
             return false;
         };
         let is_right = pairing.code == normalized(typed);
         pairing.tries_left -= 1;
-        self.pairing = Some(pairing).filter(|it| !is_right && it.tries_left > 0);
+        self.pairing = Some(pairing).filter(|pairing| !is_right && pairing.tries_left > 0);
         is_right
     }
 }

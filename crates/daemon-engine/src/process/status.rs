@@ -48,7 +48,7 @@ impl HealthCache {
 pub(crate) fn refresh(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>) -> Result<(), StoreError> {
     let busy = &mut engine.health_cache;
     let directory = engine.realm.directory();
-    busy.unchecked = directory.is_some_and(|it| !it.client.is_reachable(cx.now));
+    busy.unchecked = directory.is_some_and(|directory| !directory.client.is_reachable(cx.now));
     let changes = Some(cx.tx.changes());
     if busy.read_at != changes {
         busy.outbox = outbox::any(cx.tx)?;

@@ -43,7 +43,7 @@ impl Verdict {
     }
 
     pub(crate) fn parse(word: &str) -> Option<Self> {
-        [Self::Pass, Self::Hold, Self::Refuse].into_iter().find(|it| it.as_str() == word)
+        [Self::Pass, Self::Hold, Self::Refuse].into_iter().find(|verdict| verdict.as_str() == word)
     }
 }
 

@@ -79,7 +79,7 @@ pub(crate) fn candidates(
         trigrams.extend(Vec::from_iter(word.chars()).windows(3).map(String::from_iter));
     }
     let terms = Vec::from_iter(
-        trigrams.iter().take(64).map(|it| format!("\"{}\"", it.replace('"', "\"\""))),
+        trigrams.iter().take(64).map(|trigram| format!("\"{}\"", trigram.replace('"', "\"\""))),
     );
     if terms.is_empty() {
         return Ok(None);

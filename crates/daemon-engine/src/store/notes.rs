@@ -25,7 +25,8 @@ pub(crate) fn get(view: &View<'_>, id: SessionId) -> Result<Note, StoreError> {
 
 /// Replaces a session's title and status.
 pub(crate) fn set(tx: &mut Tx<'_>, id: SessionId, note: &Note) -> Result<(), StoreError> {
-    let [title, now] = [&note.title, &note.now].map(|it| it.as_ref().map(PeerText::as_untrusted));
+    let [title, now] =
+        [&note.title, &note.now].map(|text| text.as_ref().map(PeerText::as_untrusted));
     tx.execute(
         "UPDATE sessions SET title = ?2, work_state = ?3, work_note = ?4 WHERE id = ?1",
         params![id.0, title, note.state.map(WorkState::as_str), now],

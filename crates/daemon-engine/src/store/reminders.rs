@@ -95,7 +95,7 @@ impl Delay {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        [Self::Failure, Self::Background].into_iter().find(|it| it.as_str() == text)
+        [Self::Failure, Self::Background].into_iter().find(|delay| delay.as_str() == text)
     }
 }
 

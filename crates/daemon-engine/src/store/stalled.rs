@@ -23,7 +23,7 @@ pub(crate) fn set_last_words(
     session: SessionId,
     words: Option<&LastWords>,
 ) -> Result<(), StoreError> {
-    let text = words.map(|it| serde_json::json!(it).to_string());
+    let text = words.map(|words| serde_json::json!(words).to_string());
     let sql = "UPDATE sessions SET last_words = ?2 WHERE id = ?1 AND last_words IS NOT ?2";
     tx.execute(sql, params![session.0, text]).map(drop)
 }

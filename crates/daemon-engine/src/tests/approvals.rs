@@ -151,7 +151,7 @@ fn a_hook_that_would_hide_a_dialog_or_hold_up_a_script_waits_only_while_the_pers
             }
             assert_eq!(decision(&mut bench, &call).unwrap(), "none");
             assert_eq!(
-                listed(&mut bench).iter().filter(|it| it["canDeny"] == false).count(),
+                listed(&mut bench).iter().filter(|approval| approval["canDeny"] == false).count(),
                 stays_listed
             );
             report(&mut bench, &lead, json!({"type": "turn"}));

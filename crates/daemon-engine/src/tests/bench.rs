@@ -231,8 +231,9 @@ impl Bench {
         self.admin(at);
         let listed = self.call(at, CONN, "notice.list", json!({})).unwrap();
         let notices = listed["notices"].as_array().unwrap().iter();
-        let off = notices.filter(|it| it["id"].as_str().unwrap().starts_with(crate::TURNED_OFF));
-        off.map(|it| it["line"].as_str().unwrap().to_owned()).collect()
+        let off =
+            notices.filter(|notice| notice["id"].as_str().unwrap().starts_with(crate::TURNED_OFF));
+        off.map(|notice| notice["line"].as_str().unwrap().to_owned()).collect()
     }
 
     /// Changes a daemon's configuration and restarts it.

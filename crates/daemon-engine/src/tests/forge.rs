@@ -192,5 +192,5 @@ fn payload(keys: &crate::identity::IdentityFile, env: &Value) -> Option<Value> {
     let seed = keys.xwing.get(enc.public());
     let opened =
         messaging_core::seal::testing::open_hybrid_unverified(&checked, &[enc], seed.as_slice());
-    opened.ok().map(|it| it.raw)
+    opened.ok().map(|opened| opened.raw)
 }

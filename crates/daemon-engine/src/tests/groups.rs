@@ -149,7 +149,7 @@ fn a_successor_gets_the_groups_and_the_title_but_not_the_status_or_the_turns() {
 fn only_the_person_ancestors_and_the_agent_peek_and_an_ancestor_cannot_turn_it_on() {
     let Desk { mut bench, person, lead, other, worker } = Desk::new();
     let mut peek = |by, params| {
-        bench.ask(by, "agents.peek", params).map(|it| it["turns"].as_array().unwrap().len())
+        bench.ask(by, "agents.peek", params).map(|peeked| peeked["turns"].as_array().unwrap().len())
     };
     for by in [&person, &lead, &worker] {
         assert_eq!(peek(by, json!({"agent": "w"})), Ok(1));

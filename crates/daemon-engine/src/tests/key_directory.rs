@@ -151,7 +151,7 @@ impl Directory {
     }
 
     pub(crate) fn closed(&mut self, at: usize, link: LinkId, now: Now) {
-        if let Some((_, conn)) = self.links.get(&at).copied().filter(|(it, _)| *it == link) {
+        if let Some((_, conn)) = self.links.get(&at).copied().filter(|(held, _)| *held == link) {
             self.links.remove(&at);
             self.preparers.remove(&conn);
             self.turn(now, In::Closed { conn });
@@ -159,7 +159,7 @@ impl Directory {
     }
 
     pub(crate) fn hear(&mut self, at: usize, link: LinkId, said: &str, now: Now) {
-        let Some((_, conn)) = self.links.get(&at).copied().filter(|(it, _)| *it == link) else {
+        let Some((_, conn)) = self.links.get(&at).copied().filter(|(held, _)| *held == link) else {
             return;
         };
         let frame = ClientFrame::parse(said.as_bytes(), usize::MAX).unwrap();
@@ -208,7 +208,7 @@ impl Directory {
     }
 
     fn link_of(&self, conn: ConnId) -> Option<(usize, LinkId)> {
-        self.links.iter().find(|(_, (_, it))| *it == conn).map(|(at, (link, _))| (*at, *link))
+        self.links.iter().find(|(_, (_, held))| *held == conn).map(|(at, (link, _))| (*at, *link))
     }
 
     fn hang_up(&mut self, conn: ConnId, code: u16) {

@@ -309,7 +309,9 @@ fn the_person_is_notified_of_each_end_of_their_own_task_but_a_cancel() {
         let update = json!({"taskId": task, "state": format!("TASK_STATE_{state}")});
         bench.ask(&offer, "task.update", update).unwrap();
         bench.settle();
-        let titles = Vec::from_iter(bench.daemons[LAPTOP].notified.drain(..).map(|it| it.title));
+        let titles = Vec::from_iter(
+            bench.daemons[LAPTOP].notified.drain(..).map(|notification| notification.title),
+        );
         let expected = outcome.map(|outcome| format!("Your task for alice/tests {outcome}"));
         assert_eq!(titles, Vec::from_iter(expected), "{state}");
     }

@@ -83,7 +83,7 @@ impl Scene {
     fn last_words(&mut self) -> Value {
         let listed = self.bench.call(1, CONN, "agents.list", json!({})).unwrap();
         let mut agents = listed["agents"].as_array().unwrap().iter();
-        agents.find(|it| it["agent"] == "billing").unwrap()["lastWords"].clone()
+        agents.find(|agent| agent["agent"] == "billing").unwrap()["lastWords"].clone()
     }
 
     fn attention(&mut self, at: usize, member: &str) -> usize {

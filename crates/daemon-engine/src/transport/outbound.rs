@@ -311,9 +311,8 @@ pub(crate) fn seal_until(
     // Only the verified roster chooses, so that no answer of a relay can cause a fallback.
     let (envelope, secret) = match &recipient.xwing {
         _ if to.device == from.device => (seal(&request, ephemeral, nonce)?, ephemeral),
-        Some(xwing) => {
-            seal_xwing(&request, xwing, random::bytes(cx.rng), nonce).map(|(it, key)| (it, *key))?
-        }
+        Some(xwing) => seal_xwing(&request, xwing, random::bytes(cx.rng), nonce)
+            .map(|(envelope, key)| (envelope, *key))?,
         None => (seal_padded(&request, ephemeral, nonce)?, ephemeral),
     };
     let keys = SealKeys { secret, recipient: recipient.enc };

@@ -207,7 +207,7 @@ fn outcome(
     let reach = engine.waiters.reach(session);
     if reach.trusted && row.state == Activity::Idle {
         let has_peer_turns =
-            engine.waiters.by_session.get(&session).is_some_and(|it| it.peer_turns);
+            engine.waiters.by_session.get(&session).is_some_and(|waiter| waiter.peer_turns);
         let mut causes = inbox::wakers(cx.tx, session, has_peer_turns.then_some(false))?;
         causes.extend(other_causes(engine, cx, session)?);
         if first_unmuted(engine, cx, causes)?.is_some() {

@@ -86,8 +86,8 @@ pub(crate) fn delivery(
 
 /// Whether the executor's device has confirmed the request.
 fn has_arrived(row: &TaskRow) -> bool {
-    row.delivery.is_some_and(|it| {
-        !it.stage.is_final() && !matches!(it.stage, Stage::Accepted | Stage::Relayed)
+    row.delivery.is_some_and(|delivery| {
+        !delivery.stage.is_final() && !matches!(delivery.stage, Stage::Accepted | Stage::Relayed)
     })
 }
 

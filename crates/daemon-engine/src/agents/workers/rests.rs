@@ -50,7 +50,7 @@ impl Rests {
     ) -> Result<(), StoreError> {
         self.dismiss(cx, resting.session);
         self.0.push(resting);
-        self.0.sort_by_key(|it| (it.until, it.session));
+        self.0.sort_by_key(|resting| (resting.until, resting.session));
 
         while let Some(oldest) = self.0.first().filter(|_| self.0.len() as u64 > max) {
             self.end(cx, oldest.session)?;
@@ -59,16 +59,16 @@ impl Rests {
     }
 
     pub(crate) fn named(&self, name: &SessionName) -> Option<&Resting> {
-        self.0.iter().find(|it| it.next.name == *name)
+        self.0.iter().find(|resting| resting.next.name == *name)
     }
 
     pub(crate) fn sessions(&self) -> Vec<SessionId> {
-        self.0.iter().map(|it| it.session).collect()
+        self.0.iter().map(|resting| resting.session).collect()
     }
 
     /// Removes a keeper without an answer.
     pub(crate) fn remove(&mut self, session: SessionId) -> Option<Resting> {
-        self.0.extract_if(.., |it| it.session == session).next()
+        self.0.extract_if(.., |resting| resting.session == session).next()
     }
 
     /// Ends a worker's rest for good, also if its keeper has not reconnected yet.
@@ -82,7 +82,7 @@ impl Rests {
     }
 
     fn dismiss(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) {
-        if let Some(resting) = self.remove(session).filter(|it| it.is_waiting) {
+        if let Some(resting) = self.remove(session).filter(|resting| resting.is_waiting) {
             resting.reply.refuse(cx, over());
         }
     }
@@ -93,8 +93,8 @@ impl Rests {
         cx: &mut Ctx<'_, '_>,
         is_connected: impl Fn(ConnId) -> bool,
     ) -> Result<(), StoreError> {
-        self.0.retain(|it| is_connected(it.reply.conn));
-        while let Some(oldest) = self.0.first().filter(|it| it.until <= cx.mono()) {
+        self.0.retain(|resting| is_connected(resting.reply.conn));
+        while let Some(oldest) = self.0.first().filter(|resting| resting.until <= cx.mono()) {
             self.end(cx, oldest.session)?;
         }
         Ok(())
@@ -102,10 +102,10 @@ impl Rests {
 
     /// Drops the keeper of a call that was already answered with an `internal` error.
     pub(crate) fn forget(&mut self, call: &CallKey) {
-        self.0.retain(|it| !it.reply.is_for(call));
+        self.0.retain(|resting| !resting.reply.is_for(call));
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        self.0.first().map(|it| it.until)
+        self.0.first().map(|resting| resting.until)
     }
 }

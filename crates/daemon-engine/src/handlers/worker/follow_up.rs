@@ -48,7 +48,8 @@ pub(in crate::handlers) fn of_message(
 ) -> CallResult<Option<Sent>> {
     let writer = call.session()?;
     let me = engine.ready()?.me;
-    let is_here = to.person == me.person && to.label.as_ref().is_none_or(|it| *it == me.label);
+    let is_here =
+        to.person == me.person && to.label.as_ref().is_none_or(|label| *label == me.label);
     let is_person = writer.is_cli() && engine.ipc.is_positively_person(call.conn());
     if !is_here || !is_person || params.task_id.is_some() || params.on_behalf_of.is_some() {
         return Ok(None);
@@ -64,7 +65,7 @@ pub(in crate::handlers) fn of_message(
     let scope = spawn::key_scope(writer);
     let first = Repeat::new(&scope, key, "idempotencyKey", &Value::Null)?.first::<Ulid>(cx)?;
     if let Some(task) = first
-        && executor::of(cx, &task)?.is_some_and(|it| it.session_name == to.session)
+        && executor::of(cx, &task)?.is_some_and(|record| record.session_name == to.session)
         && Some(prompt_of(cx, &task)?) == text
     {
         return Ok(Some(sent_as(cx, &task, &address)?));
@@ -90,7 +91,7 @@ pub(crate) fn continue_for_approver(
     message: &Message,
 ) -> CallResult<bool> {
     let Some(resting) = resting(engine, cx, name)? else { return Ok(false) };
-    let is_text = message.parts.iter().all(|it| matches!(it.content, a2a::Content::Text(_)));
+    let is_text = message.parts.iter().all(|part| matches!(part.content, a2a::Content::Text(_)));
     let text = only_text(message.texts().map(Some)).filter(|_| is_text);
 
     mailbox::reserve(cx)?;
@@ -112,11 +113,11 @@ pub(crate) fn answer_approver(
     let context = executor::of(cx, task)?.map(|task| task.context_id).unwrap_or_default();
     let mail = context.strip_prefix(FOR_MAIL).and_then(|id| Ulid::parse(id).ok());
     let item = mail.map(|id| inbox::by_id(cx.tx, &id)).transpose()?.flatten();
-    let Some(item) = item.filter(|it| it.stage != Stage::Replied) else { return Ok(()) };
+    let Some(item) = item.filter(|item| item.stage != Stage::Replied) else { return Ok(()) };
 
     let facts = format!("The worker {}.\n{}", result.summary(), observed.describe(10));
     let texts = [facts.as_str(), result.output.as_untrusted(), result.stderr.as_untrusted()];
-    let parts = texts.iter().filter(|it| !it.is_empty()).map(|text| json!({"text": text}));
+    let parts = texts.iter().filter(|text| !text.is_empty()).map(|text| json!({"text": text}));
     split_refusal(automatic::reply(engine, cx, worker, &item, parts.collect())).map(drop)
 }
 
@@ -152,7 +153,7 @@ fn run(
     key: Option<Printable<1, 128>>,
     context: Option<&str>,
 ) -> CallResult<Ulid> {
-    let text = text.filter(|it| !it.trim().is_empty() && !it.contains('\0'));
+    let text = text.filter(|text| !text.trim().is_empty() && !text.contains('\0'));
     let text = text.ok_or_else(|| field("parts", "a finished worker accepts only text"))?;
     let prompt = Str::new(text).map_err(|_| {
         Halt::refused(Code::TooLarge, "a finished worker accepts at most 100,000 bytes of text")

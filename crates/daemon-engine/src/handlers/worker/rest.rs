@@ -30,12 +30,13 @@ pub(in crate::handlers) fn rest(
     let row = of_keeper(cx.tx, &params.keeper_key)?;
     // The run began between two calls, or the answer was lost.
     if let Some(begun) = workers::by_keeper(cx.tx, &sessions::key_hash(&params.next.keeper_key)?)? {
-        let begun = Some(begun).filter(|it| it.result.is_none()).ok_or_else(rests::over)?;
+        let begun = Some(begun).filter(|worker| worker.result.is_none()).ok_or_else(rests::over)?;
         return Ok(Answer::Now(follow_up::order(engine, cx, begun)?));
     }
 
     let session = session_rows::get(cx.tx, row.session)?.ok_or(StoreError::Corrupt)?;
-    let rested = row.result.as_ref().map_or(0, |it| cx.wall().0.saturating_sub(it.ended_at.0));
+    let rested =
+        row.result.as_ref().map_or(0, |result| cx.wall().0.saturating_sub(result.ended_at.0));
     let is_current = params.version == env!("CARGO_PKG_VERSION") && rested < REST_MS;
     if !is_current || !may_rest(cx.tx, &row, &session.name)? {
         return Err(rests::over().into());
@@ -62,8 +63,9 @@ pub(in crate::handlers) fn rest(
 /// worker and no offer.
 fn may_rest(view: &View<'_>, row: &WorkerRow, name: &SessionName) -> Result<bool, StoreError> {
     for ancestor in lineage::ancestors(view, row.session)? {
-        let has_ended = workers::get(view, ancestor)?.is_some_and(|it| it.result.is_some());
-        if has_ended || session_rows::get(view, ancestor)?.is_some_and(|it| it.is_offer()) {
+        let has_ended = workers::get(view, ancestor)?.is_some_and(|worker| worker.result.is_some());
+        if has_ended || session_rows::get(view, ancestor)?.is_some_and(|session| session.is_offer())
+        {
             return Ok(false);
         }
     }

@@ -171,7 +171,8 @@ impl Relocation {
 
 /// Gives up on a relay that takes too long.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
-    let is_late = |it: &mut Relocation| it.deadline().is_some_and(|by| by <= cx.mono());
+    let is_late =
+        |relocation: &mut Relocation| relocation.deadline().is_some_and(|by| by <= cx.mono());
     if let Some(relocation) = engine.flows.relocation.take_if(is_late) {
         let words = "the relay did not answer in time";
         relocation.fail(engine, cx, Refusal::new(Code::RelayUnavailable, words));
@@ -180,7 +181,9 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 
 /// Gives up on a relay that is unreachable, or that disconnected before its welcome.
 pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
-    if let Some(relocation) = engine.flows.relocation.take_if(|it| it.deadline().is_some()) {
+    if let Some(relocation) =
+        engine.flows.relocation.take_if(|relocation| relocation.deadline().is_some())
+    {
         let words =
             engine.link.last_error().map_or("the relay is not responding", |error| error.words);
         relocation.fail(engine, cx, Refusal::new(Code::RelayUnavailable, words));
@@ -194,7 +197,7 @@ pub(super) fn saved(
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
-    let is_ours = |it: &mut Relocation| matches!(it.stage, Stage::Saving(own) if own == token);
+    let is_ours = |relocation: &mut Relocation| matches!(relocation.stage, Stage::Saving(own) if own == token);
     let Some(relocation) = engine.flows.relocation.take_if(is_ours) else { return Ok(()) };
     if !ok {
         let words = "config.json could not be written";

@@ -48,7 +48,7 @@ fn meet_all<'p>(
 /// Lists the persons among these who were never looked up.
 fn unread<'p>(realm: &Realm, persons: impl IntoIterator<Item = &'p PersonId>) -> Vec<HostedPerson> {
     let Some(directory) = realm.directory() else { return Vec::new() };
-    let hosted = persons.into_iter().filter_map(|it| HostedPerson::parse(it.as_str()).ok());
+    let hosted = persons.into_iter().filter_map(|person| HostedPerson::parse(person.as_str()).ok());
     hosted.filter(|person| !directory.has_read(person)).collect()
 }
 
@@ -105,7 +105,8 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
     // A person's address may be newer than their cached record.
     let tried = &engine.key_directory.parked.learned.read;
     let older = found.iter().filter(|person| !has(person) && !tried.contains_key(*person));
-    let older: Vec<_> = older.filter_map(|it| HostedPerson::parse(it.as_str()).ok()).collect();
+    let older: Vec<_> =
+        older.filter_map(|person| HostedPerson::parse(person.as_str()).ok()).collect();
     if !older.is_empty() {
         return Err(Halt::NeedsLookup(older, Freshness::Latest));
     }

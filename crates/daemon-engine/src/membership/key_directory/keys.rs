@@ -34,7 +34,7 @@ pub(super) struct Making {
 
 impl Making {
     pub(super) fn forget(&mut self, call: &CallKey) {
-        self.waiting.retain(|it| !it.reply.is_for(call));
+        self.waiting.retain(|waiter| !waiter.reply.is_for(call));
     }
 }
 

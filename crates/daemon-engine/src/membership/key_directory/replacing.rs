@@ -35,7 +35,7 @@ pub(super) struct Waiting(Vec<Replacer>);
 
 impl Waiting {
     pub(super) fn forget(&mut self, call: &CallKey) {
-        self.0.retain(|it| !it.reply.is_for(call));
+        self.0.retain(|waiter| !waiter.reply.is_for(call));
     }
 }
 

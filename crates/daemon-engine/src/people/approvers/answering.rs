@@ -82,8 +82,12 @@ impl RemotePrompts {
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        let times = |it: &RemotePrompt| {
-            [Some(it.expires), it.notify_at, it.caller.as_ref().map(|(_, until)| *until)]
+        let times = |prompt: &RemotePrompt| {
+            [
+                Some(prompt.expires),
+                prompt.notify_at,
+                prompt.caller.as_ref().map(|(_, until)| *until),
+            ]
         };
         self.open.iter().flat_map(times).flatten().min()
     }

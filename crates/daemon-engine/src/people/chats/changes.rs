@@ -128,7 +128,7 @@ fn still_true(
 
     match op {
         ChannelOp::Create { .. } if is_member(to) => {
-            record.iter().flat_map(|it| whole(realm, it)).collect()
+            record.iter().flat_map(|record| whole(realm, record)).collect()
         }
         ChannelOp::Invite { persons } => {
             each(persons, true, |persons| ChannelOp::Invite { persons })

@@ -199,7 +199,7 @@ fn settle(
                 json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
             match class(engine, cx, row, &message, answer)? {
                 Ok(class) => {
-                    let was_judged = row.shown.as_ref().is_some_and(|it| it.reason.is_some());
+                    let was_judged = row.shown.as_ref().is_some_and(|shown| shown.reason.is_some());
                     let released = Released {
                         envelope,
                         payload,

@@ -67,7 +67,13 @@ pub(crate) fn present(
     }
     held::insert(cx.tx, row, envelope, payload)?;
     receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
-    notices::request(engine, cx, &row.id, &row.person, row.shown.as_ref().map(|it| &it.from))?;
+    notices::request(
+        engine,
+        cx,
+        &row.id,
+        &row.person,
+        row.shown.as_ref().map(|shown| &shown.from),
+    )?;
     cx.log(LogEvent::InboundHeld { device: row.device });
     Ok(Ok(()))
 }

@@ -100,7 +100,8 @@ fn lapse(
         return Ok(());
     };
     let resigned = resign(grant, &ready.keys.identity.signing, cx.wall().max(grant.ts), false);
-    let Some(Resigned { grant: kept, lapsed }) = resigned.ok().filter(|it| !it.lapsed.is_empty())
+    let Some(Resigned { grant: kept, lapsed }) =
+        resigned.ok().filter(|resigned| !resigned.lapsed.is_empty())
     else {
         return Ok(());
     };

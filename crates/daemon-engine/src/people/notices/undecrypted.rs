@@ -36,7 +36,7 @@ pub(crate) fn unopened(
     code: Code,
 ) -> Result<(), StoreError> {
     let from = &envelope.from.device;
-    let is_receipt = envelope.sealed().is_some_and(|it| it.kind == SealedType::Receipt);
+    let is_receipt = envelope.sealed().is_some_and(|sealed| sealed.kind == SealedType::Receipt);
     if !is_receipt || !is_undecrypted(Some(code)) || !sent::awaits_receipt(cx.tx, from)? {
         return Ok(());
     }

@@ -34,7 +34,11 @@ impl Directory {
         let binds =
             |entry: &LogEntry| entry.device() == own && matches!(entry.op(), LogOp::Bind { .. });
         let entries = self.own_log()?.log.entries();
-        entries.iter().map(|logged| &logged.entry).find(|entry| binds(entry)).map(|it| it.seq().0)
+        entries
+            .iter()
+            .map(|logged| &logged.entry)
+            .find(|entry| binds(entry))
+            .map(|entry| entry.seq().0)
     }
 
     /// Lists the events after `place` about the other devices of this home's person, except entries

@@ -80,7 +80,8 @@ pub(crate) fn enter(
     live: Option<Live>,
 ) -> Result<Entered, StoreError> {
     let machine = raw.get("machine").and_then(Value::as_str).and_then(|id| id.parse().ok());
-    let hybrid = machine.filter(|it| engine.realm.device(it).is_some_and(|it| it.xwing.is_some()));
+    let hybrid =
+        machine.filter(|id| engine.realm.device(id).is_some_and(|device| device.xwing.is_some()));
 
     match engine.realm.apply(raw, live) {
         Ok(applied) => {
@@ -106,7 +107,7 @@ fn alert_downgrade(
     machine: &MachineId,
     entry: &Entry,
 ) -> Result<(), StoreError> {
-    let Some(device) = engine.realm.device(machine).filter(|it| it.xwing.is_none()) else {
+    let Some(device) = engine.realm.device(machine).filter(|device| device.xwing.is_none()) else {
         return Ok(());
     };
     let (source, why) = if entry.by() == machine {
@@ -201,7 +202,7 @@ fn changed(
         on_device_added(engine, cx, &member.machine)?;
     }
     if let Op::MemberRekey { machine, .. } = applied.entry.op() {
-        if engine.realm.device(machine).is_some_and(|it| it.xwing.is_some()) {
+        if engine.realm.device(machine).is_some_and(|device| device.xwing.is_some()) {
             store::notices::ack(cx.tx, &format!("a_revoked_{machine}"), cx.now.wall)?;
         }
         chats::resend_changes(engine, cx)?;

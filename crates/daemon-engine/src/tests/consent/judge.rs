@@ -38,12 +38,12 @@ impl Town {
         self.bench.daemons[at]
             .questions
             .iter()
-            .map(|(_, it)| it["text"].as_str().unwrap())
+            .map(|(_, question)| question["text"].as_str().unwrap())
             .collect()
     }
 
     fn ends(&mut self, at: usize, text: &str, output: Result<&str, WakeEnd>) {
-        let index = self.running(at).iter().position(|it| *it == text).unwrap();
+        let index = self.running(at).iter().position(|running| *running == text).unwrap();
         let (call, _) = self.bench.daemons[at].questions.remove(index);
         self.bench.input(at, In::Judged { call, output: output.map(Into::into) });
         self.bench.advance(500);
@@ -96,7 +96,7 @@ fn another_persons_requests_and_items_have_flags_and_own_mail_has_none() {
     town.bench.send(&other, "bob/web", HOSTILE);
     let page = town.bench.ask(&town.bob, "inbox.list", json!({})).unwrap();
     let shown: Vec<&Value> =
-        page["items"].as_array().unwrap().iter().map(|it| &it["flags"]).collect();
+        page["items"].as_array().unwrap().iter().map(|item| &item["flags"]).collect();
     assert_eq!(shown, [&Value::Null, &Value::Null, &json!(["override-cue"]), &flags]);
 }
 
@@ -267,7 +267,10 @@ fn outgoing_mail_leaves_in_order_and_only_after_a_pass() {
     town.decides(ALICE, "one", "pass");
     assert_eq!(town.texts(), ["one", "two"]);
     let results = calls.map(|call| town.sent(&call).unwrap());
-    assert_eq!(results.each_ref().map(|it| it["code"].as_str()), [None, Some("refused"), None]);
+    assert_eq!(
+        results.each_ref().map(|result| result["code"].as_str()),
+        [None, Some("refused"), None]
+    );
     assert_eq!(town.task_state(&results[1]["taskId"]), "TASK_STATE_REJECTED");
     assert_eq!(town.bench.ask(&town.alice, "news.list", json!({})).unwrap()["entries"], json!([]));
 }

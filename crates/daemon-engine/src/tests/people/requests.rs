@@ -87,7 +87,8 @@ fn whoever_asks_sends_one_copy_a_device_and_no_card() {
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     bench.advance(60_000);
     let letters: Vec<_> = sent(&bench, ALICE).split_off(before);
-    let mut to: Vec<&str> = letters.iter().filter_map(|it| it["to"]["device"].as_str()).collect();
+    let mut to: Vec<&str> =
+        letters.iter().filter_map(|letter| letter["to"]["device"].as_str()).collect();
     to.sort_unstable();
     let devices = [CAROL, phone].map(|at| bench.machine(at).to_string());
     let mut devices = devices.each_ref().map(String::as_str);

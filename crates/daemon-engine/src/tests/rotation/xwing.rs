@@ -149,7 +149,7 @@ fn a_malformed_key_or_an_admins_splits_no_roster_and_raises_a_notice() {
     let unreduced = b64::encode(&[0xff; 1_216]);
     let own =
         [json!(unreduced), json!(valid[4..]), json!(format!("{valid}==")), json!(7), Value::Null];
-    for (by, xwing) in own.map(|it| (1, it)).into_iter().chain([(0, json!(valid))]) {
+    for (by, xwing) in own.map(|key| (1, key)).into_iter().chain([(0, json!(valid))]) {
         let mut scene = Scene::new();
         scene.rekey(by, current(&scene.bench), Some(xwing));
         assert_eq!(scene.bench.engine(0).realm.head(), scene.bench.relay.roster.head());

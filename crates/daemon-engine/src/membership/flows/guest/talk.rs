@@ -362,7 +362,7 @@ pub(in crate::membership::flows) fn refusal(nack: &Nack) -> Refusal {
             if nack
                 .message
                 .as_ref()
-                .is_some_and(|it| it.as_str() == messaging_wire::refusals::TEAMS) =>
+                .is_some_and(|message| message.as_str() == messaging_wire::refusals::TEAMS) =>
         {
             Refusal::new(Code::Forbidden, "the relay has as many teams as its --max-teams allows")
         }

@@ -52,7 +52,8 @@ impl DirectoryClient {
     /// Adds an envelope with a diverged anchor to the evidence of the alarm that it raised, unless
     /// the evidence already has an envelope.
     pub fn testify(&mut self, step: &mut Step<'_>, size: u64, root: &Hash, envelope: &Value) {
-        let Some(alarm) = self.alarm.as_mut().filter(|it| it.kind == AlarmKind::Directory) else {
+        let Some(alarm) = self.alarm.as_mut().filter(|alarm| alarm.kind == AlarmKind::Directory)
+        else {
             return;
         };
         let named = json!({"size": size, "root": root});
@@ -111,8 +112,9 @@ impl DirectoryClient {
                 return Some(Err(Failure::new(Code::DirectoryUnavailable, "directory")));
             }
             (Some(Relation::Unsettled), Some((sth, _))) => {
-                if !self.line.waits_for(|it| matches!(it, About::Anchor(it) if it.is(size, &root)))
-                {
+                if !self.line.waits_for(
+                    |about| matches!(about, About::Anchor(anchor) if anchor.is(size, &root)),
+                ) {
                     let ask = SthAsk {
                         size: Some(sth.size.get()),
                         from: Some(size),

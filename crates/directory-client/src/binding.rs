@@ -224,7 +224,7 @@ impl DirectoryClient {
     /// Records entries before they are sent. An entry that was not recorded must have been signed
     /// by another copy of this home.
     pub(crate) fn signs(&mut self, entries: impl IntoIterator<Item = Hash>) {
-        let held = self.own.subject().and_then(|it| self.view.as_ref()?.person(it));
+        let held = self.own.subject().and_then(|person| self.view.as_ref()?.person(person));
         for entry in entries {
             self.own.signs(entry, |old| {
                 held.is_some_and(|held| place_of(&held.log, &[*old]).is_some())
@@ -271,7 +271,7 @@ impl DirectoryClient {
                 self.keep_own(step);
             }
         }
-        let held = self.own.person.as_ref().and_then(|it| self.view.as_ref()?.person(it));
+        let held = self.own.person.as_ref().and_then(|person| self.view.as_ref()?.person(person));
         if self.restored.is_none() && held.is_some_and(|state| self.own.has_twin(state)) {
             self.raise_restored(step);
         }
@@ -345,7 +345,7 @@ impl DirectoryClient {
                 self.admitted = None;
                 let was_trying = self.own.trying.take().is_some();
                 let replace = self.own.replace.as_mut();
-                let was_bound = replace.is_some_and(|it| std::mem::take(&mut it.bound));
+                let was_bound = replace.is_some_and(|replace| std::mem::take(&mut replace.bound));
                 if was_trying || was_bound {
                     self.keep_own(step);
                 }

@@ -144,7 +144,8 @@ impl DirectoryClient {
             (Ok(state), Some(view)) if row.size <= self.heads.size() => {
                 // The time of the last message to or from a person is not stored, so treat every
                 // person who has a log as a contact.
-                let is_there = matches!(&state, PersonState::Live(it) if it.log.head().is_some());
+                let is_there =
+                    matches!(&state, PersonState::Live(live) if live.log.head().is_some());
                 let known = Known {
                     size: row.size,
                     at: Stamp::stored(row.verified_at),

@@ -186,8 +186,9 @@ impl Heads {
     /// ones or conflicts with one.
     pub(crate) fn contradicts(&mut self, sth: &TreeHead) -> Option<TreeHead> {
         let earlier = self.held.as_ref().map(|held| &held.sth).into_iter().chain(&self.told);
-        let differs =
-            |it: &&TreeHead| it.size == sth.size && it.root != sth.root && it.realm == sth.realm;
+        let differs = |head: &&TreeHead| {
+            head.size == sth.size && head.root != sth.root && head.realm == sth.realm
+        };
         if let Some(other) = earlier.into_iter().find(differs) {
             return self.is_signed(sth).then(|| other.clone());
         }
@@ -219,7 +220,9 @@ impl Heads {
         // If there are two conflicting rotations of the same key, only the keys up to that point
         // are undisputed.
         let served = is.all_rotations();
-        let disputed = |it: &KeyRotation| served.iter().any(|one| one.old == it.old && one != it);
+        let disputed = |rotation: &KeyRotation| {
+            served.iter().any(|one| one.old == rotation.old && one != rotation)
+        };
         if let Some(at) = told.rotations.iter().position(disputed) {
             told.rotations.truncate(at);
         }

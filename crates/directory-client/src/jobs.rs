@@ -161,7 +161,7 @@ impl DirectoryClient {
             // A sign-in that was already approved completes its purpose and reports the result.
             self.cancel_login(step);
         } else {
-            self.jobs.all.retain(|it| it.id != job);
+            self.jobs.all.retain(|other| other.id != job);
         }
         self.tend(step);
     }

@@ -57,7 +57,7 @@ pub(crate) fn row(person: &HostedPerson, state: &PersonState, known: &Known) -> 
     let (log, keys) = match state {
         PersonState::Live(held) => {
             let entries: Vec<&str> =
-                held.log.entries().iter().map(|it| it.entry.canonical().as_str()).collect();
+                held.log.entries().iter().map(|logged| logged.entry.canonical().as_str()).collect();
             let keys: Vec<&KeysStatement> = held.keys.values().collect();
             (format!("[{}]", entries.join(",")), text::json(&keys))
         }

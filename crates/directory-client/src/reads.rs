@@ -144,7 +144,7 @@ impl DirectoryClient {
         since: Mono,
     ) -> Option<CommittedPerson> {
         let found = self.reads.person_head.as_ref();
-        if let Some(found) = found.filter(|it| it.person == *person && it.asked >= since) {
+        if let Some(found) = found.filter(|found| found.person == *person && found.asked >= since) {
             return Some(found.committed.clone());
         }
         let is_asked = self.line.waits_for(|about| matches!(about, About::PersonHead { .. }));
@@ -208,7 +208,7 @@ impl DirectoryClient {
             self.reads.wants.clear();
             return;
         }
-        let is_asked = self.line.waits_for(|it| matches!(it, About::Head(_) | About::Views));
+        let is_asked = self.line.waits_for(|about| matches!(about, About::Head(_) | About::Views));
         if is_asked || self.reads.waits_for_keys() || !self.line.is_up() {
             return;
         }

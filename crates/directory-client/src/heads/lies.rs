@@ -40,7 +40,8 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
 
     // The proof for the adopted head's last epoch yields the root at that size, so the directory's
     // own proof shows the fork.
-    let proof: Option<&EpochProof> = epoch.as_ref().filter(|it| it.index == held.last_epoch());
+    let proof: Option<&EpochProof> =
+        epoch.as_ref().filter(|proof| proof.index == held.last_epoch());
     if let Some(Ok(root)) = proof.map(|epoch| epoch.root_then(sth))
         && root != held.root
     {

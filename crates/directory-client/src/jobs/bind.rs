@@ -99,11 +99,12 @@ impl DirectoryClient {
         }
 
         let judged = self.judge_token(step, &bind.token);
-        let (claims, person) = match judged.map(|it| it.and_then(|it| Ok((it.person()?, it)))) {
-            None => return Next::Wait,
-            Some(Err(failure)) => return Next::End(Err(Refused::from(failure))),
-            Some(Ok((person, claims))) => (claims, person),
-        };
+        let (claims, person) =
+            match judged.map(|judged| judged.and_then(|claims| Ok((claims.person()?, claims)))) {
+                None => return Next::Wait,
+                Some(Err(failure)) => return Next::End(Err(Refused::from(failure))),
+                Some(Ok((person, claims))) => (claims, person),
+            };
 
         if self.line.challenge().is_none() || !self.has_newer_head(step.now.mono, &mut bind.newer) {
             return Next::Wait;

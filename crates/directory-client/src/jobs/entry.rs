@@ -316,11 +316,11 @@ impl Entry {
                 vec![(LogOp::Unbind { reason: *reason }, *device, jelly())]
             }
             What::Erase => {
-                let others = log.current_devices().into_iter().filter(|it| it.device != *own);
+                let others = log.current_devices().into_iter().filter(|other| other.device != *own);
                 let removed = || LogOp::Unbind { reason: UnbindReason::Removed };
                 let itself = LogOp::Unbind { reason: UnbindReason::Itself };
                 others
-                    .map(|it| (removed(), it.device, jelly()))
+                    .map(|other| (removed(), other.device, jelly()))
                     .chain([(itself, *own, Authority::Itself)])
                     .collect()
             }

@@ -181,7 +181,7 @@ impl DirectoryClient {
                 matches!(entry.authority(), Authority::Device { link, .. } if **link == *request);
             carries && matches!(entry.op(), LogOp::Bind { .. })
         };
-        log.entries().iter().map(|it| &it.entry).find(|entry| approves(entry)).cloned()
+        log.entries().iter().map(|logged| &logged.entry).find(|entry| approves(entry)).cloned()
     }
 
     /// Records the entry as this device's own, so that it is not attributed to another copy of this
@@ -207,7 +207,7 @@ impl DirectoryClient {
     /// device is approved.
     pub(crate) fn owner_came(&mut self, step: &Step<'_>, reply: &PersonsAt) {
         let named = reply.persons.first().and_then(|head| head.get("person"));
-        let person = named.and_then(Value::as_str).and_then(|it| HostedPerson::parse(it).ok());
+        let person = named.and_then(Value::as_str).and_then(|text| HostedPerson::parse(text).ok());
         for job in &mut self.jobs.all {
             if let Doing::Link(linking) = &mut job.doing {
                 linking.found = person.clone().map(|person| (person, step.now.mono));

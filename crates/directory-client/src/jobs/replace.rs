@@ -42,7 +42,8 @@ impl DirectoryClient {
             // Record the replacement before the new keys exist, so that a later process that finds
             // them knows which device they replace.
             let before = self.own.replace.take();
-            let earlier = before.map(|it| it.earlier.into_iter().chain([it.predecessor]).collect());
+            let earlier = before
+                .map(|before| before.earlier.into_iter().chain([before.predecessor]).collect());
             self.own.replace = Some(Replace {
                 predecessor: device,
                 earlier: earlier.unwrap_or_default(),
@@ -157,7 +158,7 @@ impl DirectoryClient {
                 return None;
             }
             let entries = log.entries().iter().rev().map(|logged| &logged.entry);
-            let seq = entries.into_iter().find(|it| *it.device() == next).map(LogEntry::seq);
+            let seq = entries.into_iter().find(|entry| *entry.device() == next).map(LogEntry::seq);
             if is_last {
                 return self.replaced(step, next, seq?);
             }
@@ -175,7 +176,7 @@ impl DirectoryClient {
     ) -> Option<Done> {
         let replace = self.own.replace.as_mut()?;
         if !replace.earlier.is_empty() {
-            replace.earlier.retain(|it| *it != predecessor);
+            replace.earlier.retain(|earlier| *earlier != predecessor);
             self.keep_own(step);
             return None;
         }

@@ -137,9 +137,11 @@ impl DirectoryClient {
     fn evict_persons(&mut self, step: &mut Step<'_>) {
         while self.persons.len() > PERSONS {
             let others = self.persons.iter();
-            let others = others.filter(|(it, known)| known.dealt == Ms(0) && !self.is_own(it));
-            let oldest = others.min_by_key(|(it, known)| (!self.is_absent(it), known.at.wall));
-            let Some(oldest) = oldest.map(|(it, _)| it.clone()) else { return };
+            let others =
+                others.filter(|(other, known)| known.dealt == Ms(0) && !self.is_own(other));
+            let oldest =
+                others.min_by_key(|(other, known)| (!self.is_absent(other), known.at.wall));
+            let Some(oldest) = oldest.map(|(other, _)| other.clone()) else { return };
             self.persons.remove(&oldest);
             if let Some(view) = &mut self.view {
                 view.hold(&oldest, PersonState::Erased);

@@ -69,7 +69,8 @@ impl DirectoryClient {
         let mut misread = BTreeMap::new();
         for raw in &reply.persons {
             let named = raw.get("person").and_then(Value::as_str);
-            let Some(asked) = round.persons.iter().find(|it| Some(it.as_str()) == named) else {
+            let Some(asked) = round.persons.iter().find(|person| Some(person.as_str()) == named)
+            else {
                 continue;
             };
             match PersonView::read(raw) {
@@ -83,7 +84,10 @@ impl DirectoryClient {
         // Persons after the last one served did not fit in the answer. Missing persons before it
         // were left out.
         let is_there = |person: &HostedPerson| served.iter().any(|view| view.person == *person);
-        let last = round.persons.iter().rposition(|it| is_there(it) || misread.contains_key(it));
+        let last = round
+            .persons
+            .iter()
+            .rposition(|person| is_there(person) || misread.contains_key(person));
         let through = last.map_or(round.persons.len(), |at| at.saturating_add(1));
         let later = step.now.mono.plus(LEFT_OUT_MS);
         for person in round.persons.iter().take(through).filter(|person| !is_there(person)) {

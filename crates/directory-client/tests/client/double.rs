@@ -62,7 +62,7 @@ impl Double {
         let mut home = Home::new(&pins, 1, now);
         home.keys = Some(Identity::from_secrets(*key(1).seed(), [1; 32]));
         let log = realm.state_of("alice").log;
-        let entries: Vec<Hash> = log.entries().iter().map(|it| *it.entry.hash()).collect();
+        let entries: Vec<Hash> = log.entries().iter().map(|logged| *logged.entry.hash()).collect();
         let own = json!({"person": realm.person("alice"), "device": home.device(), "entries": entries, "keysSeq": 1});
         home.store.own = Some(own.to_string());
         home.restart(now);
@@ -223,7 +223,7 @@ impl Double {
     }
 
     fn account(&self, person: &HostedPerson) -> &'static str {
-        ACCOUNTS.into_iter().find(|it| self.realm.person(it) == *person).unwrap()
+        ACCOUNTS.into_iter().find(|account| self.realm.person(account) == *person).unwrap()
     }
 }
 

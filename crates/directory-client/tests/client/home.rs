@@ -153,7 +153,7 @@ impl Home {
     /// Returns the result of the last read of this person.
     pub(crate) fn read_ended(&self, person: &HostedPerson) -> Option<Result<(), Code>> {
         self.events.iter().rev().find_map(|event| match event {
-            Event::Read { person: it, outcome } if it == person => {
+            Event::Read { person: read, outcome } if read == person => {
                 Some(outcome.map_err(|failure| failure.code))
             }
             _ => None,
@@ -163,7 +163,7 @@ impl Home {
     /// How a job ended, if it did.
     pub(crate) fn ended(&self, job: JobId) -> Option<Result<Done, Refused>> {
         self.events.iter().find_map(|event| match event {
-            Event::Ended { job: it, outcome } if *it == job => Some(outcome.clone()),
+            Event::Ended { job: ended, outcome } if *ended == job => Some(outcome.clone()),
             _ => None,
         })
     }

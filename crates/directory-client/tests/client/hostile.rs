@@ -112,7 +112,7 @@ fn a_directory_that_says_again_and_again_that_this_device_is_gone_costs_one_conn
         double.now = Now { wall: double.now.wall.plus(100), mono: double.now.mono.plus(100) };
         let gone = named(&double.realm.sth(), "unbound");
         let ((), effects) = double.home.step(double.now, |client, step| client.heard(step, gone));
-        redials += effects.iter().filter(|it| matches!(it, Effect::Redial)).count();
+        redials += effects.iter().filter(|effect| matches!(effect, Effect::Redial)).count();
         double.link();
     }
     assert_eq!(redials, 1);
@@ -190,7 +190,7 @@ impl Anything {
         let what = self.below(12);
         let pick = self.below(usize::MAX);
         let reply = self.reply();
-        let id = self.asked.get(pick % self.asked.len().max(1)).map(|it| it.req.clone());
+        let id = self.asked.get(pick % self.asked.len().max(1)).map(|ask| ask.req.clone());
         let web = self.web.get(pick % self.web.len().max(1)).copied();
         let wait = [0, 1, 1_000, u64::MAX][pick % 4];
         let person = self.double.realm.person(["alice", "bob", "mallory"][pick % 3]);

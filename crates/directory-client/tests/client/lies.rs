@@ -21,7 +21,7 @@ fn told(double: &mut Double) -> (String, Option<Weight>) {
     let stored = double.home.store.alarm.clone().unwrap();
     assert!(stored.contains(r#""kind":"directory""#));
     let text = alarm.evidence.to_string();
-    let checked = Evidence::read(text.as_bytes()).ok().and_then(|it| it.verify().ok());
+    let checked = Evidence::read(text.as_bytes()).ok().and_then(|evidence| evidence.verify().ok());
     // Nothing was adopted after the alarm, and a restart does not change that.
     let kept = double.home.client.head().unwrap();
     assert!(kept.size >= held.size && kept.ts >= held.ts);

@@ -67,7 +67,7 @@ fn a_sign_in_removes_a_device_or_erases_the_person() {
     assert_eq!(name, LoginPurpose::Remove);
     approve(&mut world, &typed, Some("alice"));
     assert!(
-        matches!(end(&mut world, keeper, job), Ok(Done::Entry { device: it, .. }) if it == device)
+        matches!(end(&mut world, keeper, job), Ok(Done::Entry { device: entered, .. }) if entered == device)
     );
     let (job, typed, _) = begin(&mut world, keeper, LoginFor::Erase);
     approve(&mut world, &typed, Some("alice"));
@@ -89,7 +89,7 @@ fn another_account_a_denial_and_a_code_that_nobody_types_bind_nobody() {
         }
         assert_eq!(code(end(&mut world, home, job)), expected);
         let failed = matches!(world.homes[home].client.login(),
-            LoginState::Failed { purpose: it, failure } if *it == purpose && failure.code == expected);
+            LoginState::Failed { purpose: failed, failure } if *failed == purpose && failure.code == expected);
         assert!(failed);
         assert_eq!(world.homes[home].count("dir.append"), 0);
     }

@@ -165,14 +165,14 @@ fn whoever_waited_is_told_when_everybody_who_came_with_them_is_known() {
     let persons = [world.person("bob"), world.person("carol")];
     world.homes[alice].events.clear();
     world.step(alice, |client, step| client.read(step, persons.clone(), Freshness::Latest));
-    world.until(|world| persons.iter().all(|it| world.homes[alice].read_ended(it).is_some()));
+    world.until(|world| {
+        persons.iter().all(|person| world.homes[alice].read_ended(person).is_some())
+    });
     let events = &world.homes[alice].events;
     let told = events.iter().position(|event| matches!(event, Event::Read { .. })).unwrap();
-    assert!(
-        persons
-            .iter()
-            .all(|it| events.iter().take(told).any(|event| *event == Event::Person(it.clone())))
-    );
+    assert!(persons.iter().all(|person| {
+        events.iter().take(told).any(|event| *event == Event::Person(person.clone()))
+    }));
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn made_up_persons_take_nobodys_place_among_those_who_are_watched() {
     let ghosts: Vec<_> = (0..600).map(|number| world.person(&format!("ghost{number}"))).collect();
     world.step(alice, |client, step| client.read(step, ghosts.clone(), Freshness::First));
     world.pass(60_000);
-    assert!(ghosts.iter().all(|it| world.homes[alice].read_ended(it) == Some(Ok(()))));
+    assert!(ghosts.iter().all(|ghost| world.homes[alice].read_ended(ghost) == Some(Ok(()))));
     let lists = world.homes[alice].asks.iter().filter_map(|ask| match ask {
         DirAsk::Watch(persons) => Some(persons),
         _ => None,

@@ -143,7 +143,7 @@ fn a_sign_in_vouches_for_one_act_so_a_replacement_takes_two() {
     };
     let token = sign_in(&mut world);
     let done = world.does(home, replace(Some(token.clone()))).unwrap();
-    assert!(matches!(done, Done::Entry { device: it, .. } if it == device));
+    assert!(matches!(done, Done::Entry { device: entered, .. } if entered == device));
     let wanted = Replacing::Token { device, bound: true };
     assert_eq!(replacing(world.does(home, replace(None))), wanted);
     assert!(matches!(
@@ -203,7 +203,7 @@ fn devices(world: &mut World, reader: usize, account: &str) -> Vec<messaging_cor
     world.reads(reader, &person, messaging_directory_client::Freshness::Latest).unwrap();
     let view = world.homes[reader].client.view().unwrap();
     let log = &view.person(&person).unwrap().log;
-    log.current_devices().iter().map(|it| it.device).collect()
+    log.current_devices().iter().map(|current| current.device).collect()
 }
 
 #[test]

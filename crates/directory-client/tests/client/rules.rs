@@ -249,7 +249,7 @@ fn an_older_view_does_not_answer_the_word_that_a_person_changed() {
     let ((), asks) =
         double.home.step(double.now, |client, step| client.read(step, read, Freshness::Latest));
     let lookup: Vec<_> = asks.into_iter().flat_map(|ask| double.answer(ask)).collect();
-    assert!(matches!(&lookup[..], [Effect::Ask(it)] if it.ask.t() == "dir.lookup"));
+    assert!(matches!(&lookup[..], [Effect::Ask(asked)] if asked.ask.t() == "dir.lookup"));
     // Bob changes between the tree head and the view.
     double.now = Now { wall: double.now.wall.plus(1), mono: double.now.mono.plus(1) };
     let changed = messaging_wire::directory::ChangedPersons {

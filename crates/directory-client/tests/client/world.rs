@@ -249,8 +249,9 @@ impl World {
             let said = self.relay.hang_up(self.now, conn);
             self.take_said(said);
         }
-        self.agenda
-            .retain(|_, due| !matches!(due, Due::Web(it, ..) | Due::Dial(it) if *it == home));
+        self.agenda.retain(
+            |_, due| !matches!(due, Due::Web(owner, ..) | Due::Dial(owner) if *owner == home),
+        );
         self.homes[home].restart(self.now);
         self.step(home, |client, step| client.tick(step));
     }

@@ -236,7 +236,7 @@ mod tests {
                 &FORWARDED_FOR,
                 &["10.0.0.0/8".parse().unwrap()],
             )
-            .map(|it| it.to_string())
+            .map(|address| address.to_string())
         };
         assert_eq!(client("192.0.2.1", Some("192.0.2.9")).unwrap(), "192.0.2.1");
         assert_eq!(client("10.0.0.1", Some("192.0.2.9, 2001:db8::7")).unwrap(), "2001:db8::");

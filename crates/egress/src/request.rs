@@ -218,9 +218,13 @@ impl Request {
                 .await
                 .map_err(|_| Unanswered::Unreachable)?;
             let allowed: Vec<_> = found
-                .filter(
-                    |it| if is_local { it.ip().is_loopback() } else { crate::is_public(it.ip()) },
-                )
+                .filter(|address| {
+                    if is_local {
+                        address.ip().is_loopback()
+                    } else {
+                        crate::is_public(address.ip())
+                    }
+                })
                 .collect();
             if allowed.is_empty() {
                 return Err(Unanswered::NotPublic);

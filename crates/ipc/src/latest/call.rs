@@ -112,7 +112,8 @@ mod tests {
                 let required = schema["required"].as_array().cloned().unwrap_or_default();
                 let members = schema["properties"].as_object().into_iter().flatten();
                 let chosen = members.filter(|(name, _)| is_full || required.contains(&json!(name)));
-                let filled = chosen.map(|(name, it)| (name.clone(), of_schema(root, it, is_full)));
+                let filled = chosen
+                    .map(|(name, property)| (name.clone(), of_schema(root, property, is_full)));
                 Map::from_iter(filled).into()
             }
             Some("array") => json!([of_schema(root, &schema["items"], is_full)]),

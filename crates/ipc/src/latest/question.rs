@@ -37,7 +37,7 @@ impl Question {
     #[must_use]
     pub fn of(tool: &str, input: &Value) -> Vec<Self> {
         let listed = input.get("questions").filter(|_| tool == "AskUserQuestion");
-        listed.and_then(|it| Vec::deserialize(it).ok()).unwrap_or_default()
+        listed.and_then(|listed| Vec::deserialize(listed).ok()).unwrap_or_default()
     }
 }
 

@@ -272,7 +272,10 @@ impl A2aObject {
     /// Whether the sender's daemon wrote this reply, because its agent wrote none.
     #[must_use]
     pub fn is_automatic(&self) -> bool {
-        let reply = self.members().get("metadata").and_then(|it| it.get(super::REPLY_EXTENSION));
+        let reply = self
+            .members()
+            .get("metadata")
+            .and_then(|metadata| metadata.get(super::REPLY_EXTENSION));
         reply.is_some_and(|reply| reply["automatic"] == true)
     }
 

@@ -97,7 +97,10 @@ impl TaskStatus {
     pub fn is_cancel_pending(&self, role: TaskRole) -> bool {
         role == TaskRole::Requester
             && self.state == TaskState::Canceled
-            && self.message.as_ref().is_some_and(|it| it.text().ends_with(Self::CANCEL_PENDING))
+            && self
+                .message
+                .as_ref()
+                .is_some_and(|message| message.text().ends_with(Self::CANCEL_PENDING))
     }
 }
 

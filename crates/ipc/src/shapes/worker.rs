@@ -194,6 +194,8 @@ impl Kinship {
     /// Parses a relation name.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
-        [Self::Parent, Self::Ancestor, Self::Child].into_iter().find(|it| it.as_str() == name)
+        [Self::Parent, Self::Ancestor, Self::Child]
+            .into_iter()
+            .find(|relation| relation.as_str() == name)
     }
 }

@@ -65,9 +65,9 @@ impl Parameters {
         };
 
         for (name, twin, harmless, refusal) in UNSUPPORTED {
-            if take(name, twin)
-                .is_some_and(|value| !harmless.iter().any(|it| it.eq_ignore_ascii_case(&value)))
-            {
+            if take(name, twin).is_some_and(|value| {
+                !harmless.iter().any(|allowed| allowed.eq_ignore_ascii_case(&value))
+            }) {
                 return Err(refusal);
             }
         }

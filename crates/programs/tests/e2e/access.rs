@@ -55,7 +55,8 @@ fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
     let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     harness.begin_conversation();
-    let examples = |who| commands(who).into_iter().map(|it| example(&bob, it)).collect::<Vec<_>>();
+    let examples =
+        |who| commands(who).into_iter().map(|command| example(&bob, command)).collect::<Vec<_>>();
     let anybodys = examples("| Anybody |");
     let agents = [anybodys.clone(), examples("| You, and an agent")].concat();
     let all = [agents.clone(), examples("| You and your scripts"), examples("| You; ")].concat();
@@ -70,12 +71,12 @@ fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
     assert_eq!(admitted(&all, |script| harness.background(script)), agents, "in the background");
     let spelled = link.join("run/..");
     assert_eq!(
-        admitted(&all, |it| harness.shell(&in_home(&spelled, it))),
+        admitted(&all, |words| harness.shell(&in_home(&spelled, words))),
         agents,
         "through a link"
     );
     assert_eq!(
-        admitted(&all, |it| harness.shell(&in_home(alice.home(), it))),
+        admitted(&all, |words| harness.shell(&in_home(alice.home(), words))),
         anybodys,
         "elsewhere"
     );

@@ -60,8 +60,9 @@ fn a_person_sees_emoji_and_no_byte_order_mark() {
     let (alice, bob) = house.two();
     let text = "\u{feff}\u{26a0}\u{fe0f} late\u{200b}";
     assert_eq!(alice.fed(text.as_bytes(), &["send", "bob", "-"]).status, 0);
-    let shown =
-        wait("the message", || Some(bob.ok(&["chat", "alice"])).filter(|it| it.contains("late")));
+    let shown = wait("the message", || {
+        Some(bob.ok(&["chat", "alice"])).filter(|chat| chat.contains("late"))
+    });
     assert!(shown.contains("\u{26a0}\u{fe0f} late[U+200B]") && !shown.contains("FEFF"), "{shown}");
 }
 

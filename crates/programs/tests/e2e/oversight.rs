@@ -83,7 +83,7 @@ fn each_overview_mentions_everything_that_waits() {
         assert!(
             ["1 unread message", "1 unread chat message"]
                 .iter()
-                .all(|it| all(command).contains(it)),
+                .all(|phrase| all(command).contains(phrase)),
             "{command}"
         );
     }

@@ -41,7 +41,7 @@ impl Restored {
             for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
                 self.copy(&entry.path(), &to.join(entry.file_name()));
             }
-        } else if from.extension().is_some_and(|it| it == "json") {
+        } else if from.extension().is_some_and(|extension| extension == "json") {
             let text = fs::read_to_string(from).unwrap();
             let text = text.replace("/USER/.messaging", "/USER/home");
             fs::write(to, text.replace("/USER", self.path.to_str().unwrap())).unwrap();
@@ -115,7 +115,7 @@ fn an_offer_of_f5648666_starts_its_worker() {
 
     bob.ok(&["task", "send", "me/tests@desk", "Run the tests."]);
     let started = || fs::read_to_string(old.path.join("started")).ok();
-    let arguments = wait("the worker", || started().filter(|it| it.ends_with('\n')));
+    let arguments = wait("the worker", || started().filter(|text| text.ends_with('\n')));
     assert!(arguments.contains("--model small"), "{arguments}");
 }
 

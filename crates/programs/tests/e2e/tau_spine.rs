@@ -196,7 +196,7 @@ fn the_card_the_mailbox_and_its_numbers_survive_a_kill() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| (it["seq"].as_u64().unwrap(), &it["envelope"]))
+        .map(|item| (item["seq"].as_u64().unwrap(), &item["envelope"]))
         .collect();
     assert_eq!(listed, [(1, &first), (3, &third)]);
 }

@@ -351,7 +351,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
             .as_array()
             .unwrap()
             .iter()
-            .filter(|it| it["name"] == "output");
+            .filter(|artifact| artifact["name"] == "output");
         assert_eq!(outputs.count(), 1, "{task}");
         assert_eq!(task["task"]["status"]["state"] == "TASK_STATE_COMPLETED", first["exit"] == 0);
         ended += 1;

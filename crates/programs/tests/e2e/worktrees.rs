@@ -309,7 +309,7 @@ fn only_the_workers_own_work_is_merged_after_the_person_has_left_its_base() {
             assert!(shop.ok("merge w").starts_with("nothing to merge"), "{leave}");
         }
         let needs = shop.alice.json(&["status"])["needs"].take();
-        assert!(needs.as_array().unwrap().iter().all(|it| it["kind"] != "review"), "{needs}");
+        assert!(needs.as_array().unwrap().iter().all(|need| need["kind"] != "review"), "{needs}");
 
         shop.sh(&format!(
             "echo mine > a; git commit -qam mine; cd {}; echo four > a",

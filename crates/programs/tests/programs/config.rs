@@ -83,7 +83,7 @@ fn edits_at_the_same_time_all_last() {
     let keys = ["readDays", "orphanedDays", "sentDays", "taskDays", "transcriptDays"];
     let set = |key| on(home.path(), &["config", "set", &format!("retention.{key}"), "99"]);
     std::thread::scope(|scope| {
-        keys.map(|key| scope.spawn(move || set(key))).map(|it| it.join().unwrap())
+        keys.map(|key| scope.spawn(move || set(key))).map(|thread| thread.join().unwrap())
     });
     let shown = on(home.path(), &["config", "get", "retention"]).stdout;
     assert_eq!(shown.matches("= 99").count(), keys.len(), "{shown}");

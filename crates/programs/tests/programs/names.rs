@@ -30,7 +30,7 @@ fn daemon() -> FakeDaemon {
             let query = params["query"].as_str().unwrap();
             let fits = |one: &Value| {
                 one["email"] == query
-                    || one["handle"].as_str().is_some_and(|it| it.starts_with(query))
+                    || one["handle"].as_str().is_some_and(|handle| handle.starts_with(query))
             };
             let found: Vec<Value> = persons().into_iter().filter(fits).collect();
             Step::Result(json!({"persons": found, "more": false}))

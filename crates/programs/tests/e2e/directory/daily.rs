@@ -123,7 +123,8 @@ fn each_email_address_reaches_its_own_person_also_without_the_relay() {
     for (account, email) in people {
         town.directory.issuer.with(|service, _| service.set_email(account, email)).unwrap();
     }
-    let [alice, others @ ..] = town.residents(["alice", "a", "b", "c", "d"].map(|it| (it, "desk")));
+    let [alice, others @ ..] =
+        town.residents(["alice", "a", "b", "c", "d"].map(|name| (name, "desk")));
 
     says(&alice, &["people", "search", "émi"], "Émile@example.org");
     for ((_, email), other) in people.iter().zip(&others) {

@@ -85,8 +85,9 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
     }
 
     for script in scripts {
-        let shown =
-            wait(&script, || Some(harness.shell(&script).stdout).filter(|it| it.contains("ZEBRA")));
+        let shown = wait(&script, || {
+            Some(harness.shell(&script).stdout).filter(|output| output.contains("ZEBRA"))
+        });
         assert!(!shown.contains("<system"), "{script}: {shown}");
         assert!(!unfenced(&shown).contains("ZEBRA"), "{script}: {shown}");
     }

@@ -496,7 +496,7 @@ fn a_purge_of_several_batches_scans_the_devices_once_in_a_period() {
 
 /// Returns the names of the events that were logged about a limit.
 fn warnings(rig: &Rig, limit: &str) -> Vec<&'static str> {
-    let is_about = |event: &&Event| matches!(event, Event::LimitNear(it) | Event::LimitReached(it) if it.name == limit);
+    let is_about = |event: &&Event| matches!(event, Event::LimitNear(usage) | Event::LimitReached(usage) if usage.name == limit);
     rig.logs.iter().filter(is_about).map(Event::name).collect()
 }
 
@@ -505,13 +505,13 @@ fn each_limit_on_mail_warns_first_and_names_itself_in_its_refusal() {
     use messaging_wire::refusals::*;
     type Shrink = fn(&mut RelayLimits);
     let cases: [(&str, &str, Shrink); 7] = [
-        ("pair-rows", SENDER_QUEUE, |it| it.queue_per_sender = 10),
-        ("pair-bytes", SENDER_QUEUE, |it| it.queue_bytes_per_machine = 40_000),
-        ("recipient-rows", RECIPIENT_QUEUE, |it| it.queue_per_machine = 10),
-        ("queue-rows", QUEUE, |it| it.queue_rows = 10),
-        ("queue-bytes", QUEUE, |it| it.queue_bytes = 10_000),
-        ("seen-rows", IDS, |it| it.seen_total = 10),
-        ("seen-per-sender", SENDER_IDS, |it| it.seen_per_sender = 10),
+        ("pair-rows", SENDER_QUEUE, |limits| limits.queue_per_sender = 10),
+        ("pair-bytes", SENDER_QUEUE, |limits| limits.queue_bytes_per_machine = 40_000),
+        ("recipient-rows", RECIPIENT_QUEUE, |limits| limits.queue_per_machine = 10),
+        ("queue-rows", QUEUE, |limits| limits.queue_rows = 10),
+        ("queue-bytes", QUEUE, |limits| limits.queue_bytes = 10_000),
+        ("seen-rows", IDS, |limits| limits.seen_total = 10),
+        ("seen-per-sender", SENDER_IDS, |limits| limits.seen_per_sender = 10),
     ];
     for (limit, message, shrink) in cases {
         let mut rig = small(shrink);
@@ -528,8 +528,8 @@ fn each_limit_on_mail_warns_first_and_names_itself_in_its_refusal() {
         assert_eq!(answers[29]["message"], message);
         assert_eq!(warnings(&rig, limit), ["limit.near", "limit.reached"], "{limit}");
         let usage = rig.relay.machine().usage(&rig.relay.view()).unwrap();
-        let near = usage.iter().filter(|it| it.used * 10 > it.limit * 8);
-        assert_eq!(Vec::from_iter(near.map(|it| it.name)), [limit]);
+        let near = usage.iter().filter(|gauge| gauge.used * 10 > gauge.limit * 8);
+        assert_eq!(Vec::from_iter(near.map(|gauge| gauge.name)), [limit]);
 
         rig.pass(600_000);
         send_one(&mut rig);

@@ -52,8 +52,9 @@ impl Process {
     #[must_use]
     pub fn has_argument(&self, words: &[&str]) -> bool {
         let arguments = System.arguments(self.pid);
-        let mut names = arguments.iter().skip(1).filter_map(|it| it.to_str()?.split('=').next());
-        names.any(|it| words.contains(&it))
+        let mut names =
+            arguments.iter().skip(1).filter_map(|argument| argument.to_str()?.split('=').next());
+        names.any(|name| words.contains(&name))
     }
 
     /// Returns the variables that it was started with. Empty for another user's process.
@@ -162,7 +163,7 @@ impl Family {
             return Vec::new();
         }
 
-        let below = self.ancestors.iter().take_while(|it| !adopts(it));
+        let below = self.ancestors.iter().take_while(|ancestor| !adopts(ancestor));
         let mut job = vec![self.me];
         job.extend(below.map(|(process, _)| *process));
         job.reverse();
@@ -208,8 +209,9 @@ fn windows_in(table: &impl Table, name: &str, folder: &Path) -> Vec<Process> {
     let entries = table.pids().into_iter().filter_map(|pid| table.entry(pid));
     let named = entries.filter(|found| found.name == name).map(|found| found.process);
     named
-        .filter(|it| {
-            table.reads_terminal(it.pid) && table.folder(it.pid).is_some_and(|cwd| cwd == folder)
+        .filter(|process| {
+            table.reads_terminal(process.pid)
+                && table.folder(process.pid).is_some_and(|cwd| cwd == folder)
         })
         .collect()
 }

@@ -41,7 +41,10 @@ pub fn destination(path: &Path) -> PathBuf {
 
     let mut path = path.to_owned();
     for _ in 0..MOST_LINKS {
-        let Some(start) = path.ancestors().find(|it| it.symlink_metadata().is_ok()) else { break };
+        let Some(start) = path.ancestors().find(|ancestor| ancestor.symlink_metadata().is_ok())
+        else {
+            break;
+        };
         let rest = path.components().skip(start.components().count());
         if let Ok(found) = real(start) {
             return found.components().chain(rest).collect();

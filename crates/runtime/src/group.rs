@@ -61,7 +61,9 @@ pub(crate) fn members(is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
     };
     let all = below(&is_root);
     let spared = below(&|entry| all.contains_key(&entry.process.pid) && is_independent(entry));
-    all.into_values().filter(|it| !it.is_zombie && !spared.contains_key(&it.process.pid)).collect()
+    all.into_values()
+        .filter(|entry| !entry.is_zombie && !spared.contains_key(&entry.process.pid))
+        .collect()
 }
 
 fn is_independent(entry: &Entry) -> bool {

@@ -52,8 +52,9 @@ pub fn lasting_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf
         path.into_iter().flat_map(std::env::split_paths).filter(|folder| folder.is_absolute());
     let started = std::env::args_os().next().and_then(|first| std::path::absolute(first).ok());
     let mut candidates = listed.map(|folder| folder.join(file_name(name))).chain(started);
-    let is_link =
-        |file: &PathBuf| *file != real && crate::files::real(file).is_ok_and(|it| it == real);
+    let is_link = |file: &PathBuf| {
+        *file != real && crate::files::real(file).is_ok_and(|target| target == real)
+    };
     Ok(candidates.find(is_link).unwrap_or(own))
 }
 

@@ -21,8 +21,8 @@ pub fn path(typed: PathBuf) -> PathBuf {
     let trimmed = input::value(text);
     let below_home = trimmed
         .strip_prefix('~')
-        .and_then(|it| it.strip_prefix(std::path::is_separator))
-        .and_then(|it| Some(std::env::home_dir()?.join(it)));
+        .and_then(|rest| rest.strip_prefix(std::path::is_separator))
+        .and_then(|rest| Some(std::env::home_dir()?.join(rest)));
     let clean = below_home.unwrap_or_else(|| trimmed.into());
     if clean.as_os_str() == typed.as_os_str() || typed.exists() { typed } else { clean }
 }

@@ -35,8 +35,9 @@ impl Table for System {
         let start = process.start().ok()?;
         // A process keeps its parent's id after the parent has ended, and a newer process may have
         // reused that id.
-        let is_older =
-            |id: &u32| Open::open(*id).and_then(|it| it.start()).is_ok_and(|at| at <= start);
+        let is_older = |id: &u32| {
+            Open::open(*id).and_then(|process| process.start()).is_ok_and(|at| at <= start)
+        };
         let name = process
             .program()
             .ok()

@@ -33,7 +33,8 @@ impl Group {
     /// Errors: the command could not be started.
     pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
         let keeper = this_process();
-        let child = command.envs(keeper.map(|it| (VARIABLE, mark(it)))).process_group(0).spawn()?;
+        let child =
+            command.envs(keeper.map(|keeper| (VARIABLE, mark(keeper)))).process_group(0).spawn()?;
         let adopts = ADOPTS.load(Ordering::Relaxed);
         Ok((Self { leader: Some(Pid::from_child(&child)), keeper, adopts }, child))
     }
@@ -82,10 +83,10 @@ impl Group {
     fn signal(self, signal: Signal) {
         // List the members first, because a child cannot be found through its parent after the
         // parent has ended.
-        let others = self.members().into_iter().filter(|it| pid(it.group) != self.leader);
+        let others = self.members().into_iter().filter(|member| pid(member.group) != self.leader);
         // Ignore errors from processes that have just ended.
         let _ = self.leader.map(|id| process::kill_process_group(id, signal));
-        for id in others.filter_map(|it| pid(it.process.pid)) {
+        for id in others.filter_map(|member| pid(member.process.pid)) {
             let _ = process::kill_process(id, signal);
         }
     }
@@ -107,7 +108,7 @@ impl Group {
 
 fn this_process() -> Option<Process> {
     // A sandbox may mount a process table whose ids differ from the ones that signals use.
-    System.own_entry().map(|it| it.process).filter(|it| it.pid == std::process::id())
+    System.own_entry().map(|entry| entry.process).filter(|own| own.pid == std::process::id())
 }
 
 fn mark(keeper: Process) -> String {
@@ -261,7 +262,7 @@ mod tests {
         let me = Family::mine().unwrap().me;
         let leader = Family::of(child.id()).unwrap().me;
         assert_eq!(Vec::from_iter(group.members().iter().map(|entry| entry.process)), [leader]);
-        let reused = |it: Process| Process { start: it.start + 1, ..it };
+        let reused = |process: Process| Process { start: process.start + 1, ..process };
         assert!(Group::left_by(reused(me), reused(leader)).is_none());
         Group::left_by(me, leader).unwrap().kill();
         assert_eq!(signal_of(child.wait().unwrap()), Some(9));

@@ -28,7 +28,13 @@ pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
     let entries: Option<Vec<_>> = list.as_ref().map(|list| {
         let entries = list.iter();
         entries
-            .map(|it| (it.kind, it.flags, it.grant.as_ref().map(|(rights, who)| (*rights, &**who))))
+            .map(|entry| {
+                (
+                    entry.kind,
+                    entry.flags,
+                    entry.grant.as_ref().map(|(rights, who)| (*rights, &**who)),
+                )
+            })
             .collect()
     });
     // Wine does not store access lists. This override exists only in debug builds.
@@ -66,7 +72,9 @@ pub fn of_file(file: &File) -> io::Result<Status> {
 /// Whether only this user and the system can change a program's file.
 pub(crate) fn is_safe_program(path: &Path) -> bool {
     let found = File::options().access_mode(INSPECT_RIGHTS).open(path);
-    found.and_then(|file| privacy(&file, &[TRUSTED_INSTALLER])).is_ok_and(|it| it > Privacy::Open)
+    found
+        .and_then(|file| privacy(&file, &[TRUSTED_INSTALLER]))
+        .is_ok_and(|level| level > Privacy::Open)
 }
 
 /// Returns the placeholder id that represents this user in a [`Status`]. It differs from root's.
@@ -143,7 +151,7 @@ mod tests {
         security::protect(&path, &private_list().unwrap()).unwrap();
         let list = security::access_list(&look(&path).unwrap()).unwrap().unwrap();
         let user = security::user().unwrap();
-        let mut grants = list.iter().flat_map(|it| &it.grant);
+        let mut grants = list.iter().flat_map(|entry| &entry.grant);
         assert!(user.starts_with("S-1-5-"), "{user}");
         assert!(grants.any(|(rights, who)| *who == user && rights & 0x2 != 0), "{list:?}");
         assert!(is_protected(&path));

@@ -51,7 +51,8 @@ pub fn run(
     }
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().name("main".to_owned()).stack_size(8 << 20);
-        let ended = thread.spawn_scoped(scope, || main(args)).ok().and_then(|it| it.join().ok());
+        let ended =
+            thread.spawn_scoped(scope, || main(args)).ok().and_then(|handle| handle.join().ok());
         ended.unwrap_or(ExitCode::FAILURE)
     })
 }
@@ -88,7 +89,7 @@ pub fn command(program: &OsStr) -> Command {
     let Some(file) = crate::program::find(program, Path::new(".")) else {
         return Command::new(program);
     };
-    let is_batch = file.extension().is_some_and(|it| it.eq_ignore_ascii_case("cmd"));
+    let is_batch = file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("cmd"));
     let shim = is_batch.then(|| std::fs::read_to_string(&file).ok()).flatten().unwrap_or_default();
     match npm_shim::target(&shim) {
         Some((script, true)) => {
@@ -107,12 +108,16 @@ pub(crate) fn files_of(path: PathBuf) -> Vec<PathBuf> {
     if has_extension(&path) {
         vec![path]
     } else {
-        EXTENSIONS.map(|it| [path.as_os_str(), it.as_ref()].join(".".as_ref()).into()).into()
+        EXTENSIONS
+            .map(|extension| [path.as_os_str(), extension.as_ref()].join(".".as_ref()).into())
+            .into()
     }
 }
 
 fn has_extension(path: &Path) -> bool {
-    path.extension().is_some_and(|found| EXTENSIONS.iter().any(|it| found.eq_ignore_ascii_case(it)))
+    path.extension().is_some_and(|found| {
+        EXTENSIONS.iter().any(|extension| found.eq_ignore_ascii_case(extension))
+    })
 }
 
 /// Whether a file can be run.

@@ -180,7 +180,7 @@ fn route(
         _ if !is_in_limits => (None, false),
         Some(sub) => settings
             .exposed_to(sub, address)
-            .map(|it| (it.session.clone(), it.wake))
+            .map(|exposed| (exposed.session.clone(), exposed.wake))
             .unwrap_or_default(),
         None => began.map(|(_, session, _)| (Some(session), true)).unwrap_or_default(),
     };

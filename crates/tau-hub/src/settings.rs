@@ -138,9 +138,9 @@ impl Settings {
 
     /// Finds the sub-tau that a contact may reach under a name.
     pub(crate) fn exposed_to(&self, sub: &Sub, contact: &Address) -> Option<&Exposed> {
-        self.exposed
-            .iter()
-            .find(|it| it.sub == *sub && (it.to.is_empty() || it.to.contains(contact)))
+        self.exposed.iter().find(|exposed| {
+            exposed.sub == *sub && (exposed.to.is_empty() || exposed.to.contains(contact))
+        })
     }
 }
 

@@ -14,7 +14,7 @@ impl Life {
         let status = self.ask_at(host, "daemon.status", json!({}))?;
         let pair = json!({ "relay": RELAY_URL, "team": status["realm"]["id"], "person": "alice", "label": label });
         let mut member = self.ask_at(seat, "team.pair", pair)?;
-        member.as_object_mut().and_then(|it| it.remove("card"));
+        member.as_object_mut().and_then(|fields| fields.remove("card"));
 
         self.ask_at(host, "team.add", member)?;
         self.ask_at(seat, "team.claim", json!({}))?;

@@ -70,7 +70,9 @@ impl Letters {
 
     /// Returns the messages that neither arrived nor failed visibly, including excused ones.
     fn untold(&self) -> impl Iterator<Item = &Letter> {
-        self.all.iter().filter(|it| !self.has(&it.token) && !self.closed.contains(&it.token))
+        self.all
+            .iter()
+            .filter(|letter| !self.has(&letter.token) && !self.closed.contains(&letter.token))
     }
 
     /// Returns the messages that should have arrived but did not. A message should arrive if both
@@ -184,7 +186,8 @@ impl Life {
     /// when it expires. No incident excuses this.
     pub(super) fn verify_told(&mut self) {
         let senders = self.letters.untold().map(|letter| letter.from);
-        let senders: BTreeSet<usize> = senders.filter(|it| !self.gone.contains(it)).collect();
+        let senders: BTreeSet<usize> =
+            senders.filter(|sender| !self.gone.contains(sender)).collect();
         if senders.is_empty() {
             return;
         }

@@ -149,7 +149,8 @@ impl World {
     /// Returns the realm's name for an account's person. In a team, it is the account name itself.
     #[must_use]
     pub fn name_of(&self, account: &str) -> String {
-        let person = self.outside.as_ref().and_then(|it| it.accounts.person(account).ok());
+        let person =
+            self.outside.as_ref().and_then(|outside| outside.accounts.person(account).ok());
         person.map_or_else(|| account.to_owned(), |person| person.as_str().to_owned())
     }
 

@@ -86,8 +86,8 @@ impl World {
             return;
         }
         let Ok(mut frame) = serde_json::from_str::<Value>(text) else { return };
-        let opened =
-            Checked::read(frame["env"].take()).map(|it| open_unverified(&it, &[&forged()]));
+        let opened = Checked::read(frame["env"].take())
+            .map(|envelope| open_unverified(&envelope, &[&forged()]));
         if matches!(opened, Ok(Ok(_))) {
             self.watch.violation(format!("machine {machine} sealed to a key that was made up"));
         }

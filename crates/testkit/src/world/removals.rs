@@ -52,7 +52,8 @@ impl Removals {
             let log = rows.row(sql, params![person], |row| row.get::<_, String>(0)).ok().flatten();
             let log: Value = serde_json::from_str(&log.unwrap_or_default()).unwrap_or_default();
             let gone = log.as_array().into_iter().flatten().filter(|entry| entry["op"] == "unbind");
-            self.machines.extend(gone.filter_map(|it| it["device"].as_str().map(str::to_owned)));
+            self.machines
+                .extend(gone.filter_map(|device| device["device"].as_str().map(str::to_owned)));
             self.logs.insert(person, length);
         }
     }

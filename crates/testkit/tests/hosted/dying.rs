@@ -58,7 +58,7 @@ fn is_whole(bench: &mut Bench, home: usize, blow: Blow) {
         "{blow:?}"
     );
     let list = bench.ask(home, "device.list", json!({}));
-    let own = list["devices"].as_array().unwrap().iter().filter(|it| it["self"] == true);
+    let own = list["devices"].as_array().unwrap().iter().filter(|device| device["self"] == true);
     assert_eq!(own.count(), 1, "{blow:?}");
 }
 

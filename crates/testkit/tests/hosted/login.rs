@@ -150,7 +150,9 @@ fn a_sign_in_removes_another_device_of_the_person() {
     assert_eq!(bench.refused(lost, "device.login", json!({})), Code::InvalidState);
     bench.look_until(home, "device.list", |list| {
         let devices = list["devices"].as_array().unwrap();
-        devices.iter().any(|it| it["device"] == json!(device) && it["removed"]["reason"] == "lost")
+        devices.iter().any(|listed| {
+            listed["device"] == json!(device) && listed["removed"]["reason"] == "lost"
+        })
     });
 }
 

@@ -263,7 +263,7 @@ fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
             .as_array()
             .unwrap()
             .iter()
-            .map(|it| &it["removed"]["reason"])
+            .map(|device| &device["removed"]["reason"])
             .collect();
         assert_eq!(reasons, [&json!(null), &json!("replaced")], "{dies_after}");
     }

@@ -42,7 +42,7 @@ impl Scenario {
             let arrived = texts(&rows, "SELECT id FROM inbox ORDER BY seq");
             let calls: Vec<Call> = arrived
                 .iter()
-                .filter_map(|id| ids.iter().find(|(it, _)| it == id))
+                .filter_map(|id| ids.iter().find(|(other, _)| other == id))
                 .map(|(_, call)| call.clone())
                 .collect();
             if !keeps_order(&calls) {

@@ -74,7 +74,7 @@ fn ours() -> End<'static> {
 
 fn only(group: NamedGroup) -> End<'static> {
     let mut provider = provider();
-    provider.kx_groups.retain(|it| it.name() == group);
+    provider.kx_groups.retain(|offered| offered.name() == group);
     (provider, ALL_VERSIONS)
 }
 

@@ -24,7 +24,8 @@ fn xwing_vectors() -> Vec<Value> {
     let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.unwrap_or_else(|| std::env::home_dir().unwrap().join(".cargo"));
     let mut registries = home.join("registry/src").read_dir().unwrap();
-    let text = registries.find_map(|it| std::fs::read(it.unwrap().path().join(&file)).ok());
+    let text =
+        registries.find_map(|registry| std::fs::read(registry.unwrap().path().join(&file)).ok());
     serde_json::from_slice(&text.expect("x-wing's source is in CARGO_HOME")).unwrap()
 }
 

@@ -71,7 +71,7 @@ fn read(folder: &Path, library: &str) -> Result<Api, Vec<String>> {
         // triple the size of the listing.
         let is_associated = ["pub fn ", "pub const ", "pub type ", "pub async fn "]
             .iter()
-            .any(|it| item.starts_with(it));
+            .any(|prefix| item.starts_with(prefix));
         if !is_associated {
             is_trait_impl = item.starts_with("impl") && item.contains(" for ");
         }
@@ -127,8 +127,9 @@ fn newly_closed(released: &Api, current: &Api, reasons: &str) -> Vec<String> {
     let literal = current.iter().filter_map(|item| last(item.strip_prefix(NO_PRIVATE_FIELD)?));
     let literal = BTreeSet::from_iter(literal);
     let has_members =
-        |path: &str| current.iter().any(|it| it.starts_with(&format!("pub {path}::")));
-    let has_reason = |path: &str| reasons.lines().any(|it| it.starts_with(&format!("{path}: ")));
+        |path: &str| current.iter().any(|line| line.starts_with(&format!("pub {path}::")));
+    let has_reason =
+        |path: &str| reasons.lines().any(|line| line.starts_with(&format!("{path}: ")));
 
     let closed =
         current.difference(released).filter_map(|item| match item.strip_prefix("pub enum ") {
@@ -239,7 +240,7 @@ mod tests {
             (&["pub enum c::New", "pub c::New::One"], "", 1),
             (&["pub enum c::Marker"], "", 0),
         ] {
-            let current = RELEASED.iter().chain(added).map(|it| (*it).to_owned()).collect();
+            let current = RELEASED.iter().chain(added).map(|line| (*line).to_owned()).collect();
             let found = newly_closed(&RELEASED.map(str::to_owned).into(), &current, reasons);
             assert_eq!(found.len(), faults, "{added:?}");
         }

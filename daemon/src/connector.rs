@@ -30,7 +30,7 @@ impl Connector {
     ) -> Result<TcpStream, LinkFault> {
         // A host connects to its own listener, because many cannot reach their public address.
         let hosting = self.home.as_deref().filter(|_| secure).and_then(Hosting::read);
-        if let Some(listener) = hosting.and_then(|it| it.shortcut(host, port)) {
+        if let Some(listener) = hosting.and_then(|hosting| hosting.shortcut(host, port)) {
             return messaging_egress::race(&[listener]).await.map_err(|_| LinkFault::Refused);
         }
 

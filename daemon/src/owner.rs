@@ -221,13 +221,14 @@ impl Owner {
         let now = self.engine.machine().file_access();
         let is_connected = self.health.borrow().relay == RelayState::Connected;
         self.file_access.send_if_modified(|lent| {
-            let before =
-                lent.as_ref().map(|it| (&it.url, &it.realm, it.key.machine(), it.is_connected));
+            let before = lent.as_ref().map(|access| {
+                (&access.url, &access.realm, access.key.machine(), access.is_connected)
+            });
             let is_changed =
                 before != now.map(|(url, realm, key)| (url, realm, key.machine(), is_connected));
             let relay_key = self.engine.machine().relay_key();
             let is_changed =
-                is_changed || lent.as_ref().is_some_and(|it| it.relay_key != relay_key);
+                is_changed || lent.as_ref().is_some_and(|access| access.relay_key != relay_key);
             if is_changed {
                 *lent = now.map(|(url, realm, key)| Access {
                     relay_key,

@@ -75,7 +75,7 @@ impl Owner {
         let is_same_boot = self.world.split(' ').next() == me.world.split(' ').next();
         match self.host == me.host {
             _ if !self.shared && !me.shared => false,
-            true if self.world == me.world => self.process.is_some_and(|it| it.lives()),
+            true if self.world == me.world => self.process.is_some_and(|process| process.lives()),
             true => is_same_boot,
             false => true,
         }
@@ -96,7 +96,7 @@ mod tests {
         };
         let local = Owner { shared: false, ..me.clone() };
         let dead = Owner {
-            process: me.process.map(|it| Process { start: it.start + 1, ..it }),
+            process: me.process.map(|process| Process { start: process.start + 1, ..process }),
             ..me.clone()
         };
         for (other, may_run) in [

@@ -338,7 +338,7 @@ fn a_daemon_that_dies_in_a_granted_call_has_done_it_with_its_grant_or_neither() 
         assert!(again.is_ok() || again == Err("grant_invalid".to_owned()), "{again:?}");
         let read = client.call("conv.read", &json!({"conversation": conversation})).unwrap();
         let lines = read["lines"].as_array().unwrap();
-        let times = lines.iter().filter(|it| it["text"] == line["text"]).count();
+        let times = lines.iter().filter(|other| other["text"] == line["text"]).count();
         assert_eq!(times, 1, "round {round}: {again:?}");
     }
 }

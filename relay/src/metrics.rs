@@ -285,11 +285,11 @@ fn queue(page: &mut Text, survey: &Survey) {
 }
 
 fn limits(page: &mut Text, usage: &[Usage]) {
-    let sizes = usage.iter().map(|it| (it.name, it.limit));
+    let sizes = usage.iter().map(|gauge| (gauge.name, gauge.limit));
     page.each("relay_limit", Kind::Gauge, "The size of each limit.", "limit", sizes);
 
     let help = "What counts against each limit; for a limit per device, the fullest device.";
-    let amounts = usage.iter().map(|it| (it.name, it.used));
+    let amounts = usage.iter().map(|gauge| (gauge.name, gauge.used));
     page.each("relay_limit_used", Kind::Gauge, help, "limit", amounts);
 }
 

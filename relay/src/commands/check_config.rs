@@ -63,7 +63,8 @@ impl CheckConfig {
 /// Runs the startup checks without starting the relay. Returns notes about non-fatal problems.
 fn check(config: &Config) -> Result<Vec<String>, StartError> {
     let mut notes = Vec::new();
-    if let Some(files) = config.tls.as_ref().filter(|it| !config.is_self_signed || it.key.exists())
+    if let Some(files) =
+        config.tls.as_ref().filter(|files| !config.is_self_signed || files.key.exists())
     {
         files.load().map_err(StartError::Tls)?;
     }

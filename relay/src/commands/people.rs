@@ -85,8 +85,8 @@ fn unreadable(error: impl std::fmt::Display) -> Refusal {
 }
 
 fn object(one: &ListedPerson) -> Value {
-    let devices = one.devices.iter().map(|it| {
-        json!({"device": it.device, "label": it.label, "signedInAt": it.signed_in_at, "cutOff": it.is_cut_off})
+    let devices = one.devices.iter().map(|device| {
+        json!({"device": device.device, "label": device.label, "signedInAt": device.signed_in_at, "cutOff": device.is_cut_off})
     });
     json!({
         "person": one.person, "account": one.account, "email": one.email, "suspended": one.is_suspended,
@@ -98,8 +98,9 @@ fn object(one: &ListedPerson) -> Value {
 /// devices.
 fn rows(one: &ListedPerson, lapsed_at: Option<Ms>) -> Vec<[String; 6]> {
     let row = |device: Option<&ListedDevice>| {
-        let age =
-            device.map(|it| format!("{} ago", span(clock::wall().since(it.signed_in_at) / 1_000)));
+        let age = device.map(|device| {
+            format!("{} ago", span(clock::wall().since(device.signed_in_at) / 1_000))
+        });
         let state = match device {
             _ if one.is_suspended => "suspended",
             Some(device) if device.is_cut_off => "cut off",
@@ -107,10 +108,10 @@ fn rows(one: &ListedPerson, lapsed_at: Option<Ms>) -> Vec<[String; 6]> {
             _ => "active",
         };
         let cells = [
-            one.email.as_ref().map(|it| it.as_str()),
-            one.account.as_ref().map(|it| it.as_str()),
-            device.and_then(|it| Some(it.label.as_ref()?.as_str())),
-            device.map(|it| it.device.as_str()),
+            one.email.as_ref().map(|email| email.as_str()),
+            one.account.as_ref().map(|account| account.as_str()),
+            device.and_then(|device| Some(device.label.as_ref()?.as_str())),
+            device.map(|device| device.device.as_str()),
             age.as_deref(),
             Some(state),
         ];

@@ -151,7 +151,7 @@ impl Index {
             *realm == name.owner.0 && siblings.is_none_or(|all| all.contains(device))
         };
         let unfinished =
-            self.files.values().filter(|it| !it.is_whole() && is_shared(&it.name.owner));
+            self.files.values().filter(|file| !file.is_whole() && is_shared(&file.name.owner));
         let promised = unfinished.clone().map(|entry| entry.name.cost() - entry.written).sum();
         let uploads = unfinished.filter(|entry| entry.name.owner == name.owner).count() as u64;
         let own = self.used.get(&name.owner).copied().unwrap_or(0);

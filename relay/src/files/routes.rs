@@ -99,8 +99,8 @@ impl Files {
             .split_at_checked(32)
             .and_then(|(id, rest)| Some((FileId::parse(id)?, rest)))
             .ok_or(INVALID)?;
-        let size = rest.strip_prefix("?size=").and_then(|it| it.parse().ok());
-        let segment = rest.strip_prefix('/').and_then(|it| it.parse().ok());
+        let size = rest.strip_prefix("?size=").and_then(|digits| digits.parse().ok());
+        let segment = rest.strip_prefix('/').and_then(|digits| digits.parse().ok());
         match (head.method, size, segment) {
             (Method::PUT, Some(size), _) => {
                 self.reserve(objects, Name { id, layout: Layout(size), owner: by }).await
@@ -139,7 +139,9 @@ impl Files {
         let now = wall();
         let reserve = |index: &mut Index, free| index.reserve(name, siblings.as_deref(), free, now);
         match self.claim(objects, reserve).await? {
-            Ok(demands) => demands.into_iter().for_each(|it| self.warnings.note(it, &self.log)),
+            Ok(demands) => {
+                demands.into_iter().for_each(|demand| self.warnings.note(demand, &self.log))
+            }
             Err(over) => return refuse(over),
         }
 

@@ -118,7 +118,9 @@ pub fn with_chat_note(parts: Value) -> Value {
 
 fn noted(mut parts: Value, advice: &str) -> Value {
     let files: Vec<String> = StoredFile::all_in(&parts).map(|file| file.describe()).collect();
-    if let Some(parts) = parts.as_array_mut().filter(|_| !files.is_empty()) {
+    if !files.is_empty()
+        && let Some(parts) = parts.as_array_mut()
+    {
         let text = format!("[Attached: {}. {advice}]", files.join(", "));
         parts.push(json!({"text": text, "metadata": {EXTENSION: {"note": true}}}));
     }

@@ -55,7 +55,7 @@ impl JellyKey {
     /// Returns the public key if it is valid for a token issued at `iat`.
     #[must_use]
     pub fn at(&self, iat: u64) -> Option<&PublicKey> {
-        self.key.as_ref().filter(|_| self.window.is_none_or(|window| window.covers(iat)))
+        if self.window.is_none_or(|window| window.covers(iat)) { self.key.as_ref() } else { None }
     }
 }
 

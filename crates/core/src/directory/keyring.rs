@@ -217,11 +217,10 @@ impl JellyKeyring {
     }
 
     fn find(&mut self, kid: &str, now: Now) {
-        let set = self.key_set.keys.get(kid);
-        let set = set.filter(|_| self.key_set.is_cache_fresh(KeyDocument::KeySet, now.mono));
-        let history = self.history.keys.get(kid);
-        let history =
-            history.filter(|_| self.history.is_cache_fresh(KeyDocument::History, now.mono));
+        let is_fresh = self.key_set.is_cache_fresh(KeyDocument::KeySet, now.mono);
+        let set = if is_fresh { self.key_set.keys.get(kid) } else { None };
+        let is_fresh = self.history.is_cache_fresh(KeyDocument::History, now.mono);
+        let history = if is_fresh { self.history.keys.get(kid) } else { None };
         let key = match (set, history) {
             (Some(x), Some((told, window))) if x == told => JellyKey::new(*x, Some(*window)),
             // The history disagrees or lacks the key: use the key set's key, with no validity

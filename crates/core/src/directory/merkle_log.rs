@@ -102,7 +102,8 @@ impl MerkleLog {
         let mut hash = leaf;
         for row in &self.levels {
             if rest & 1 == 1
-                && let Some(left) = row.last().filter(|_| !row.len().is_multiple_of(2))
+                && !row.len().is_multiple_of(2)
+                && let Some(left) = row.last()
             {
                 hash = hash_node(left, &hash);
             }

@@ -20,9 +20,10 @@ pub fn directory_realm_id(
     issuer: &str,
     first_key: &MachineId,
 ) -> Result<Hash, Failure> {
-    let origin = url::origin(relay_url)
-        .filter(|_| url::is_allowed_relay_url(relay_url))
-        .ok_or(Failure::invalid("url"))?;
+    if !url::is_allowed_relay_url(relay_url) {
+        return Err(Failure::invalid("url"));
+    }
+    let origin = url::origin(relay_url).ok_or(Failure::invalid("url"))?;
     let realm = json!({"kind": "directory", "origin": origin, "issuer": issuer, "key": first_key});
     Ok(jcs::canonical(&realm)?.hash())
 }

@@ -42,7 +42,7 @@ pub(super) fn well_formed<'a>(before: &str, rest: &'a str) -> Option<&'a str> {
         _ if last == '\u{1f3f4}' => return FLAGS.into_iter().find(|tags| rest.starts_with(tags)),
         _ => false,
     };
-    rest.get(..c.len_utf8()).filter(|_| fits)
+    if fits { rest.get(..c.len_utf8()) } else { None }
 }
 
 fn is_picture(c: char) -> bool {

@@ -234,7 +234,7 @@ fn slack_token(text: &[u8]) -> Option<&[u8]> {
         return run_of_at_least(rest, is_hyphenated, 20);
     }
     let (letter, rest) = after(text, "xox")?.split_first()?;
-    run_of_at_least(after(rest, "-").filter(|_| is_lower(*letter))?, is_hyphenated, 20)
+    if is_lower(*letter) { run_of_at_least(after(rest, "-")?, is_hyphenated, 20) } else { None }
 }
 
 fn slack_webhook(text: &[u8]) -> Option<&[u8]> {
@@ -243,7 +243,10 @@ fn slack_webhook(text: &[u8]) -> Option<&[u8]> {
         ["services/", "workflows/", "triggers/"].iter().find_map(|path| after(rest, path))?;
     for _ in 0..2 {
         let (id, more) = run(rest, is_capital);
-        rest = after(more, "/").filter(|_| id.len() >= 6)?;
+        if id.len() < 6 {
+            return None;
+        }
+        rest = after(more, "/")?;
     }
     run_of_at_least(rest, is_alphanumeric, 16)
 }
@@ -262,7 +265,10 @@ fn jwt(text: &[u8]) -> Option<&[u8]> {
     let mut rest = text;
     for _ in 0..2 {
         let (segment, more) = run(after(rest, "eyJ")?, is_word);
-        rest = after(more, ".").filter(|_| segment.len() >= 8)?;
+        if segment.len() < 8 {
+            return None;
+        }
+        rest = after(more, ".")?;
     }
     run_of_at_least(rest, is_word, 32)
 }

@@ -21,12 +21,12 @@ pub fn redact(text: &str) -> String {
         let (kind, after) = match detect::at(before, rest) {
             Some(Kind::PrivateKey) => (Kind::PrivateKey, after_key(rest)),
             Some(kind) => (kind, after_token(kind, before, rest)),
-            None => match key_end(rest).filter(|_| !saw_key) {
-                Some(after) => {
+            None => match key_end(rest) {
+                Some(after) if !saw_key => {
                     out.clear();
                     (Kind::PrivateKey, after)
                 }
-                None => {
+                _ => {
                     out.push(*byte);
                     before = Some(*byte);
                     rest = more;

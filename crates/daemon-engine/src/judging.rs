@@ -87,7 +87,8 @@ struct Question {
 
 /// Returns the judge, if it reviews mail to and from this person.
 pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e Judge> {
-    engine.config.judge.as_ref().filter(|_| engine.own().is_some_and(|(_, own)| own != *person))
+    let judge = engine.config.judge.as_ref()?;
+    engine.own().is_some_and(|(_, own)| own != *person).then_some(judge)
 }
 
 /// Whether the messages from a device that await the judge are within that device's inbox quota.
@@ -208,9 +209,11 @@ fn apply(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreErr
     let mut undecided = Vec::new();
     for case in rows::all(cx.tx)? {
         let queue = (case.side, case.device);
-        let is_behind = case.waits && undecided.contains(&queue);
-        let Some((verdict, reason)) = case.verdict.filter(|_| !is_behind) else {
-            if case.waits && !is_behind {
+        if case.waits && undecided.contains(&queue) {
+            continue;
+        }
+        let Some((verdict, reason)) = case.verdict else {
+            if case.waits {
                 undecided.push(queue);
             }
             continue;

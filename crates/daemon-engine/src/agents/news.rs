@@ -94,7 +94,7 @@ pub(crate) fn line_filed(
 ) -> Result<(), StoreError> {
     let RoomKey::Channel(id) = &line.room else { return Ok(()) };
     let Some(channel) = channels::local_name(cx.tx, id)? else { return Ok(()) };
-    let author = line.agent.as_ref().filter(|_| engine.is_me(&line.device));
+    let author = if engine.is_me(&line.device) { line.agent.as_ref() } else { None };
     let is_own_person =
         line.agent.is_none() && engine.own().is_some_and(|(_, own)| own == line.person);
     for session in sessions::in_channel(cx.tx, &channel)? {
@@ -244,7 +244,10 @@ fn failed_send(row: &SentRow) -> NewsEntry {
         Some(agent) => SessionAddress::new(&row.to_person, agent, &row.to_label).to_string(),
         None => row.to_person.to_string(),
     };
-    let code = row.code.filter(|_| row.stage == Stage::Rejected).unwrap_or(Code::Expired);
+    let code = match row.code {
+        Some(code) if row.stage == Stage::Rejected => code,
+        _ => Code::Expired,
+    };
     NewsEntry::Undelivered { id: row.id, to, task_id: row.task_id, code }
 }
 

@@ -159,10 +159,10 @@ fn judge(
     let grants = tasks::grants(view, task)?.ok_or(StoreError::Corrupt)?;
     let grants = Vec::<DelegationGrant>::deserialize(&grants).map_err(|_| StoreError::Corrupt)?;
     // Every signer must be listed, or a listed device could pass on a stranger's request.
-    let sender = engine.realm.device(&task.peer_device);
-    let Some(sender) =
-        sender.filter(|_| grants.iter().all(|grant| policy.lists(engine, &grant.by)))
-    else {
+    if !grants.iter().all(|grant| policy.lists(engine, &grant.by)) {
+        return Ok(Verdict::Reject(UNLISTED));
+    }
+    let Some(sender) = engine.realm.device(&task.peer_device) else {
         return Ok(Verdict::Reject(UNLISTED));
     };
     // A guarded task stays refused after the person approves it, because its text would become a

@@ -266,8 +266,10 @@ fn host_of(config: &Config, row: &SessionRow) -> Option<WakeHost> {
         let command = WakeCommand { argv: command.argv.clone(), folder };
         return Some(WakeHost::Command { session: row.name.clone(), command });
     }
-    let host = row.host.as_ref().filter(|_| config.wake_bridge)?;
-    let host = Host::deserialize(host).ok()?;
+    if !config.wake_bridge {
+        return None;
+    }
+    let host = Host::deserialize(row.host.as_ref()?).ok()?;
     Some(WakeHost::Opencode {
         pid: host.pid,
         location: host.location.as_str().to_owned(),

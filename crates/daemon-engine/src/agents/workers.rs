@@ -167,8 +167,10 @@ pub(crate) fn hand_back(
     mut row: WorkerRow,
     Ending { output, cut, end, observed }: Ending,
 ) -> Result<(), StoreError> {
-    let session = session_rows::get(cx.tx, row.session)?;
-    let Some(session) = session.filter(|_| row.result.is_none()) else { return Ok(()) };
+    let Some(session) = session_rows::get(cx.tx, row.session)? else { return Ok(()) };
+    if row.result.is_some() {
+        return Ok(());
+    }
     // A message that steers the worker counts as handed over only if a hook confirmed that the
     // model got it.
     offers::retract(cx, session.id, Selection::default())?;
@@ -257,7 +259,9 @@ fn end_task(
         _ => TaskState::Failed,
     };
     let mut text = format!("The worker {}.", result.summary());
-    if let Some(branch) = result.branch.as_ref().filter(|_| observed.folder.is_none()) {
+    if observed.folder.is_none()
+        && let Some(branch) = result.branch.as_ref()
+    {
         text += &format!(" Its branch is {branch}.");
     }
     if !result.unread.is_empty() {

@@ -38,9 +38,10 @@ impl<'a> Reader<'a> {
         self.check_combinations();
         let relay = self.get(key::RELAY);
         let hosts: Option<Map<String, Value>> = self.get(key::WAKE_HOSTS);
+        let relay_key = self.get(key::RELAY_KEY);
 
         Config {
-            relay_key: self.get(key::RELAY_KEY).filter(|_| relay.is_some()),
+            relay_key: if relay.is_some() { relay_key } else { None },
             relay,
             person: self.get(key::PERSON),
             label: self.get(key::LABEL),

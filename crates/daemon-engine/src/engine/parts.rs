@@ -118,7 +118,7 @@ pub(super) const PARTS: &[Part] = &[
     },
     Part {
         run_due: outbox::flush,
-        deadline: |engine| engine.outbox.deadline().filter(|_| is_sending(engine)),
+        deadline: |engine| if is_sending(engine) { engine.outbox.deadline() } else { None },
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },
@@ -130,7 +130,7 @@ pub(super) const PARTS: &[Part] = &[
     },
     Part {
         run_due: presence::run_due,
-        deadline: |engine| engine.presence.deadline().filter(|_| is_sending(engine)),
+        deadline: |engine| if is_sending(engine) { engine.presence.deadline() } else { None },
         forget: holds_no_reply,
         store_failed: keeps_its_state,
     },

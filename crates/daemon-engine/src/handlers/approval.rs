@@ -82,10 +82,12 @@ pub(super) fn ask(
         input: input.unwrap_or(Value::Null),
     });
     view.real_paths = params.real_paths.iter().map(|path| path.as_str().into()).collect();
-    view.task_title = agent.title.filter(|_| is_workers).map(Into::into);
+    view.task_title = if is_workers { agent.title.map(Into::into) } else { None };
 
-    let worker = workers::get(cx.tx, agent.id)?.filter(|_| !params.report_only);
-    let repeatable = worker.and_then(|worker| AllowedCall::of(&worker, &view));
+    let repeatable = match workers::get(cx.tx, agent.id)? {
+        Some(worker) if !params.report_only => AllowedCall::of(&worker, &view),
+        _ => None,
+    };
     if let Some(repeated) = &repeatable
         && allowed_calls::all(cx.tx)?.contains(repeated)
     {
@@ -197,9 +199,8 @@ fn allow_always(
     }
     let open = engine.approvals.open();
     let prompt = open.iter().find(|prompt| prompt.view.id == params.id && prompt.view.can_always);
-    let Some(Prompt { session, repeatable: Some(allowed), .. }) =
-        prompt.filter(|_| params.allow && params.answers.is_empty())
-    else {
+    let prompt = if params.allow && params.answers.is_empty() { prompt } else { None };
+    let Some(Prompt { session, repeatable: Some(allowed), .. }) = prompt else {
         return Err(Halt::refused(
             Code::InvalidRequest,
             "always can only allow a tool call of a worker on this device",

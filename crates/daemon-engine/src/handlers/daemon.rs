@@ -27,7 +27,8 @@ pub(super) fn status(
     let mut status = DaemonStatus::from(status::daemon(engine, cx.wall()));
     status.twin_since = engine.link.twin_since(cx.mono());
     status.key_revoked = engine.is_cut_off().then_some(True);
-    status.tls_group = engine.link.tls_group.filter(|_| engine.link.is_ready()).map(String::from);
+    status.tls_group =
+        if engine.link.is_ready() { engine.link.tls_group.map(String::from) } else { None };
     status.relay_cause =
         status.relay.last_error.as_deref().and_then(crate::transport::link::cause_of);
     if engine.link.is_ready() || engine.link.refusal().is_some() {

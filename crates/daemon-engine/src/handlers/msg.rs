@@ -112,7 +112,7 @@ pub(super) fn send(
         About::Nothing | About::NewTask { .. } => &address.person,
     };
     key_directory::check(engine, cx, [addressee])?;
-    let typed_in = engine.ipc.typed_in(call.conn()).filter(|_| session.is_cli());
+    let typed_in = if session.is_cli() { engine.ipc.typed_in(call.conn()) } else { None };
     let is_typed = typed_in.is_some();
     prepare_own(engine, cx, address, is_typed)?;
     let pinned =
@@ -130,7 +130,7 @@ pub(super) fn send(
     let ties = ties(&params, &about);
     let place = causal_budget::place(&engine.config, cx, session, &to, &ties)?;
     let mut letter = Draft::new(cx, session, &to, &params, &about, answered, place);
-    if let Some(device) = approvers::sibling(engine, &to.device).filter(|_| is_typed) {
+    if is_typed && let Some(device) = approvers::sibling(engine, &to.device) {
         letter.marks_typed = approvers::is_supported(cx.tx, device)?;
     }
     let row = match about {
@@ -156,7 +156,9 @@ pub(super) fn send(
     if row.stage.is_final() {
         news::forget_sent(cx.tx, &row)?;
     }
-    if let Some(place) = typed_in.filter(|_| engine.is_me(&to.device)) {
+    if engine.is_me(&to.device)
+        && let Some(place) = typed_in
+    {
         inbox::set_typed(cx.tx, &row.id, place)?;
     }
     let asks = params
@@ -190,7 +192,7 @@ pub(super) fn send(
             task_id: row.task_id,
             stage: row.stage,
             code: row.code,
-            expect: expect.filter(|_| !row.stage.is_final()),
+            expect: if row.stage.is_final() { None } else { expect },
         }],
     };
     repeat.remember(cx, &result)?;
@@ -271,7 +273,7 @@ fn check_scope(
     from: &SessionRow,
     to: &Recipient,
 ) -> CallResult<()> {
-    let name = to.agent.as_ref().filter(|_| engine.is_me(&to.device));
+    let name = if engine.is_me(&to.device) { to.agent.as_ref() } else { None };
     match name.map(|name| sessions::by_name(cx.tx, name)).transpose()? {
         Some(Some(local)) if !local.is_cli() => {
             lineage::check_send(cx.tx, from, Counterpart::Local(&local))

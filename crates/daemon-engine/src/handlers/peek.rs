@@ -98,8 +98,10 @@ pub(super) fn peek(
 
     engine.turns.prune(cx.tx)?;
     let mut turns = engine.turns.latest(session, params.turns.as_usize());
-    for turn in turns.iter_mut().filter(|_| !params.full) {
-        turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into();
+    if !params.full {
+        for turn in &mut turns {
+            turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into();
+        }
     }
 
     let name = params.agent.clone();

@@ -90,10 +90,12 @@ pub(super) fn end_turn(
         let has_failed = params.error.is_some();
         let is_unheard = kv::get(cx.tx, kv::AWAY)?.is_some() && answered.is_empty();
         let waits = has_failed || is_unheard || stalled::has_others_task(cx.tx, session.id)?;
-        let words = Some(LastWords::new(last_words.as_str().into(), has_failed, cx.wall()));
-        let words = words.filter(|_| waits && !last_words.is_empty());
+        let words = (waits && !last_words.is_empty())
+            .then(|| LastWords::new(last_words.as_str().into(), has_failed, cx.wall()));
         stalled::set_last_words(cx.tx, session.id, words.as_ref())?;
-        if let Some(words) = words.filter(|_| ended.remind.is_empty()) {
+        if ended.remind.is_empty()
+            && let Some(words) = words
+        {
             notify(engine, cx, session, words);
         }
     }

@@ -88,7 +88,8 @@ pub(super) fn answer(
     let answered = answers::answer(engine, cx, &id, answer, all, approved)?;
 
     // Without the denied call the task would wait for ever.
-    if let Some(task) = delivered_task.filter(|_task| !act)
+    if !act
+        && let Some(task) = delivered_task
         && let Some(task) = executor::of(cx, &task)?
     {
         let text =

@@ -47,7 +47,10 @@ pub(super) fn screen(
     method: Method,
     params: Option<&Value>,
 ) -> Result<Option<Found>, Failure> {
-    let Some(params) = params.filter(|_| SENDING.contains(&method)) else { return Ok(None) };
+    if !SENDING.contains(&method) {
+        return Ok(None);
+    }
+    let Some(params) = params else { return Ok(None) };
     let mut members = params.as_object().into_iter().flatten();
     match members.find(|(_, value)| own_keys.is_in_json(value)) {
         Some((name, _)) => Ok(Some(Found { field: name.clone(), kind: Kind::PrivateKey })),

@@ -53,12 +53,14 @@ pub(super) fn register(
     let conversation = params.conversation.clone();
     let parent = params.parent.as_ref().map(sessions::key_hash).transpose()?;
     let scope = params.scope;
-    let state = params.state.filter(|_| hooks == Some(true));
+    let state = if hooks == Some(true) { params.state } else { None };
 
     let mut wish = wish(params)?;
     wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
     // A client that runs under a worker cannot choose another parent.
-    if let Some(parent) = parent.filter(|_| wish.tree.parent.is_none()) {
+    if wish.tree.parent.is_none()
+        && let Some(parent) = parent
+    {
         let parent =
             rows::by_key(cx.tx, &parent)?.ok_or_else(|| field("parent", "the key of a session"))?;
         wish.tree.parent = Some(parent.id);

@@ -181,7 +181,8 @@ pub(super) fn set_push(
     for browser in &mut all {
         // A browser that was paired twice must not get each push twice.
         if browser.view.name == name || browser.subscription == subscription {
-            browser.subscription = subscription.clone().filter(|_| browser.view.name == name);
+            browser.subscription =
+                if browser.view.name == name { subscription.clone() } else { None };
             browser.view.push = browser.subscription.is_some();
         }
     }

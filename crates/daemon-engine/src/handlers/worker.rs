@@ -132,7 +132,9 @@ pub(super) fn start(
     if row.keeper.is_some() && caller.ancestors.first().copied() != row.keeper {
         return Err(Halt::refused(Code::Forbidden, "the caller is not a child of the keeper"));
     }
-    row.command = row.command.or(caller.process.filter(|_| row.stoppable.is_none()));
+    if row.stoppable.is_none() {
+        row.command = row.command.or(caller.process);
+    }
     rows::update(cx.tx, &row)?;
     if let Some(task) =
         executor::of(cx, &row.task)?.filter(|task| task.state == TaskState::Submitted)
@@ -275,14 +277,16 @@ pub(super) fn stop(
     let reach = Reach::of(engine, call)?;
     let found =
         if params.all { reach.running(cx.tx)? } else { reach.named(cx.tx, &params.names)? };
-    for session in found.iter().filter(|_| !params.all) {
-        if rows::get(cx.tx, *session)?
-            .is_some_and(|row| row.result.is_none() && row.stoppable == Some(false))
-        {
-            return Err(Halt::refused(
-                Code::InvalidState,
-                "another program started this worker, and only that can stop it",
-            ));
+    if !params.all {
+        for session in &found {
+            if rows::get(cx.tx, *session)?
+                .is_some_and(|row| row.result.is_none() && row.stoppable == Some(false))
+            {
+                return Err(Halt::refused(
+                    Code::InvalidState,
+                    "another program started this worker, and only that can stop it",
+                ));
+            }
         }
     }
     for session in &found {

@@ -294,7 +294,8 @@ pub(super) fn admit(
         Decision::Hold => None,
     };
     let is_judged = judging::of(engine, &sender.person).is_some_and(|judge| judge.enforces);
-    let Some(class) = class.filter(|_| !is_judged) else {
+    let admitted = if is_judged { None } else { class };
+    let Some(class) = admitted else {
         // A held message is not yet counted by the loop guard.
         return Ok(match session_for(engine, cx, letter, &sender)? {
             Ok(session) => Verdict::Hold { sender, session, class },

@@ -89,7 +89,7 @@ pub(crate) fn judged(
     held::delete(cx.tx, &row)?;
 
     let device = row.device;
-    let followed = row.task.filter(|_| row.kind == ItemKind::Message);
+    let followed = if row.kind == ItemKind::Message { row.task } else { None };
     let request = followed.map(|task| request_of(cx.tx, &device, &task)).transpose()?.flatten();
     let reason = match verdict {
         Verdict::Pass => request.map(|_| "it follows a task that waits for approval".to_owned()),

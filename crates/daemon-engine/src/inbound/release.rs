@@ -78,7 +78,9 @@ pub(crate) fn release(
         (None, Some(id)) => task::go_on(engine, cx, &letter, admitted, id),
         (None, None) => keep(engine, cx, &letter, admitted, None, was_judged).map(Ok),
     }?;
-    if let Some(approved) = approved.filter(|_| filed.is_ok()) {
+    if filed.is_ok()
+        && let Some(approved) = approved
+    {
         inbox::set_approved(cx.tx, &envelope.id, approved)?;
     }
     Ok(filed)

@@ -169,8 +169,8 @@ pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
     let keys = engine.home.keys.as_ref()?;
     let days = engine.config.rotate_enc_days.unwrap_or(0);
     // Nobody encrypts to a personal team's key, so it is not rotated until the team has a relay.
-    let ready =
-        engine.ready().ok().filter(|_| home::alarm(engine).is_none() && !engine.is_personal());
+    let rotates = home::alarm(engine).is_none() && !engine.is_personal();
+    let ready = if rotates { engine.ready().ok() } else { None };
     Some(RotationView {
         days: u64::from(days),
         next_at: ready.and_then(|ready| due(&ready, days)),

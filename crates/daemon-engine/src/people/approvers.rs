@@ -99,7 +99,8 @@ pub(crate) fn receive(
 ) -> Result<(), StoreError> {
     let device = envelope.from.device;
     let is_from_daemon = envelope.from.agent.is_none() && !engine.has_host();
-    let Some(sender) = sibling(engine, &device).filter(|_| is_from_daemon).cloned() else {
+    let sender = if is_from_daemon { sibling(engine, &device).cloned() } else { None };
+    let Some(sender) = sender else {
         cx.log(LogEvent::ApproverRefused { device, code: Code::Forbidden });
         return Ok(());
     };

@@ -204,7 +204,10 @@ impl Link {
 
     /// Returns why the relay keeps this device out for now, if it does.
     pub(crate) fn refusal(&self) -> Option<(Code, Delay)> {
-        match self.last_error.filter(|_| !self.is_ready())?.words {
+        if self.is_ready() {
+            return None;
+        }
+        match self.last_error?.words {
             errors::SUSPENDED => Some((Code::Forbidden, Delay::Suspended)),
             errors::FULL => Some((Code::RateLimited, Delay::RelayFull)),
             _ => None,
@@ -313,7 +316,7 @@ fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
         Some(directory) => directory.client.wants() != Visit::Nothing,
         None => engine.standing() == MemberStatus::Member,
     };
-    engine.relay().filter(|_| has_business).cloned()
+    if has_business { engine.relay().cloned() } else { None }
 }
 
 /// Sends the relay a hello as a device of a person in a key directory.

@@ -117,7 +117,7 @@ pub(crate) fn prepare(
     let code = late.map(|_| Code::DirectoryUnavailable);
     let row = record(mail, sealed.id, sealed.ts, sealed.exp, (Stage::Accepted, code));
     let kept = engine.config.retention.sent_text;
-    let copy = mail.payload.get("message").filter(|_| kept).map(Value::to_string);
+    let copy = if kept { mail.payload.get("message").map(Value::to_string) } else { None };
     Ok(Prepared { row, place: mail.place.clone(), copy, sealed })
 }
 

@@ -42,7 +42,7 @@ impl Clock {
         let expected = self.anchor.wall.plus(now.mono.since(self.anchor.mono));
         let is_away = expected.distance(now.wall) > CLOCK_SKEW_MS;
         let has_stepped = is_away != self.stepped.is_some();
-        self.stepped = self.stepped.or(Some(now.mono)).filter(|_| is_away);
+        self.stepped = if is_away { self.stepped.or(Some(now.mono)) } else { None };
         if self.stepped.is_some_and(|since| now.mono.since(since) >= ACCEPTED_AFTER_MS) {
             self.anchor = now;
             self.stepped = None;

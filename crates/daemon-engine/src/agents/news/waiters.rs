@@ -237,11 +237,10 @@ fn other_causes(
                 (task.peer.person, consent, row.kind == Kind::Requested && !is_repeated)
             }
             _ => {
-                let Some(sent) =
-                    sent::get(cx.tx, &row.id)?.filter(|_| row.kind == Kind::Undelivered)
-                else {
+                let Some(sent) = sent::get(cx.tx, &row.id)? else { continue };
+                if row.kind != Kind::Undelivered {
                     continue;
-                };
+                }
                 let class = super::class_of(engine, cx.tx, &sent.to_person, cx.wall())?;
                 (sent.to_person, class, awaited::expects_reply(cx.tx, &sent.id)?)
             }

@@ -79,7 +79,7 @@ pub(crate) fn delivery(
     if row.state != TaskState::Submitted || !sent.stage.is_final() {
         return tasks::update(cx.tx, &row);
     }
-    let code = sent.code.filter(|_| sent.stage == Stage::Rejected);
+    let code = if sent.stage == Stage::Rejected { sent.code } else { None };
     let (state, text) = undelivered_words(code);
     end_here(engine, cx, row, state, &text)
 }

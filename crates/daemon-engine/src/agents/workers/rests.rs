@@ -52,7 +52,9 @@ impl Rests {
         self.0.push(resting);
         self.0.sort_by_key(|resting| (resting.until, resting.session));
 
-        while let Some(oldest) = self.0.first().filter(|_| self.0.len() as u64 > max) {
+        while self.0.len() as u64 > max
+            && let Some(oldest) = self.0.first()
+        {
             self.end(cx, oldest.session)?;
         }
         Ok(())

@@ -135,7 +135,8 @@ fn news(
         is_awaited |= sessions::parent(view, row.session)? == Some(session);
     }
     // Mail from the person ends a wait, but counts only while a worker is being awaited.
-    if workers::has_news(view, session, own.filter(|_| is_awaited))? {
+    let own = if is_awaited { own } else { None };
+    if workers::has_news(view, session, own)? {
         return Ok(Some(WorkerNews::News));
     }
     Ok((!is_awaited).then_some(WorkerNews::NoWorkers))

@@ -20,7 +20,8 @@ pub(super) fn name_for(
     // A harness that runs under a worker must not inherit the mail of one of the person's own
     // agents.
     let may_take_over = wish.tree.parent.is_none();
-    if let Some(folder) = folder.as_ref().filter(|_| may_take_over)
+    if may_take_over
+        && let Some(folder) = folder.as_ref()
         && let Some(kept) = sessions::kept_in(cx.tx, folder, wished)?
     {
         return Ok((kept.name.clone(), Some(kept)));

@@ -62,7 +62,7 @@ fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>,
             Err(Halt::because(Code::InvalidState, Reason::Unbound))
         }
         (BindingState::Replacing { predecessor, has_keys, bound }, device) => {
-            let device = device.filter(|_| has_keys).copied();
+            let device = if has_keys { device.copied() } else { None };
             Ok((predecessor, device, if bound { 1 } else { 2 }))
         }
         (_, Some(device)) => Ok((*device, None, 2)),

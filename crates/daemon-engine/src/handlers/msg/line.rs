@@ -89,7 +89,7 @@ pub(super) fn send(
         None => false,
     };
     let row = chats::write(engine, cx, &draft)?;
-    if let Some(email) = contact.filter(|_| is_new) {
+    if is_new && let Some(email) = contact {
         suggestions::insert(cx.tx, &row.id, &session.name, email, cx.now.wall)?;
         notices::request(engine, cx, &row.id, &own, Some(&session.name))?;
     }

@@ -92,7 +92,7 @@ pub(crate) fn continue_for_approver(
 ) -> CallResult<bool> {
     let Some(resting) = resting(engine, cx, name)? else { return Ok(false) };
     let is_text = message.parts.iter().all(|part| matches!(part.content, a2a::Content::Text(_)));
-    let text = only_text(message.texts().map(Some)).filter(|_| is_text);
+    let text = if is_text { only_text(message.texts().map(Some)) } else { None };
 
     mailbox::reserve(cx)?;
     let parent = sessions::by_name(cx.tx, &SessionName::parse(mailbox::NAME)?)?;

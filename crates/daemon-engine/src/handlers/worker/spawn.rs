@@ -46,8 +46,8 @@ pub(in crate::handlers) fn spawn(
     call.refuse_secrets(cx)?;
 
     let spawned = create(engine, cx, &call.reply, parent, params, None)?;
-    if let Some(old) =
-        engine.workers.rests.named(&spawned.worker.name).filter(|_| !spawned.repeated)
+    if !spawned.repeated
+        && let Some(old) = engine.workers.rests.named(&spawned.worker.name)
     {
         engine.workers.rests.end(cx, old.session)?;
     }
@@ -124,7 +124,11 @@ pub(super) fn create(
         harness: params.harness.map(|kind| kind.as_str().to_owned()),
         cwd: params.cwd.map(|cwd| cwd.into_string()),
         branch: params.branch.map(|branch| branch.into_string()),
-        keeper: engine.ipc.lineage(keeper.conn).process.filter(|_| params.external.is_none()),
+        keeper: if params.external.is_none() {
+            engine.ipc.lineage(keeper.conn).process
+        } else {
+            None
+        },
         stoppable: params.external.map(|external| external.stoppable),
         started_at: cx.wall(),
         command: None,

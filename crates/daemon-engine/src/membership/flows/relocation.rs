@@ -148,7 +148,8 @@ impl Relocation {
     fn welcomed(mut self, engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, head: &RosterHead) {
         let relation = engine.realm.team().map(|roster| roster.relation(head));
         let fits = matches!(relation, Some(HeadRelation::Consistent | HeadRelation::Ahead));
-        let Some(me) = engine.me().filter(|_| fits) else {
+        let me = if fits { engine.me() } else { None };
+        let Some(me) = me else {
             let words = "that relay holds a different history of this team";
             return self.fail(engine, cx, Refusal::new(Code::RosterConflict, words));
         };

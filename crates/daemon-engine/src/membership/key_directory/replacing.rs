@@ -89,7 +89,7 @@ pub(crate) fn untold(
     let Some(text) = kv::get(view, kv::REPLACED)? else { return Ok(None) };
     let ended: Ended = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
     let counts = engine.is_me(&ended.device) && now.distance(ended.at) <= TOLD_MS;
-    Ok(Some(ended).filter(|_| counts))
+    Ok(counts.then_some(ended))
 }
 
 fn answer(cx: &mut Ctx<'_, '_>, reply: &Reply, ended: Ended) {

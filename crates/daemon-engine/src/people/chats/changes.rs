@@ -96,8 +96,10 @@ fn has_new_key(realm: &Realm, row: &ChangeRow) -> bool {
 }
 
 fn resend_one(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, row: &ChangeRow) -> CallResult<()> {
-    let device =
-        engine.realm.device(&row.device).filter(|_| cx.wall().since(row.made_at) < GIVE_UP_MS);
+    if cx.wall().since(row.made_at) >= GIVE_UP_MS {
+        return Ok(());
+    }
+    let device = engine.realm.device(&row.device);
     let (Some(device), Conv::Channel(change)) = (device, &row.conv) else { return Ok(()) };
     let to = Recipient::of(device, None);
     post::check_pace(engine, cx, std::slice::from_ref(&to))?;

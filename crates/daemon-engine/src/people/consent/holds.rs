@@ -124,7 +124,9 @@ pub(crate) fn cancel(
     let rows = held::of_task(cx.tx, device, task)?;
     for row in &rows {
         held::delete(cx.tx, row)?;
-        if let Some(shown) = row.shown.as_ref().filter(|_| row.kind == ItemKind::Task) {
+        if row.kind == ItemKind::Task
+            && let Some(shown) = row.shown.as_ref()
+        {
             executor::never_began(engine, cx, device, (task, &row.id, &shown.context))?;
         }
     }

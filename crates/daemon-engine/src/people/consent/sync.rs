@@ -183,7 +183,7 @@ fn standing(
     }
     let levels = grant.levels();
     if levels.restricting().is_empty() || levels.widening().is_empty() {
-        return Ok(Some(grant).filter(|_| !levels.restricting().is_empty()));
+        return Ok((!levels.restricting().is_empty()).then_some(grant));
     }
     let held = grants::get(cx.tx, &grant.subject)?;
     if held.is_some_and(|held| (held.ts, held.id) >= (grant.ts, grant.id)) {
@@ -239,5 +239,5 @@ fn merge(
     grants::reviewed(cx.tx, &grant)?;
     requests::said(engine, cx, &grant)?;
     // Devices that replaced this grant with the lapsed one must be sent it again.
-    Ok(Ok(Some(grant).filter(|_| is_older)))
+    Ok(Ok(is_older.then_some(grant)))
 }

@@ -29,7 +29,7 @@ pub(crate) fn watch(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), S
             let source = format!("{name}_{}", at.0);
             let alert = Alert { source, person: None, device: None, text: text.to_owned(), at };
             super::alert(engine, cx, alert)?;
-        } else if let Some(at) = told.filter(|_| !stands) {
+        } else if !stands && let Some(at) = told {
             kv::delete(cx.tx, key)?;
             // The advice is outdated. A second copy may have been a thief's, so that alert stays.
             if key != kv::TWIN_AT {

@@ -43,7 +43,7 @@ impl Link {
 
     /// Returns when the next backfill attempt is due.
     pub(super) fn gives_back_at(&self) -> Option<Mono> {
-        self.lack.as_ref().filter(|_| self.is_ready()).map(|lack| lack.again)
+        if self.is_ready() { self.lack.as_ref().map(|lack| lack.again) } else { None }
     }
 }
 
@@ -73,8 +73,7 @@ pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: 
 /// because another member may since have supplied an entry that this device is not allowed to send.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let is_due = engine.link.gives_back_at().is_some_and(|at| at <= cx.mono());
-    let after = engine.link.lack.as_ref().filter(|_| is_due).map(|lack| lack.after);
-    if let Some(after) = after {
+    if is_due && let Some(after) = engine.link.lack.as_ref().map(|lack| lack.after) {
         give_back(engine, cx, after);
     }
 }

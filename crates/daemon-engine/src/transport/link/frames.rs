@@ -187,7 +187,7 @@ fn served(
 fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
     let is_directory = engine.realm.directory().is_some();
     if !(is_directory && code == Code::AdmissionInvalid) {
-        let words = errors::of_directory(code, false).filter(|_| is_directory);
+        let words = if is_directory { errors::of_directory(code, false) } else { None };
         engine.link.report(cx, words.unwrap_or(errors::of_error(code)));
     }
     let state = match code {

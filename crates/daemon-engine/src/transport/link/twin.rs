@@ -52,7 +52,7 @@ impl Twin {
 
     /// Returns when the duplicate instance was detected, if it is still active.
     pub(super) fn since(&self, now: Mono) -> Option<Ms> {
-        self.since.filter(|_| self.stands(now))
+        if self.stands(now) { self.since } else { None }
     }
 
     /// Whether a duplicate instance was recently active.

@@ -96,7 +96,9 @@ impl Shared {
             return http::reply(&Answer::refusal(403, "access_denied"));
         }
         let keys_at = lock(&self.client_keys).clone();
-        if let Some(url) = keys_at.filter(|_| request.form.contains_key("client_assertion")) {
+        if request.form.contains_key("client_assertion")
+            && let Some(url) = keys_at
+        {
             // If the reader's keys cannot be fetched, the reader is not trusted.
             let keys = http::key_set(&url, &Default::default()).await;
             self.with(|service, _| service.trust_client(&keys.unwrap_or_default()));

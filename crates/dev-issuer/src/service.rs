@@ -246,18 +246,14 @@ impl AccountService {
 
     /// Handles the API routes, all of which are subject to injected faults.
     fn service(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
-        let host = ask
-            .path
-            .strip_prefix("/hosts/")
-            .and_then(|path| path.strip_suffix("/wake"))
-            .filter(|_| ask.post);
+        let host = ask.path.strip_prefix("/hosts/").and_then(|path| path.strip_suffix("/wake"));
         match (self.service.answer(ask, now, &mut self.random), host) {
             (Outcome::Answer(answer), _) => answer,
             (Outcome::Approved(account, device), _) => {
                 Service::collected(self.sign_in_token(&account, &device, now).ok())
             }
-            (Outcome::Unknown, Some(host)) => self.wake(host, ask, now),
-            (Outcome::Unknown, None) => Answer::refusal(404, "not_found"),
+            (Outcome::Unknown, Some(host)) if ask.post => self.wake(host, ask, now),
+            (Outcome::Unknown, _) => Answer::refusal(404, "not_found"),
         }
     }
 

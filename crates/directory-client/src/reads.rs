@@ -238,7 +238,7 @@ impl DirectoryClient {
     }
 
     fn ask_head(&mut self, step: &mut Step<'_>) {
-        let held = self.heads.held().filter(|_| !self.reads.bare);
+        let held = if self.reads.bare { None } else { self.heads.held() };
         let ask = SthAsk {
             size: None,
             from: held.map(|held| held.sth.size.get()),

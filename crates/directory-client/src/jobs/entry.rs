@@ -127,7 +127,7 @@ impl DirectoryClient {
             return Next::Wait;
         }
         // The directory confirmed the entry, or its answer was lost but the log contains the entry.
-        let said = entry.last.filter(|_| entry.is_taken);
+        let said = if entry.is_taken { entry.last } else { None };
         if let Some(seq) = said.or_else(|| self.is_logged(entry)) {
             return self.done(step, entry, seq);
         }
@@ -167,8 +167,11 @@ impl DirectoryClient {
             return Some(Next::End(Ok(done)));
         }
         let next = self.own.replace.as_ref()?.next();
+        if next == *device {
+            return None;
+        }
         // The token has not been used yet.
-        let token = entry.token.clone().filter(|_| next != *device)?;
+        let token = entry.token.clone()?;
         Some(Next::Become(Self::unbind_replaced(step, next, token)))
     }
 

@@ -85,7 +85,8 @@ impl DirectoryClient {
         {
             return Err(refused(Code::InvalidState, "device"));
         }
-        let Some(keys) = step.keys.filter(|_| self.has_keys()) else {
+        let keys = if self.has_keys() { step.keys } else { None };
+        let Some(keys) = keys else {
             return Err(refused(Code::NoIdentity, "keys"));
         };
         let (label, kind) = self.called(label, kind);

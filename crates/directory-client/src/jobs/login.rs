@@ -67,7 +67,8 @@ impl DirectoryClient {
                 LoginPurpose::Replace
             }
         };
-        let Some(device) = self.own.device.filter(|_| self.has_keys()) else {
+        let device = if self.has_keys() { self.own.device } else { None };
+        let Some(device) = device else {
             return Err(refused(Code::NoIdentity, "keys"));
         };
 

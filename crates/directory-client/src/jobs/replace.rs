@@ -55,7 +55,8 @@ impl DirectoryClient {
             return Ok(Doing::Over(Done::Replacing(Replacing::MakeKeys)));
         };
 
-        let Some(device) = replace.device.filter(|_| self.has_keys()) else {
+        let device = if self.has_keys() { replace.device } else { None };
+        let Some(device) = device else {
             return Ok(Doing::Over(Done::Replacing(Replacing::MakeKeys)));
         };
         if replace.bound
@@ -108,8 +109,9 @@ impl DirectoryClient {
         if !replace.bound && replace.device != Some(machine) && replace.predecessor != machine {
             // A request to bind the previous keys may have reached the directory. Only this home
             // knows about that device, so remember to remove it.
-            let lost = replace.device.filter(|_| self.own.trying.is_some());
-            replace.earlier.extend(lost);
+            if self.own.trying.is_some() {
+                replace.earlier.extend(replace.device);
+            }
             replace.device = Some(machine);
             // State recorded for the old keys does not apply to the new ones.
             self.own.device = Some(machine);

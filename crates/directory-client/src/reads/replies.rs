@@ -189,7 +189,7 @@ impl DirectoryClient {
     pub(super) fn put_off(&mut self, step: &mut Step<'_>, person: &HostedPerson, failure: Failure) {
         self.fail_read(step, person, failure);
         let is_known = self.persons.contains_key(person) || self.is_own(person);
-        if let Some(want) = self.reads.wants.get_mut(person).filter(|_| is_known) {
+        if is_known && let Some(want) = self.reads.wants.get_mut(person) {
             want.not_before = step.now.mono.plus(PUT_OFF_MS);
         } else {
             self.reads.wants.remove(person);

@@ -63,5 +63,5 @@ fn header_and_claims(token: &str) -> Option<(Value, Value)> {
     assert!(token.split('.').eq(segments.iter().map(|bytes| b64::encode(bytes))));
     let [header, claims, signature] = &segments[..] else { return None };
     let object = |bytes| json::parse(bytes, usize::MAX).ok().filter(Value::is_object);
-    object(header).zip(object(claims)).filter(|_| signature.len() == 64)
+    if signature.len() == 64 { object(header).zip(object(claims)) } else { None }
 }

@@ -36,7 +36,7 @@ impl Question {
     /// Reads the questions of a tool call. Any call but Claude Code's `AskUserQuestion` has none.
     #[must_use]
     pub fn of(tool: &str, input: &Value) -> Vec<Self> {
-        let listed = input.get("questions").filter(|_| tool == "AskUserQuestion");
+        let listed = if tool == "AskUserQuestion" { input.get("questions") } else { None };
         listed.and_then(|listed| Vec::deserialize(listed).ok()).unwrap_or_default()
     }
 }

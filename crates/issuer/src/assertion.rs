@@ -52,9 +52,10 @@ impl Clients {
     ) -> bool {
         let now = now.0 / 1_000;
         self.used.retain(|_, until| *until > now);
-        let Some(token) = Jws::read(text, MOST_BYTES).filter(|_| kind == KIND) else {
+        if kind != KIND {
             return false;
-        };
+        }
+        let Some(token) = Jws::read(text, MOST_BYTES) else { return false };
         let word = |value: &Value, member: &str| {
             value.get(member).and_then(Value::as_str).unwrap_or_default().to_owned()
         };

@@ -278,13 +278,9 @@ impl State {
     fn decide(&mut self, request: &Received, cookie: &str, now: Now, log: &Logger) -> Answer {
         let ask = request.ask();
         let csrf = self.visits.csrf(cookie);
-        let Some(account) = self
-            .visits
-            .account(cookie, now.mono)
-            .filter(|_| visits::matches(&csrf, ask.field("csrf")))
-            .cloned()
-        else {
-            return pages::refused(403, "this page has expired");
+        let account = match self.visits.account(cookie, now.mono) {
+            Some(account) if visits::matches(&csrf, ask.field("csrf")) => account.clone(),
+            _ => return pages::refused(403, "this page has expired"),
         };
 
         let id = account.id.to_string();

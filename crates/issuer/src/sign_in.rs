@@ -145,8 +145,8 @@ fn key(jwk: &str) -> Option<MachineId> {
     let jwk = json::parse(jwk.as_bytes(), 1_024).ok()?;
     let is = |name: &str, value: &str| jwk.get(name).and_then(Value::as_str) == Some(value);
     let exact = jwk.as_object()?.len() == 3 && is("kty", "OKP") && is("crv", "Ed25519");
-    let x = MachineId::parse(jwk.get("x")?.as_str()?).ok().filter(|_| exact)?;
-    PublicKey::of(&x).map(|key| key.id())
+    let x = MachineId::parse(jwk.get("x")?.as_str()?).ok()?;
+    if exact { PublicKey::of(&x).map(|key| key.id()) } else { None }
 }
 
 /// The alphabet for codes, without easily confused letters.

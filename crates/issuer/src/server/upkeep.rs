@@ -70,7 +70,7 @@ impl Issuer {
                     );
                 }
                 state.counts.is_backup_failing = result.is_err();
-                copied = changes.filter(|_| result.is_ok());
+                copied = if result.is_ok() { changes } else { None };
             }
             sleep(SOON).await;
         }

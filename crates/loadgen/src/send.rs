@@ -76,8 +76,8 @@ pub(crate) async fn send_all(
         {
             let due = pace.due(start, sent);
             let now = Instant::now();
-            let late = due.is_some_and(|due| now.saturating_duration_since(due) > LATE);
-            sheet.sent(number, due.filter(|_| late).unwrap_or(now));
+            let missed = due.filter(|due| now.saturating_duration_since(*due) > LATE);
+            sheet.sent(number, missed.unwrap_or(now));
             socket.feed(Message::text(frame)).await?;
             if waiting.is_empty() {
                 since = now;

@@ -133,8 +133,10 @@ impl Connection {
         &self,
         work: impl Future<Output = Result<T, tokio_postgres::Error>>,
     ) -> Result<T, Error> {
-        let runtime =
-            self.runtime.as_ref().filter(|_| !self.is_lost()).ok_or(Error::Unreachable)?;
+        if self.is_lost() {
+            return Err(Error::Unreachable);
+        }
+        let runtime = self.runtime.as_ref().ok_or(Error::Unreachable)?;
         let done = runtime.block_on(async { timeout(self.patience.get(), work).await });
         let done = done.map_err(|_| Error::Unreachable).and_then(|done| Ok(done?));
         if matches!(done, Err(error) if !matches!(error, Error::Statement(_) | Error::Denied)) {

@@ -112,8 +112,9 @@ impl Remote for Session {
             let mut steps = if is_affected { state.take_queue()? } else { Vec::new() };
             steps.push((statement, scalars(params)));
             let (rows, _) = state.connection.pipeline(&steps)?;
-            if let Some(key) =
-                key.filter(|_| rows.len() <= 1 && rows.iter().all(|row| is_small(row)))
+            if let Some(key) = key
+                && rows.len() <= 1
+                && rows.iter().all(|row| is_small(row))
             {
                 let results = &mut state.prepare(sql)?.results;
                 if results.len() >= CACHED_RESULTS {

@@ -120,7 +120,8 @@ impl RealmView for Realm<'_> {
         let ours = match epochs.at(Some(size)) {
             // Nearly every envelope names one of the last heads.
             Some(named) => Some(named.sth.root),
-            None => epochs.root_at(size).filter(|_| size <= served),
+            None if size <= served => epochs.root_at(size),
+            None => None,
         };
         match ours {
             Some(ours) if ours == root => Relation::Consistent,

@@ -203,7 +203,9 @@ impl RelayEngine {
         directory.persons.remember(log.clone());
 
         logs::append(&mut turn.tx, person, logged)?;
-        if let Some(profile) = log.profile().filter(|_| claims.is_some()) {
+        if claims.is_some()
+            && let Some(profile) = log.profile()
+        {
             directory.orgs.forget(person);
             profiles::keep(&mut turn.tx, person, profile, &directory.org_domains)?;
             profiles::active(&mut turn.tx, person, turn.now.wall)?;

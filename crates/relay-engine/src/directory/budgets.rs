@@ -115,7 +115,8 @@ impl DirBudgets {
         now: Mono,
     ) -> Result<(), Refusal> {
         let (most, period_ms) = budget.rate();
-        let most = self.sign_ins_per_hour.filter(|_| budget == Budget::BindFrom).unwrap_or(most);
+        let most =
+            if budget == Budget::BindFrom { self.sign_ins_per_hour.unwrap_or(most) } else { most };
         self.buckets
             .entry((budget, who.into()))
             .or_insert_with(|| TokenBucket::new(most, period_ms, now))

@@ -235,7 +235,7 @@ impl Epochs {
         for (change, proof) in changes.iter().zip(&planned.proofs) {
             let proof = proof.as_ref().map(text::json);
             for entry in &change.entries {
-                let witness = proof.as_deref().filter(|_| entry.ends.is_some());
+                let witness = if entry.ends.is_some() { proof.as_deref() } else { None };
                 let witness = change.value_text.as_deref().zip(witness);
                 logs::commit(tx, &change.person, entry.seq, epoch, witness)?;
             }

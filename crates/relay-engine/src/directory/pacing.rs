@@ -199,7 +199,7 @@ impl Pacing {
             }
             Counts::Request { sender, target, first } => {
                 self.copies.remove(&(sender.clone(), target.clone()));
-                if let Some(sent) = self.today.get_mut(sender).filter(|_| *first) {
+                if *first && let Some(sent) = self.today.get_mut(sender) {
                     sent.requests.remove(target);
                 }
             }

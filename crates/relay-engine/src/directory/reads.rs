@@ -93,7 +93,8 @@ impl Directory {
         let served = self.served(None)?;
         let mut heads = Vec::new();
         if let Some(known) = devices::get(rows, device)?
-            && let Some(person) = known.person.filter(|_| known.current)
+            && known.current
+            && let Some(person) = known.person
             && let Some(head) = logs::head(rows, &person, Some(served.epoch()))?
             && devices::at(rows, &person, head.seq)?.contains(device)
         {

@@ -58,8 +58,10 @@ pub fn inherited(variable: impl Fn(&str) -> Option<OsString>) -> Vec<(OsString, 
 /// Checks that a path is absolute, and leads to a regular file of this user or root that no other
 /// user can write.
 pub fn check_program(path: &Path) -> Result<(), Failure> {
-    let found =
-        std::fs::metadata(path).ok().filter(|_| path.is_absolute()).ok_or(Failure::NotStarted)?;
+    if !path.is_absolute() {
+        return Err(Failure::NotStarted);
+    }
+    let found = std::fs::metadata(path).map_err(|_| Failure::NotStarted)?;
     if found.is_file() && is_safe_program(path) { Ok(()) } else { Err(Failure::Unsafe) }
 }
 
@@ -93,12 +95,10 @@ impl Invocation<'_> {
         let mut printed = Vec::new();
         let listen = async {
             let mut output = output?;
-            (&mut output)
-                .take(self.output_bytes)
-                .read_to_end(&mut printed)
-                .await
-                .ok()
-                .filter(|_| self.drains)?;
+            (&mut output).take(self.output_bytes).read_to_end(&mut printed).await.ok()?;
+            if !self.drains {
+                return None;
+            }
             tokio::io::copy(&mut output, &mut tokio::io::sink()).await.ok()
         };
 

@@ -48,7 +48,7 @@ impl Group {
             Some(found) => found.process == leader,
             None => System.pids().into_iter().filter_map(|id| System.entry(id)).any(is_ours),
         };
-        let leader = pid(leader.pid).filter(|_| is_same);
+        let leader = if is_same { pid(leader.pid) } else { None };
         Some(Self { leader, keeper: Some(keeper), adopts: false })
             .filter(|group| group.has_members())
     }

@@ -104,7 +104,8 @@ fn read_pointer(path: &Path) -> io::Result<Pointer> {
     let least = privacy(&look(files::folder_of(path))?, &[])?.min(privacy(&file, &[])?);
     let mut bytes = Vec::new();
     file.take(pointer::BYTES as u64 + 1).read_to_end(&mut bytes)?;
-    let pointer = Pointer::parse(&bytes, tier(path)).filter(|_| least >= Privacy::Readable);
+    let pointer =
+        if least >= Privacy::Readable { Pointer::parse(&bytes, tier(path)) } else { None };
     pointer.ok_or(ErrorKind::PermissionDenied.into())
 }
 

@@ -251,9 +251,10 @@ impl Broker {
     pub(crate) fn presence(&self, row: &Endpoint) -> Presence {
         let of = |row: &Endpoint| self.live(&row.id, |live| live.presence(row, wall()));
         // A subagent runs in its root's process, and ends with it.
-        let root =
-            row.parent.as_ref().filter(|_| row.is_subagent()).and_then(|id| self.endpoint(id).ok());
-        if root.is_some_and(|root| of(&root) == Presence::Offline) {
+        if row.is_subagent()
+            && let Some(id) = &row.parent
+            && self.endpoint(id).is_ok_and(|root| of(&root) == Presence::Offline)
+        {
             Presence::Offline
         } else {
             of(row)

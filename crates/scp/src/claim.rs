@@ -218,7 +218,7 @@ fn anchor(broker: &Broker, claim: &Claim) -> Result<(Option<Endpoint>, Option<Gr
         let spender = |grant: &Grant| {
             broker.endpoint(grant.spender.as_ref()?).ok().filter(|row| !row.is_gone)
         };
-        let worker = || bound().filter(|_| unspent.is_none()).find_map(spender);
+        let worker = || if unspent.is_none() { bound().find_map(spender) } else { None };
         if let Some(above) = origin::holder(broker, key).or_else(worker) {
             return Ok((Some(above), unspent));
         }
@@ -278,7 +278,9 @@ async fn join(broker: &Broker, mut row: Endpoint, wish: &Endpoint) -> Result<Cla
     let needs_commit = has_moved
         || (row.hook_at.is_none() && wish.hook_at.is_some())
         || (row.session.is_none() && wish.session.is_some());
-    row.hook_at = wish.hook_at.filter(|_| !has_ended).or(row.hook_at);
+    if !has_ended {
+        row.hook_at = wish.hook_at.or(row.hook_at);
+    }
     row.session = row.session.or(wish.session.clone());
     row.model = wish.model.clone().or(row.model);
     row.harness_session = wish.harness_session.clone().or(row.harness_session);

@@ -71,7 +71,7 @@ pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -
         requires_reply: item.require_reply == Some(true)
             && item.consent != Some(ConsentClass::Guarded),
         relation: item.relation,
-        task: item.task_id.filter(|_| is_task),
+        task: if is_task { item.task_id } else { None },
         sent_at: item.sent_at,
         expires: item.exp,
     };
@@ -106,16 +106,14 @@ pub(crate) fn describe(
         _ => None,
     };
     // A path means nothing on another machine, and a stranger must not point a model at a local file.
-    let paths = extension.attachments.iter().filter(|_| mail.from.is_local()).take(ATTACHMENTS);
+    let most_paths = if mail.from.is_local() { ATTACHMENTS } else { 0 };
+    let paths = extension.attachments.iter().take(most_paths);
     let lifetime = extension.ttl_s.unwrap_or(WEEK_S).saturating_mul(1_000);
     let relation = relation(mail, to);
-    let grant = to
-        .grant
-        .as_ref()
-        .filter(|_| relation == Some(Kinship::Parent))
-        .map(|id| broker.db.grant(id))
-        .transpose()?
-        .flatten();
+    let grant = match &to.grant {
+        Some(id) if relation == Some(Kinship::Parent) => broker.db.grant(id)?,
+        _ => None,
+    };
 
     let head = Envelope {
         seq: None,

@@ -139,7 +139,9 @@ pub(crate) async fn grant(
         Detail { spawn: Some(grant.is_spawn()), ..Detail::default() },
     );
     broker.db.write(|tx| store::put_grant(tx, &grant).and(store::audit(tx, &entry)))?;
-    if let Some(prompt) = prompt.filter(|_| grant.is_spawn()) {
+    if grant.is_spawn()
+        && let Some(prompt) = prompt
+    {
         let prompt = output::tail(&peek::without_messages(&prompt), PROMPT_BYTES).to_owned();
         broker.prompts.borrow_mut().insert(grant.id.clone(), prompt);
     }

@@ -361,7 +361,9 @@ async fn add(
     agent: &SessionName,
 ) -> Result<()> {
     change(broker, me, GroupAction::Add, name, vec![agent.clone()]).await?;
-    if let Some(row) = broker.named(agent).filter(|_| *mode != Mode::Lineage) {
+    if *mode != Mode::Lineage
+        && let Some(row) = broker.named(agent)
+    {
         standing::give_groups(broker, &row, &me.id, std::slice::from_ref(name))?;
     }
     standing::fill(broker, agent).await

@@ -138,7 +138,9 @@ async fn bind(
     let is_counted = !params.brief;
     let session = |endpoint| Binding { endpoint, mode: Mode::Full, is_counted };
 
-    if let Some(claim) = params.claim.as_ref().filter(|_| params.transient) {
+    if params.transient
+        && let Some(claim) = params.claim.as_ref()
+    {
         let claimed = claim::claim(broker, origin, claim, true).await?;
         let mode = if claimed.is_foreign { Mode::ForeignHook } else { Mode::Hook };
         return Ok((Binding::brief(claimed.id, mode), None));

@@ -103,7 +103,10 @@ pub(crate) struct Holds {
 /// Lists the holds. The daemon does not keep holds that were answered.
 pub(crate) async fn list(Call { broker, .. }: &Call<'_>, query: Query) -> Result<Holds> {
     let is_wanted = matches!(query.state.as_deref(), None | Some("held" | "all"));
-    let held = all(broker).await?.filter(|_| is_wanted);
+    let held = all(broker).await?;
+    if !is_wanted {
+        return Ok(Holds { holds: Vec::new() });
+    }
     Ok(Holds { holds: held.map(|held| Hold::of(broker, held)).collect::<Result<_>>()? })
 }
 

@@ -189,7 +189,7 @@ pub(crate) async fn list(
             break page;
         }
     };
-    let hold = inject::hold(call, page.iter().filter(|_| query.offer).map(|one| one.seq));
+    let hold = if query.offer { inject::hold(call, page.iter().map(|one| one.seq)) } else { None };
     let messages = read(broker, me, page).await?;
     Ok(Page { next: seqs(&messages).pop().unwrap_or(query.after), messages, hold })
 }
@@ -222,7 +222,7 @@ pub(crate) fn resolve(
             last => Ok(last),
         };
     }
-    let seq = reference.parse().ok().filter(|_| reference.len() <= 15);
+    let seq = if reference.len() <= 15 { reference.parse().ok() } else { None };
     let by_seq = seq.map(|seq| broker.db.by_seq(&row.id, seq)).transpose()?.flatten();
     if let Some(found) = broker.db.by_id(&row.id, reference)?.or(by_seq) {
         return Ok(Some(found));

@@ -222,8 +222,10 @@ pub(crate) async fn inject(
 }
 
 fn intro(broker: &Broker, row: &Endpoint) -> Result<Option<Intro>> {
-    let id = row.grant.as_ref().filter(|_| !row.budgets.is_introduced);
-    let grant = id.map(|id| broker.db.grant(id)).transpose()?.flatten();
+    if row.budgets.is_introduced {
+        return Ok(None);
+    }
+    let grant = row.grant.as_ref().map(|id| broker.db.grant(id)).transpose()?.flatten();
     Ok(grant.and_then(|grant| {
         Some(Intro {
             intro: broker.endpoint(&grant.issuer).ok()?.address(),

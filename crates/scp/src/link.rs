@@ -127,8 +127,8 @@ fn registration(broker: &Broker, row: &Endpoint) -> Result<Register> {
     Ok(Register {
         name: Some(row.handle.clone()),
         folder: row.cwd.as_deref().and_then(HostLocation::parse),
-        scope: row.scope.filter(|_| needs_place),
-        parent: parent.filter(|_| needs_place).map(|parent| parent.key),
+        scope: if needs_place { row.scope } else { None },
+        parent: if needs_place { parent.map(|parent| parent.key) } else { None },
         ..Register::new(row.key.clone(), row.client_kind()?)
     })
 }

@@ -124,7 +124,10 @@ pub(crate) fn handle(text: &str) -> Result<SessionName> {
     refuse_secret(text)?;
     let is_allowed = text.len() <= 63 && !["user", "me", "relay"].contains(&text);
     let rule = "a handle has 1 to 63 lowercase letters, digits, `.`, `_` or `-`, and is not user, me or relay";
-    SessionName::parse(text).ok().filter(|_| is_allowed).ok_or_else(|| Error::invalid(rule))
+    match SessionName::parse(text) {
+        Ok(name) if is_allowed => Ok(name),
+        _ => Err(Error::invalid(rule)),
+    }
 }
 
 /// Returns a text as one line, without control characters.

@@ -207,7 +207,7 @@ pub(crate) struct Posted {
 
 pub(crate) async fn turn(Call { broker, me, mode, .. }: &Call<'_>, params: Post) -> Result<Posted> {
     let stored = *mode == Mode::Hook && switch(broker, me, me.handle.clone(), None).await?.peek;
-    if let Some(text) = Str::cut(&without_messages(&params.text)).filter(|_| stored) {
+    if stored && let Some(text) = Str::cut(&without_messages(&params.text)) {
         broker
             .call::<ipc::SessionTurn>(&PostTurn { key: me.key.clone(), role: params.role, text })
             .await?;

@@ -12,7 +12,7 @@ use crate::params::Nothing;
 
 /// Returns the policy file's path, unless the person chose to ignore it.
 pub(crate) fn watched_file(options: &Options) -> Option<PathBuf> {
-    options.protocol.policy_file().filter(|_| !options.ignores_policy)
+    if options.ignores_policy { None } else { options.protocol.policy_file() }
 }
 
 /// Errors: `policy_refused` while the policy file exists, unless the person chose to ignore it.

@@ -121,7 +121,10 @@ pub(crate) async fn post(
     let digest = first.as_ref().map(|sent| &sent.digest).or(digests.first()).cloned();
 
     let causal_hop = broker.live(&me.id, |live| live.causal_hop(wall()));
-    let hop = causal_hop.max(parent_hop).filter(|_| !me.is_at_terminal()).map_or(0, |hop| hop + 1);
+    let hop = match causal_hop.max(parent_hop) {
+        Some(hop) if !me.is_at_terminal() => hop + 1,
+        _ => 0,
+    };
     if first.is_none() && (hop > HOP_MAX || broker.db.thread_length(&thread)? >= THREAD_MAX) {
         return Err(Kind::LoopGuard.error(format!(
             "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"
@@ -267,14 +270,14 @@ impl Outgoing<'_> {
             .results
             .pop()
             .ok_or_else(Error::unavailable)?;
-        match result.code.filter(|_| result.stage == Stage::Rejected) {
-            Some(code) => {
+        match result.code {
+            Some(code) if result.stage == Stage::Rejected => {
                 // A rejected result has no time to wait, so ask the guard for it.
                 let rejected = Error::rejected(code);
                 let timed = guard(self.broker, self.sender, to, send.reply_to).await?;
                 Err(timed.filter(|timed| timed.kind == rejected.kind).unwrap_or(rejected))
             }
-            None => Ok(result),
+            _ => Ok(result),
         }
     }
 
@@ -347,7 +350,9 @@ impl Outgoing<'_> {
     /// Acknowledges the message that this one answers, and completes its task.
     async fn close_parent(&self) -> Result<()> {
         let Self { broker, sender, parent: Some(parent), .. } = self else { return Ok(()) };
-        if let Some(task_id) = parent.task.filter(|_| !parent.is_answered) {
+        if !parent.is_answered
+            && let Some(task_id) = parent.task
+        {
             let update = task::Update {
                 key: sender.key.clone(),
                 task_id,

@@ -79,8 +79,10 @@ pub(crate) async fn of_subagent(
     params: OfSubagent,
 ) -> Result<Changed> {
     let session = Some(claim::subagent_session(me, &params.id));
-    let found = broker.endpoints(|row| row.session == session).pop();
-    let Some(subagent) = found.filter(|_| *mode != Mode::ForeignHook) else {
+    if *mode == Mode::ForeignHook {
+        return Ok(Changed { changed: false });
+    }
+    let Some(subagent) = broker.endpoints(|row| row.session == session).pop() else {
         return Ok(Changed { changed: false });
     };
     let _claiming = broker.claiming.lock().await;

@@ -100,7 +100,9 @@ fn keep(broker: &Rc<Broker>, row: Endpoint, grant: String) {
         // Lets a `spawn_exit` that is under way finish.
         drop(broker.claiming.lock().await);
         let row = broker.endpoint(&row.id)?;
-        if let Some(process) = row.seat.filter(|_| !row.is_gone) {
+        if !row.is_gone
+            && let Some(process) = row.seat
+        {
             stop(process).await;
         }
         end(&broker, &grant, &Ending::silent(EndReason::Stopped, 143)).await
@@ -218,9 +220,11 @@ async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
     }
 
     let worker = grant.spender.as_ref().map(|id| broker.endpoint(id)).transpose()?;
-    let handback = match worker.clone().filter(|_| !grant.is_over) {
-        Some(row) => Some(hand_back(broker, grant.clone(), row, &name, ending).await?),
-        None => None,
+    let handback = match worker.clone() {
+        Some(row) if !grant.is_over => {
+            Some(hand_back(broker, grant.clone(), row, &name, ending).await?)
+        }
+        _ => None,
     };
 
     let joined =

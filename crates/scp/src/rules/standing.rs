@@ -38,7 +38,8 @@ impl Allowance {
     fn actor(&self, broker: &Broker, row: &Endpoint) -> Option<Endpoint> {
         if self.by == row.id {
             // The daemon does not let an endpoint change its own allow list.
-            return broker.human().ok().filter(|_| row.caps.iter().all(|cap| cap.by == row.id));
+            let has_only_own_caps = row.caps.iter().all(|cap| cap.by == row.id);
+            return if has_only_own_caps { broker.human().ok() } else { None };
         }
         broker.endpoint(&self.by).ok().filter(|by| !by.is_gone && !is_capped_above(broker, by, row))
     }

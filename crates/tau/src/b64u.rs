@@ -13,7 +13,7 @@ pub fn decode(text: &str) -> Option<Vec<u8>> {
         rules.encoding().ok()
     });
     let padded = text.strip_suffix("==").or_else(|| text.strip_suffix('='));
-    let bare = padded.filter(|_| text.len().is_multiple_of(4)).unwrap_or(text);
+    let bare = if text.len().is_multiple_of(4) { padded.unwrap_or(text) } else { text };
     LENIENT.as_ref()?.decode(bare.as_bytes()).ok()
 }
 

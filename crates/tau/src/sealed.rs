@@ -158,5 +158,5 @@ fn cipher(shared: &SharedSecret, epk: &[u8; 32], recipient: &Key) -> Option<ChaC
     let mut key = Zeroizing::new([0; 32]);
     let salt = [*epk, recipient.0].concat();
     Hkdf::<Sha256>::new(Some(&salt), shared.as_bytes()).expand(b"tau-net/1 box", &mut *key).ok()?;
-    ChaCha20Poly1305::new_from_slice(&*key).ok().filter(|_| shared.was_contributory())
+    if shared.was_contributory() { ChaCha20Poly1305::new_from_slice(&*key).ok() } else { None }
 }

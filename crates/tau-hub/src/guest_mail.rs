@@ -86,7 +86,7 @@ fn send(
                 refused("it replies to no message of this contact from the last 30 days")
             })?;
             if let Some(limit) = receive::limit(tx, &settings, address, answered.hops, now)?
-                .filter(|_| !letter.is_person)
+                && !letter.is_person
             {
                 return Err(refused(&limit));
             }

@@ -73,7 +73,9 @@ pub(crate) fn queue(
         );
         return Err(Error::new(Code::TooLarge, why).next("shorten it, or send it in parts."));
     }
-    if let Some(kind) = secrets::find(content.text()).filter(|_| node.refuses_secrets) {
+    if node.refuses_secrets
+        && let Some(kind) = secrets::find(content.text())
+    {
         return Err(Error::new(
             Code::SecretRefused,
             format!("the text contains a credential ({})", kind.as_str()),
@@ -192,9 +194,7 @@ fn settle(
 ) -> Result<bool, Error> {
     let (stage, why) = match tried {
         Tried::Relayed => (Stage::Relayed, None),
-        Tried::Refused(error) => {
-            (Stage::Rejected, Some(error.message.as_str()).filter(|_| !is_own))
-        }
+        Tried::Refused(error) => (Stage::Rejected, (!is_own).then_some(error.message.as_str())),
         Tried::Later if now.since(outgoing.queued_at) >= GIVE_UP_MS => {
             (Stage::Expired, Some("its spine did not take it for 24 hours"))
         }

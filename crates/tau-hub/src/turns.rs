@@ -30,7 +30,7 @@ pub(crate) fn command<'a>(settings: &'a Settings, message: &Entry) -> Option<&'a
         Some(sub) => &settings.exposed_to(sub, &message.address)?.argv,
         None => &settings.auto_reply_command,
     };
-    argv.as_deref().filter(|_| settings.auto_reply)
+    if settings.auto_reply { argv.as_deref() } else { None }
 }
 
 /// Runs the waiting turns, one at a time for each contact, until the future is dropped.

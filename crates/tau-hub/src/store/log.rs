@@ -97,8 +97,8 @@ impl Entry {
             thread: place.thread.clone(),
             hops: place.hops,
             text: PeerText::new(content.text()),
-            own_sub: content.sub().filter(|_| is_own).cloned(),
-            peer_sub: content.sub().filter(|_| !is_own).cloned(),
+            own_sub: if is_own { content.sub().cloned() } else { None },
+            peer_sub: if is_own { None } else { content.sub().cloned() },
             stage: (direction == Direction::Out).then_some(Stage::Accepted),
         }
     }

@@ -134,5 +134,5 @@ pub(crate) fn number(
 
 /// Reads a decimal number without a sign.
 pub(crate) fn digits(text: &str) -> Option<i64> {
-    text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()))
+    if text.bytes().all(|byte| byte.is_ascii_digit()) { text.parse().ok() } else { None }
 }

@@ -59,10 +59,10 @@ impl Spine {
             return Ok(address.clone());
         }
         let host = http::header(request, HOST).unwrap_or_default().to_ascii_lowercase();
-        let address = Address::parse(host.strip_suffix(":443").unwrap_or(&host))
-            .ok()
-            .filter(|_| !host.contains('/'));
-        address.ok_or(Error::BadRequest("the Host header is not a tau address"))
+        match Address::parse(host.strip_suffix(":443").unwrap_or(&host)) {
+            Ok(address) if !host.contains('/') => Ok(address),
+            _ => Err(Error::BadRequest("the Host header is not a tau address")),
+        }
     }
 
     /// Builds the full card from the fields that the hub published.

@@ -220,7 +220,10 @@ impl Agent {
     /// Creates or revokes an invite.
     fn govern(&mut self, ipc: &mut Ipc) -> Result<(), Problem> {
         let open = self.ledger.invites.iter().find(|(_, invite)| **invite == Invite::Open);
-        let open = open.map(|(id, _)| id.clone()).filter(|_| self.dice.chance(40));
+        let open = match open {
+            Some((id, _)) if self.dice.chance(40) => Some(id.clone()),
+            _ => None,
+        };
         let (method, params) = match &open {
             Some(id) => ("team.revoke", json!({"inviteId": id})),
             None => ("team.invite", json!({"person": "carol"})),

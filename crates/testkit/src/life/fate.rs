@@ -81,12 +81,10 @@ impl Life {
             Kind::Restore => {
                 let copies = self.seats.get(victim).map_or(0, |held| held.copies.len());
                 let index = self.dice.index(copies).unwrap_or(0);
-                let copy = self
-                    .seats
-                    .get_mut(victim)
-                    .filter(|_| copies > 0)
-                    .map(|held| held.copies.remove(index));
-                if let Some((at, copy)) = copy {
+                if copies > 0
+                    && let Some(held) = self.seats.get_mut(victim)
+                {
+                    let (at, copy) = held.copies.remove(index);
                     self.world.put_home(victim, &copy);
                     self.world.watch.mixes.extend(copy.mix());
                     self.letters.forget(victim, at);

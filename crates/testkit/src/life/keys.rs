@@ -34,8 +34,8 @@ impl Life {
 
         self.world.edit_keys(seat, |keys| {
             keys.xwing.clear();
-            keys.pending =
-                keys.spare.take_if(|_| downgrade).map(|secret| PendingKey { secret, at: Ms(0) });
+            let spare = if downgrade { keys.spare.take() } else { None };
+            keys.pending = spare.map(|secret| PendingKey { secret, at: Ms(0) });
         });
         self.wake(seat);
         self.with_host(|life, _| life.pass(MINUTE));

@@ -34,7 +34,7 @@ impl Agent {
 
     /// Returns the agent's connection and session key, if it is registered.
     pub(super) fn line(&self) -> Option<(ClientId, String)> {
-        self.client.filter(|_| self.registered).map(|client| (client, self.key.clone()))
+        if self.registered { self.client.map(|client| (client, self.key.clone())) } else { None }
     }
 }
 

@@ -139,7 +139,10 @@ impl Scenario {
     /// Sets a random grant for a person or for a channel's members.
     pub(super) fn say_at(&mut self, seat: usize) {
         let channels = self.channels_of(seat);
-        let channel = self.dice.pick(&channels).cloned().filter(|_| self.dice.chance(20));
+        let channel = match self.dice.pick(&channels).cloned() {
+            Some(channel) if self.dice.chance(20) => Some(channel),
+            _ => None,
+        };
         let is_person = channel.is_none();
         let mut params = match channel {
             Some((_, name)) => json!({ "subject": { "channel": name } }),
@@ -226,7 +229,9 @@ impl Scenario {
         };
         for seat in self.seats_here() {
             let held = self.channels_of(seat).into_iter().find(|(other, _)| *other == id);
-            if let Some((_, name)) = held.filter(|_| self.dice.chance(50)) {
+            if let Some((_, name)) = held
+                && self.dice.chance(50)
+            {
                 self.change(seat, &name);
             }
         }
@@ -317,7 +322,10 @@ impl Scenario {
             self.say_at(*other);
         }
         let away = self.dice.pick(&others).copied();
-        if let Some(away) = away.filter(|_| self.profile.misfortune > 0 && self.dice.chance(60)) {
+        if let Some(away) = away
+            && self.profile.misfortune > 0
+            && self.dice.chance(60)
+        {
             self.remind(2_000, Reminder::Part(away));
         }
         for turn in 0..self.dice.between(1, 4) {

@@ -15,14 +15,13 @@ impl Scenario {
         let Some(held) = self.seats.get(seat) else { return };
         let Some(client) = held.client else { return };
         let own = held.person.clone();
-        let left: Vec<String> = self
-            .persons
-            .iter()
-            // The circle scenario sets random grants instead.
-            .filter(|_| !self.profile.circle)
-            .filter(|person| **person != own && !held.welcomed.contains(*person))
-            .cloned()
-            .collect();
+        let is_left = |person: &&String| **person != own && !held.welcomed.contains(*person);
+        // The circle scenario sets random grants instead.
+        let left: Vec<String> = if self.profile.circle {
+            Vec::new()
+        } else {
+            self.persons.iter().filter(is_left).cloned().collect()
+        };
         for person in left {
             let open = json!({ "subject": { "person": person }, "ask": "open" });
             let asked = Asked::Welcome { seat, person };

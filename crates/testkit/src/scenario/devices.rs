@@ -70,7 +70,8 @@ impl Scenario {
 
     /// Approves a sign-in, or occasionally denies it.
     pub(super) fn decide(&mut self, seat: usize, code: &str) {
-        let account = Some(self.account(seat)).filter(|_| self.healed || !self.dice.chance(5));
+        let account = self.account(seat);
+        let account = (self.healed || !self.dice.chance(5)).then_some(account);
         let now = self.world.true_time();
         if let Some(outside) = self.world.outside_mut() {
             outside.accounts.decide(code, account, now);

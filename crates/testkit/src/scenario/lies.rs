@@ -27,7 +27,10 @@ impl Lies {
 impl Scenario {
     /// Makes the directory start lying partway through a run.
     pub(super) fn perhaps_lie(&mut self) {
-        let Some(lie) = self.lies.lie.filter(|_| !self.lies.begun) else { return };
+        let Some(lie) = self.lies.lie else { return };
+        if self.lies.begun {
+            return;
+        }
         let actions = self.profile.actions;
         if self.lies.old.is_none() && self.acts_left <= actions / 2 {
             self.lies.old = self.world.copy_directory();

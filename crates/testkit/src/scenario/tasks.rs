@@ -242,7 +242,7 @@ impl Scenario {
         let Some(to) = self.dice.index(self.agents.len()) else { return };
         let mut wish = Wish::default();
         if self.dice.chance(60) {
-            let labels = LABELS.into_iter().filter(|_| self.dice.chance(60)).collect();
+            let labels = LABELS.into_iter().filter(|_label| self.dice.chance(60)).collect();
             wish.scope = Some(labels);
         }
         if self.dice.chance(40) {

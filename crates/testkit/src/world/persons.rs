@@ -89,7 +89,9 @@ impl Persons {
         // A grant that arrived and lapsed within one turn still counts as stored.
         for (subject, place) in lapsed(rows) {
             for ((_, about), said) in &mut self.said {
-                if let Some(said) = said.get_mut(&place).filter(|_| *about == subject) {
+                if *about == subject
+                    && let Some(said) = said.get_mut(&place)
+                {
                     said.holders.insert(machine);
                 }
             }
@@ -156,7 +158,10 @@ impl Kept {
             if is_new && place <= self.seq {
                 found.push(format!("line {id} was filed under {place}, which was used"));
             }
-            let Some(from) = from.filter(|_| is_new) else { continue };
+            let Some(from) = from else { continue };
+            if !is_new {
+                continue;
+            }
             let subject = format!("person:{from}");
             // A grant change within the turn may have allowed the message.
             let block = |grants: &BTreeMap<String, Grant>| {
@@ -222,9 +227,11 @@ impl Kept {
             }
         }
         let is_in = self.own.as_ref().is_some_and(|own| !self.removed.hold(own));
-        for (subject, grant) in grants.iter().filter(|_| is_in) {
-            if self.removed.hold(&grant.by) {
-                found.push(format!("{subject} is said by a machine that was removed"));
+        if is_in {
+            for (subject, grant) in grants.iter() {
+                if self.removed.hold(&grant.by) {
+                    found.push(format!("{subject} is said by a machine that was removed"));
+                }
             }
         }
     }

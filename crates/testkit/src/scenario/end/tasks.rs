@@ -102,8 +102,12 @@ impl Scenario {
             // Blocking a person withdraws the results not yet sent to them, so only the task's
             // state is reported. Blocks occur only in the circle scenario.
             let is_withheld = self.profile.circle && asked.state == done.state;
-            for fault in asked.differs(&done).into_iter().filter(|_| !is_withheld) {
-                found.push(format!("task {number} ({task}) from machine {from} to {to}: {fault}"));
+            if !is_withheld {
+                for fault in asked.differs(&done) {
+                    found.push(format!(
+                        "task {number} ({task}) from machine {from} to {to}: {fault}"
+                    ));
+                }
             }
             self.verify_follow_ups(number, (from, to), &done, found);
         }

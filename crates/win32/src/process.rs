@@ -88,7 +88,7 @@ impl Process {
                 null_mut(),
             )
         };
-        basic.InheritedFromUniqueProcessId.try_into().ok().filter(|_| status >= 0)
+        if status >= 0 { basic.InheritedFromUniqueProcessId.try_into().ok() } else { None }
     }
 
     /// Returns the file of its program.

@@ -104,7 +104,7 @@ fn required_items(rustdoc: &Value) -> Vec<String> {
         let has_default = inner["function"]["has_body"] == true
             || !inner["assoc_const"]["value"].is_null()
             || !inner["assoc_type"]["type"].is_null();
-        item["name"].as_str().filter(|_| !has_default)
+        if has_default { None } else { item["name"].as_str() }
     };
     let line = |(id, item): (&String, &Value)| {
         let members = item["inner"]["trait"]["items"].as_array()?;

@@ -105,7 +105,11 @@ impl Args {
 
     /// The keychain to move the keys to; `None` is `identity.json`.
     pub(crate) fn destination(&self) -> Option<KeychainChoice> {
-        KeychainChoice::new(self.keychain.clone(), self.prompt).filter(|_| self.keys_to_keychain)
+        if self.keys_to_keychain {
+            KeychainChoice::new(self.keychain.clone(), self.prompt)
+        } else {
+            None
+        }
     }
 
     /// The level that `MESSAGING_LOG` asks for.

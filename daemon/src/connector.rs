@@ -29,7 +29,7 @@ impl Connector {
         secure: bool,
     ) -> Result<TcpStream, LinkFault> {
         // A host connects to its own listener, because many cannot reach their public address.
-        let hosting = self.home.as_deref().filter(|_| secure).and_then(Hosting::read);
+        let hosting = if secure { self.home.as_deref().and_then(Hosting::read) } else { None };
         if let Some(listener) = hosting.and_then(|hosting| hosting.shortcut(host, port)) {
             return messaging_egress::race(&[listener]).await.map_err(|_| LinkFault::Refused);
         }

@@ -79,7 +79,7 @@ impl Home {
     /// Sets the same modes as `share_with`, for a group that was already checked.
     pub(crate) fn open_way(&self, group: Option<u32>) -> Result<(), StartError> {
         for (what, folder) in self.folders() {
-            let group = group.filter(|_| self.run.starts_with(&folder));
+            let group = if self.run.starts_with(&folder) { group } else { None };
             let mode = if group.is_some() { SEARCHABLE } else { CLOSED };
             access::set_mode_and_group(&folder, mode, group)
                 .map_err(|error| StartError::System { what, error })?;

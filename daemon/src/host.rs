@@ -62,7 +62,7 @@ impl Supervision {
 
     /// The group that may read a snapshot.
     pub(crate) fn snapshot_readers(&self) -> Option<u32> {
-        self.socket_group.filter(|_| self.shares_snapshots)
+        if self.shares_snapshots { self.socket_group } else { None }
     }
 }
 

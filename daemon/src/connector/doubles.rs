@@ -127,7 +127,8 @@ impl Double {
 
 /// Returns a connector for an environment with this proxy and these certificates.
 pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> Connector {
-    let proxies =
-        Proxies::read(|name| proxy.filter(|_| name == "HTTPS_PROXY").map(ToOwned::to_owned));
+    let variable =
+        |name: &str| if name == "HTTPS_PROXY" { proxy.map(ToOwned::to_owned) } else { None };
+    let proxies = Proxies::read(variable);
     Connector { proxies, trust: Trust::of(Some(certificates.to_owned()), None), home: None }
 }

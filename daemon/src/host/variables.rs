@@ -98,7 +98,10 @@ fn messaging(text: &str) -> Option<(String, RelayUrl)> {
     let member = |name| service.get(name).and_then(Value::as_str);
     let resource = member("resource")?;
     let url = member("url")?;
-    let host = url.strip_prefix("https://").filter(|_| origin(url).as_deref() == Some(url))?;
+    let host = url.strip_prefix("https://")?;
+    if origin(url).as_deref() != Some(url) {
+        return None;
+    }
     Some((resource.to_owned(), RelayUrl::parse(&dialled(&format!("wss://{host}"))).ok()?))
 }
 

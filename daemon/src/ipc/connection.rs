@@ -107,7 +107,8 @@ enum Ended {
 fn lineage(stream: &Stream, services: &Services) -> Lineage {
     let pid = local::peer(stream);
     let service = pid.and_then(|pid| services.of_process(pid));
-    let Some(family) = pid.filter(|_| service.is_none()).and_then(Family::of) else {
+    let family = if service.is_none() { pid.and_then(Family::of) } else { None };
+    let Some(family) = family else {
         return Lineage { service, ..Lineage::default() };
     };
     let id = |process: Process| ProcessId { pid: process.pid, start: process.start };

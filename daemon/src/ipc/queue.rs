@@ -82,7 +82,10 @@ impl Outlet {
     /// Sends a line that includes its line feed. Returns the number of bytes now queued.
     fn put(&self, mut line: Vec<u8>, answers: bool) -> usize {
         let mut backlog = self.backlog();
-        let Some(socket) = self.socket.upgrade().filter(|_| !backlog.ended) else { return 0 };
+        if backlog.ended {
+            return 0;
+        }
+        let Some(socket) = self.socket.upgrade() else { return 0 };
         if backlog.bytes == 0 {
             // Ignore a write error: the writer hits it too, and ends the connection.
             line.drain(..socket.try_write(&line).unwrap_or(0));

@@ -159,7 +159,7 @@ impl Connection {
                     let is_hello = self.place.is_some() && frame.t() == "hello";
                     self.reading = !is_hello;
                     // Delay the commit only if more input is already available.
-                    let _coming = Some(coming).filter(|_| self.socket.has_more());
+                    let _coming = self.socket.has_more().then_some(coming);
                     self.line.hand_in(text.len(), frame).await;
                     if is_hello {
                         return None;

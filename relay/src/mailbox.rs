@@ -78,7 +78,7 @@ impl Mailbox {
             let contents = self.lock();
             let is_calm =
                 contents.verdict == Some(Verdict::Welcome) && contents.bytes <= DIRECT_WRITE_BYTES;
-            contents.outlet.upgrade().filter(|_| is_calm)
+            if is_calm { contents.outlet.upgrade() } else { None }
         };
         let writer = outlet.as_deref().and_then(Outlet::writer_if_free);
         if !matches!(writer.map(|writer| writer.write(|| self.take(), wrote)), Some(Ok(true))) {

@@ -61,7 +61,8 @@ async fn run(config: Config, log: Logger) -> ExitCode {
         Ok(relay) => relay,
         Err(error) => return refuse(&log, &config, error),
     };
-    if let Some(files) = config.tls.as_ref().filter(|_| config.is_self_signed)
+    if config.is_self_signed
+        && let Some(files) = config.tls.as_ref()
         && let Some(pin) =
             messaging_egress::pin_of_pem(&std::fs::read(&files.cert).unwrap_or_default())
     {

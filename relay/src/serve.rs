@@ -93,7 +93,9 @@ impl Relay {
     /// Must be called inside a tokio runtime with time and IO enabled. Errors: see [`StartError`];
     /// nothing keeps running.
     pub async fn start(config: Config, log: Logger) -> Result<Self, StartError> {
-        if let Some(files) = config.tls.as_ref().filter(|_| config.is_self_signed) {
+        if config.is_self_signed
+            && let Some(files) = config.tls.as_ref()
+        {
             let origin = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
             files.self_sign(&origin).map_err(StartError::Tls)?;
         }

@@ -218,7 +218,8 @@ fn secret(file: Option<&Path>) -> Result<Option<String>, Refusal> {
 
 fn origin(text: &str) -> Result<String, Wrong> {
     let text = issuer(text)?;
-    url::origin(&text)
-        .filter(|_| text.trim_end_matches('/').matches('/').count() == 2)
-        .ok_or(Wrong("give an origin without a path, such as https://id.example"))
+    match url::origin(&text) {
+        Some(origin) if text.trim_end_matches('/').matches('/').count() == 2 => Ok(origin),
+        _ => Err(Wrong("give an origin without a path, such as https://id.example")),
+    }
 }

@@ -38,7 +38,7 @@ impl Stats {
                 "start the relay with --metrics and that address",
             )
         })?;
-        let samples = Some(body).filter(|_| status == 200).and_then(|body| Samples::read(&body));
+        let samples = if status == 200 { Samples::read(&body) } else { None };
         let samples = samples.ok_or_else(|| {
             Refusal::failed(
                 format!("the server at {listen} does not serve metrics"),

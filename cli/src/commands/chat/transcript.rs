@@ -290,6 +290,7 @@ pub(super) mod tests {
             line(8, "", own("held")),
             late,
         ];
+
         assert_eq!(
             utc(Some(3)).page(&Screen::terminal(), &lines),
             "-- Thursday, 1 January 2026 --\n\

@@ -46,6 +46,7 @@ fn no_server_outlives_its_parent_however_that_ends() {
     let rounds: usize = rounds.unwrap_or(ROUNDS);
     // Under `nohup`, shells ignore HUP.
     let ignored = Command::new("sh").args(["-c", "kill -s HUP $$"]).status().unwrap().success();
+
     for round in 0..rounds {
         let (before, signal, closes) = ENDS[round % ENDS.len()];
         let signal = if signal == "HUP" && ignored { "KILL" } else { signal };
@@ -55,6 +56,7 @@ fn no_server_outlives_its_parent_however_that_ends() {
         command.args(["-c", &script, "sh", PROGRAM, "--home"]).arg(home.path());
         let mut host = spawn(&mut command);
         host.initialize("2025-11-25");
+
         let pid = host.child.id().to_string();
         assert!(
             Command::new("sh")
@@ -67,6 +69,7 @@ fn no_server_outlives_its_parent_however_that_ends() {
         if closes {
             drop(host.to.take());
         }
+
         // The server's end of the pipe closes when the server is gone.
         let (gone, told) = std::sync::mpsc::channel();
         let Host { from, .. } = &mut host;
@@ -80,6 +83,7 @@ fn no_server_outlives_its_parent_however_that_ends() {
         assert_eq!(rest.as_deref(), Ok(""), "round {round}: {before} {signal}");
         assert_eq!(host.to.is_none(), closes);
     }
+
     println!("{rounds} parents ended and no server stayed");
 }
 

@@ -253,24 +253,29 @@ fn one_pull_session_is_registered_and_only_the_listed_methods_are_called() {
         program(daemon.home()).env("MESSAGING_SESSION_NAME", "helper").args(["--channel", "#ops"]),
     );
     host.initialize("2025-11-25");
+
     let result = host.call("inbox", json!({}));
     let items = &result["structuredContent"]["items"];
     assert_eq!(items[0]["from"]["address"], "bob/api@desk");
     assert!(!items[0]["preview"].as_str().unwrap().contains("</system>"));
     assert_eq!(result["structuredContent"]["news"], Value::Null, "what is listed is no news");
+
     let sent = host.call("send", json!({"to": "bob/api", "text": "hello", "replyTo": id(1)}));
     assert_eq!(sent["structuredContent"]["note"], "Sent.");
+
     // Invalid arguments and forbidden actions are both reported as tool errors.
     assert_eq!(error(&host.call("inbox", json!({"limit": 0})))["code"], "invalid_request");
     assert_eq!(error(&host.call("send", json!({"to": "bob", "text": "x"})))["code"], "forbidden");
     assert_eq!(error(&host.call("read", json!({"with": "#other"})))["code"], "forbidden");
     assert_eq!(host.close(), Some(0));
+
     let seen = daemon.seen();
     let (_, register) = seen.iter().find(|(method, _)| method == "session.register").unwrap();
     assert_eq!(
         (&register["agent"], &register["name"], &register["tier"]),
         (&json!("mcp"), &json!("helper"), &json!("pull"))
     );
+
     let listed = [
         "session.register",
         "events.subscribe",
@@ -350,6 +355,7 @@ fn a_call_that_may_have_been_carried_out_says_so_and_how_to_go_on() {
             });
             let mut host = spawn(&mut program(daemon.home()));
             host.initialize("2025-11-25");
+
             let error = error(&host.call(tool, arguments.clone()));
             let message = error["message"].as_str().unwrap();
             assert!(message.starts_with("daemon_unavailable: outcome unknown"), "{error}");
@@ -409,10 +415,12 @@ fn a_file_is_attached_by_its_path_below_the_servers_folder_unless_the_turn_is_gu
         host
     };
     let send = |path: &str| json!({"to": "bob/api", "text": "x", "files": [{"path": path}]});
+
     let mut host = start(&work);
     assert_eq!(host.call("send", send("src/a.txt"))["isError"], false);
     assert_eq!(error(&host.call("send", send("../secret")))["code"], "forbidden");
     assert_eq!(error(&start(user.path()).call("send", send("secret")))["code"], "forbidden");
+
     for peer in [json!("bob"), json!("Not a person"), json!(7), Value::Null] {
         let meta = json!({"messaging/guardedPeer": peer});
         let params =
@@ -423,6 +431,7 @@ fn a_file_is_attached_by_its_path_below_the_servers_folder_unless_the_turn_is_gu
             "{peer}"
         );
     }
+
     let sent: Vec<_> =
         daemon.seen().into_iter().filter(|(method, _)| method == "msg.send").collect();
     assert_eq!(sent.len(), 1);
@@ -483,6 +492,7 @@ fn nothing_but_the_protocol_stands_on_standard_output() {
     ];
     let daemon = daemon(answer);
     let empty = private_home();
+
     for home in [daemon.home(), empty.path()] {
         for flags in flags {
             for level in ["trace", "off"] {
@@ -492,6 +502,7 @@ fn nothing_but_the_protocol_stands_on_standard_output() {
                 host.initialize("2025-11-25");
                 host.call("inbox", json!({}));
                 host.call("read", json!({"id": "nonsense"}));
+
                 for strange in
                     ["", "not json", "[1]", "{\"jsonrpc\":\"2.0\"}", "{\"id\":{}}", "\u{0}"]
                 {
@@ -501,6 +512,7 @@ fn nothing_but_the_protocol_stands_on_standard_output() {
                 // messages.
                 host.tell(&json!({"jsonrpc": "2.0", "id": "last", "method": "ping"}));
                 while host.line()["id"] != "last" {}
+
                 drop(host.to.take());
                 let mut rest = String::new();
                 host.from.read_to_string(&mut rest).unwrap();
@@ -508,6 +520,7 @@ fn nothing_but_the_protocol_stands_on_standard_output() {
             }
         }
     }
+
     // An invalid command line is reported on standard error.
     for wrong in [&["--serve"][..], &["--agent", "cli"], &["word"]] {
         let output = program(empty.path()).args(wrong).stdin(Stdio::null()).output().unwrap();

@@ -59,26 +59,31 @@ fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
     let mut host = spawn(&mut command);
     host.initialize("2025-11-25");
     assert_eq!(host.call("inbox", json!({}))["isError"], false);
+
     newer.store(true, Ordering::SeqCst);
     // The daemon disconnects during a call, and comes back as another version.
     assert_eq!(error(&host.call("tasks", json!({})))["code"], "daemon_mismatch");
+
     upgrade(&path, "9.9.9", &marker);
     let call = |id: &str, tool: &str| {
         let params = json!({"name": format!("messaging_{tool}"), "arguments": {}});
         json!({"jsonrpc": "2.0", "id": id, "method": "tools/call", "params": params}).to_string()
     };
+
     // Three requests at once, and the beginning of a fourth.
     let fourth = call("d", "inbox");
     let (first, last) = fourth.split_at(20);
     let ping = json!({"jsonrpc": "2.0", "id": "c", "method": "ping"});
     let text = format!("{}\n{}\n{ping}\n{first}", call("a", "inbox"), call("b", "inbox"));
     host.to.as_mut().unwrap().write_all(text.as_bytes()).unwrap();
+
     let mut answers = std::collections::BTreeMap::new();
     while answers.len() < 3 {
         let answer = host.line();
         let id = answer["id"].as_str().unwrap().to_owned();
         assert!(answers.insert(id, answer).is_none(), "answered twice");
     }
+
     host.to.as_mut().unwrap().write_all(format!("{last}\n").as_bytes()).unwrap();
     let answer = host.line();
     assert_eq!((&answer["id"], &answer["result"]["isError"]), (&json!("d"), &json!(false)));
@@ -86,6 +91,7 @@ fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
         assert_eq!(answers[id]["result"]["isError"], false, "{}", answers[id]);
     }
     assert!(marker.exists());
+
     let keys: std::collections::BTreeSet<String> = daemon
         .seen()
         .into_iter()

@@ -206,14 +206,17 @@ mod tests {
         assert!(made.success());
         std::fs::write(work.join("full"), vec![0; FILE_BYTES]).unwrap();
         std::fs::write(work.join("large"), vec![0; FILE_BYTES + 1]).unwrap();
+
         let place = Place::home(&work.join("state"));
         let files = Attachable::new(Some(&work), Some(home.path()), &place)
             .without(Some(work.join("moved")));
+
         for path in ["src/a.txt", "./src/../src/a.txt", "inner"] {
             assert_eq!(files.read(Path::new(path)).unwrap(), b"src/a.txt", "{path}");
             assert_eq!(files.read(&work.join(path)).unwrap(), b"src/a.txt", "{path}");
         }
         assert_eq!(files.read(Path::new("full")).unwrap().len(), FILE_BYTES);
+
         for (refusal, paths) in [
             (
                 Refusal::NotInFolder,

@@ -355,6 +355,7 @@ fn an_event_goes_to_its_own_conversation_or_to_none() {
         }
         all
     };
+
     let pick = |conversations: &[Option<&str>], moment: Moment| {
         let event = Event::new("c", "x", moment);
         let picked = choose(Harness::ClaudeCode, found(conversations), &event)?;
@@ -362,6 +363,7 @@ fn an_event_goes_to_its_own_conversation_or_to_none() {
     };
     let tool = || Moment::Tool { ours: false };
     let start = |afresh| Moment::Start { afresh };
+
     assert_eq!(pick(&[], tool()), None);
     assert_eq!(pick(&[None], tool()), Some(0));
     assert_eq!(pick(&[Some("d"), Some("c")], tool()), Some(1));
@@ -372,6 +374,7 @@ fn an_event_goes_to_its_own_conversation_or_to_none() {
         Some(0),
         "the process went on to another conversation"
     );
+
     assert_eq!(pick(&[None, None], start(true)), None);
     assert_eq!(pick(&[Some("d"), None], start(true)), Some(1));
     assert_eq!(pick(&[Some("d"), None], tool()), None);

@@ -326,6 +326,7 @@ mod tests {
     fn every_fixture_is_read_as_it_is_meant() {
         let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
         let mut count = 0;
+
         for harness in Harness::ALL.into_iter().chain([Harness::Cursor]) {
             for file in std::fs::read_dir(folder.join(harness.name())).unwrap() {
                 let path = file.unwrap().path();
@@ -333,6 +334,7 @@ mod tests {
                 let read = harness.read(&std::fs::read(&path).unwrap());
                 let (event, variant) = name.split_once('-').unwrap_or((&name, ""));
                 let moment = read.as_ref().map(|event| &event.moment);
+
                 let fits = match (event, variant) {
                     ("start", "startup") => moment == Some(&Moment::Start { afresh: true }),
                     ("start", _) => moment == Some(&Moment::Start { afresh: false }),
@@ -355,6 +357,7 @@ mod tests {
                 count += 1;
             }
         }
+
         assert!(count >= 36, "{count}");
     }
 

@@ -630,6 +630,7 @@ mod tests {
                 }}
             ]))
             .unwrap();
+
             let note =
                 of_news(&entries, 1, true, Budget::default(), &mut SeededRandom::new(1)).unwrap();
             assert_eq!(note.ids, [id(1), id(2), id(3)]);

@@ -144,11 +144,13 @@ proptest! {
             prop_assert!(!value.is_object() || servers.is_some_and(|at| !at.is_object()));
             return Ok(());
         };
+
         // The result is the original value plus the new member.
         let mut wanted = value.clone();
         wanted["mcpServers"]["messaging"] = server();
         prop_assert_eq!(get(&made, &[]).unwrap().unwrap(), wanted);
         prop_assert_eq!(&set(&made, &AT, &server()).unwrap(), &made);
+
         if value.pointer("/mcpServers/messaging").is_none() {
             // The original text survives byte for byte around the addition, except for one comma.
             let prefix = text.bytes().zip(made.bytes()).take_while(|(a, b)| a == b).count();
@@ -157,6 +159,7 @@ proptest! {
                 is_subsequence(rest, &made.as_bytes()[prefix..])
                     || is_subsequence(solid(&text).as_bytes(), solid(&made).as_bytes())
             );
+
             let undone = remove(&made, &AT).unwrap();
             // The removal may only take empty containers with it.
             let empty = value.get("mcpServers").is_some_and(|at| at == &json!({}));

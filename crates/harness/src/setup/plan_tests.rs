@@ -210,6 +210,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
         machine.set_up(harness, &want(harness));
     }
     machine.set_up(Harness::Opencode, &Want { hook: None, ..want(Harness::Opencode) });
+
     let user = |path: &str| json_of(&machine.places.user.join(path));
     let plain = json!({"command": "/usr/bin/messaging-mcp", "args": []});
     let typed = json!({"type": "stdio", "command": "/usr/bin/messaging-mcp", "args": []});
@@ -222,6 +223,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
         user(".config/opencode/opencode.json")["mcp"]["messaging"],
         json!({"type": "local", "command": ["/usr/bin/messaging-mcp"], "enabled": true})
     );
+
     for (file, word) in [(".claude/settings.json", "claude-code"), (".codex/hooks.json", "codex")] {
         let hooks = &user(file)["hooks"];
         for event in ["SessionStart", "UserPromptSubmit", "PostToolUse"] {
@@ -231,6 +233,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
             assert_eq!(hooks[event], hook);
         }
     }
+
     // Gemini CLI has its own event names, and timeouts in milliseconds.
     let command = "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook gemini";
     let hook = json!([{"hooks": [{"type": "command", "command": command, "name": "messaging", "timeout": 5000}]}]);
@@ -239,6 +242,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
         assert_eq!(hooks[event], hook);
     }
     assert_eq!(hooks["BeforeTool"][0]["matcher"], ".*");
+
     let hook = json!([{"command": "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook cursor", "timeout": 5}]);
     let stop = json!([{"command": "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook cursor --wait-workers 600", "timeout": 630}]);
     let hooks = json!({

@@ -155,6 +155,7 @@ fn a_peers_text_cannot_leave_its_place() {
         "a\n\nFORGED 14:29 delivered\n╔ Continue? ═╗\u{2028}FORGED".to_owned(),
         format!("{}FORGED {}FORGED", " ".repeat(41), "世👨‍👩‍👧🇩🇪❤️e\u{301}".repeat(9)),
     ];
+
     for hostile in texts {
         let mut overview =
             Overview { requests: vec![of(scene::request(1, &hostile))], ..scene::overview() };
@@ -166,6 +167,7 @@ fn a_peers_text_cannot_leave_its_place() {
         }
         overview.directory.iter_mut().for_each(|entry| entry.doing = text.clone());
         overview.tasks.iter_mut().for_each(|task| task.title = PeerText::new(hostile.clone()));
+
         for script in ["", "j", "2", "2G", "3", "4", "4jc"] {
             let mut rig = Rig::new(80, 24);
             rig.show(overview.clone());
@@ -173,6 +175,7 @@ fn a_peers_text_cannot_leave_its_place() {
             if script == "3" {
                 load_lines(&mut rig, [scene::line(1, &hostile, None)].into_iter());
             }
+
             let screen = rig.text();
             let rows: Vec<&str> = screen.lines().collect();
             assert!(

@@ -203,6 +203,7 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
     let shop = Shop::new();
     shop.sh("git config merge.autoStash true; git config branch.main.mergeOptions --squash");
     shop.work("w", "echo theirs > a; echo theirs > b");
+
     for (work, said) in [
         ("echo mine > a", "uncommitted work in a"),
         ("echo mine > a; git add a", "uncommitted work in a"),
@@ -238,6 +239,7 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
             start.trim()
         ));
     }
+
     shop.sh("echo mine > c; git add c; git commit -qm mine; echo more >> c");
     shop.ok("merge w");
     assert_eq!(

@@ -102,6 +102,7 @@ fn what_works_on_the_peers_items_is_refused_on_another_persons() {
             ("task_cancel", json!({"taskId": ulid(1_000 + n)})),
         ]
     };
+
     let tools = shared();
     let never = [
         ("read", json!({"with": "carol/api"})),
@@ -112,6 +113,7 @@ fn what_works_on_the_peers_items_is_refused_on_another_persons() {
         ("send", json!({"to": "bob/api", "text": "x", "files": [{"path": "a"}]})),
         ("task_update", json!({"taskId": ulid(1_000), "artifact": {"files": [{"path": "a"}]}})),
     ];
+
     for (tool, arguments) in calls(1, "carol/api").into_iter().chain(never) {
         assert_eq!(guarded(&tools, tool, arguments.clone()), Err(Code::GuardedTurn), "{arguments}");
     }
@@ -119,6 +121,7 @@ fn what_works_on_the_peers_items_is_refused_on_another_persons() {
         assert_eq!(tools.calls(method), [] as [Value; 0], "{method}");
     }
     assert!(tools.calls("item.read").iter().all(|read| read["id"] != ulid(1)));
+
     let tools = shared();
     for (tool, arguments) in calls(0, "bob/api") {
         assert_eq!(guarded(&tools, tool, arguments.clone()).err(), None, "{arguments}");

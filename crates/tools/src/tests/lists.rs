@@ -190,6 +190,7 @@ fn the_inbox_hands_over_what_it_shows_and_pages_through_five_hundred() {
         let tools = inbox(500, preview);
         let mut seen = Vec::new();
         let mut cursor: Option<Value> = None;
+
         loop {
             let mut asked = json!({"limit": 50});
             if let Some(cursor) = cursor.take() {
@@ -204,15 +205,18 @@ fn the_inbox_hands_over_what_it_shows_and_pages_through_five_hundred() {
                 .map(|item| item["id"].as_str().unwrap().to_owned())
                 .collect();
             assert!(!shown.is_empty());
+
             let acked = tools.calls("inbox.ack").pop().unwrap();
             assert_eq!(acked["ids"], json!(shown));
             assert_eq!(acked["stage"], "handed_to_agent");
+
             seen.extend(shown);
             if answer["more"] == false {
                 break;
             }
             cursor = Some(answer["cursor"].clone());
         }
+
         assert_eq!(seen, (0..500).map(ulid).collect::<Vec<_>>());
     }
 }

@@ -161,6 +161,7 @@ fn authors_follow_role_and_field_and_ours_is_cleaned_but_never_fenced() {
         let tools = record(role);
         let answer = tools.ok("read", json!({"id": ID}));
         harmless(&answer);
+
         assert_eq!(answer["kind"], "task");
         assert_eq!(answer["titleAuthor"], request);
         assert_eq!(answer["statusAuthor"], report);
@@ -169,6 +170,7 @@ fn authors_follow_role_and_field_and_ours_is_cleaned_but_never_fenced() {
         assert_eq!(answer["history"][0]["from"], "requester");
         assert_eq!(answer["artifacts"][0]["author"], report);
         assert_eq!(answer["artifacts"][0]["parts"][1]["bytes"], 2);
+
         for (text, author) in [
             (&answer["title"], request),
             (&answer["status"], report),
@@ -180,6 +182,7 @@ fn authors_follow_role_and_field_and_ours_is_cleaned_but_never_fenced() {
             assert_eq!(fenced, author == "peer", "{role}: {text}");
         }
         assert!(answer["artifacts"][0]["id"].as_str().unwrap().starts_with("<messaging-peer-"));
+
         if role == "requester" {
             assert_eq!(answer["followUps"][0]["unread"], true);
             assert_eq!(answer["note"], "1 of your follow-ups were not read before it ended.");
@@ -296,6 +299,7 @@ fn a_result_that_comes_in_between_two_pages_moves_none_and_is_mentioned() {
         }
         _ => Ok(page(vec![], 0, false)),
     });
+
     let mut text = String::new();
     let mut notes = Vec::new();
     let mut asked = json!({"id": ID});
@@ -313,6 +317,7 @@ fn a_result_that_comes_in_between_two_pages_moves_none_and_is_mentioned() {
         let Some(next) = answer.get("cursor") else { break };
         asked = json!({"id": ID, "cursor": next});
     }
+
     assert_eq!(text, request);
     assert!(notes.len() > 2 && notes[1], "{notes:?}");
     assert_eq!(notes.iter().filter(|is_said| **is_said).count(), 1);

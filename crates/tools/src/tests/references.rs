@@ -87,6 +87,7 @@ fn a_task_is_named_by_the_mail_that_asked_for_it_too() {
         request["stage"] = json!("handed_to_agent");
         request
     }
+
     let tools = tools(|method, params| match method {
         "inbox.list" => Ok(page(vec![request()], 0, false)),
         "inbox.get" if params["id"] == ONE => Ok(json!({"item": request()})),
@@ -100,12 +101,14 @@ fn a_task_is_named_by_the_mail_that_asked_for_it_too() {
         }]})),
         _ => Err(Code::Internal),
     });
+
     let id = ulid(5);
     for named in ["last", ONE, "69g5fav", id.as_str()] {
         tools.ok("task_update", json!({"taskId": named, "state": "working"}));
         tools.ok("task_cancel", json!({"taskId": named}));
         let part = json!({"to": "bob/api", "text": "x", "ask": true, "onBehalfOf": named});
         tools.ok("send", part);
+
         for method in ["task.update", "task.cancel", "task.get"] {
             let call = tools.calls(method).pop().unwrap();
             assert_eq!(call["taskId"], json!(id), "{method} {named}");

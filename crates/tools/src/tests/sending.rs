@@ -83,6 +83,7 @@ fn mail_says_when_it_will_be_seen() {
         assert_eq!(answer["id"], ID);
         assert!(answer["contextId"].as_str().unwrap().starts_with("<messaging-peer-"));
     }
+
     let tools = mailbox(result("accepted", json!({"taskId": ID, "expect": "wake"})));
     let answer = tools.ok("send", json!({"to": "bob/api", "text": "hello", "ask": true}));
     assert_eq!(

@@ -299,9 +299,9 @@ mod tests {
 
     /// Lists the full names of all runnable commands, such as `task send`.
     fn runnable(command: &clap::Command, path: &str) -> Vec<String> {
-        let below = command
-            .get_subcommands()
-            .flat_map(|it| runnable(it, format!("{path} {}", it.get_name()).trim()));
+        let below = command.get_subcommands().flat_map(|subcommand| {
+            runnable(subcommand, format!("{path} {}", subcommand.get_name()).trim())
+        });
         let runs = !path.is_empty() && !command.is_subcommand_required_set();
         below.chain(runs.then(|| path.to_owned())).collect()
     }
@@ -334,8 +334,10 @@ mod tests {
         }
         table += "\n| From an agent's shell | Methods |\n|---|---|\n";
         for (word, is_open) in [("Allowed", true), ("Refused", false)] {
-            let methods = Method::ALL.iter().filter(|it| it.is_open_to_agents_shell() == is_open);
-            table += &format!("| {word} | {} |\n", list(methods.map(|it| it.name()).collect()));
+            let methods =
+                Method::ALL.iter().filter(|method| method.is_open_to_agents_shell() == is_open);
+            table +=
+                &format!("| {word} | {} |\n", list(methods.map(|method| method.name()).collect()));
         }
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/users/access.md");
         let page = std::fs::read_to_string(path).unwrap();

@@ -167,8 +167,9 @@ async fn person(link: &Link<'_>, name: PersonId) -> Result<PersonId, Fault> {
         return Ok(name);
     }
     let query = Str::new(name.to_string()).map(PeopleQuery::Name)?;
-    let is_called =
-        |one: &Person| one.handle.as_ref().is_some_and(|it| it.as_untrusted() == name.as_str());
+    let is_called = |one: &Person| {
+        one.handle.as_ref().is_some_and(|handle| handle.as_untrusted() == name.as_str())
+    };
     // A handle comes from an email address that its owner chose, so a stranger must be named by
     // full address.
     let fits = |one: &Person| is_called(one) && one.relation != Relation::Stranger;
@@ -269,7 +270,7 @@ pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Resul
                 Err(fault) if fault.code == Code::Forbidden && !person.is_hosted() => {
                     let query = Str::new(person.to_string()).map(PeopleQuery::Name)?;
                     match search(link, query, Count::clamped(u64::MAX)).await {
-                        Ok((found, _)) if found.persons.iter().all(|it| it.person != person) => {
+                        Ok((found, _)) if found.persons.iter().all(|one| one.person != person) => {
                             message
                         }
                         _ => return Ok(()),
@@ -359,7 +360,7 @@ mod tests {
             ("bob@example.org/api@desk", Some(("api", Some("desk")))),
         ] {
             let agent = agent.map(|(name, label): (&str, Option<&str>)| {
-                (SessionName::parse(name).unwrap(), label.map(|it| Label::parse(it).unwrap()))
+                (SessionName::parse(name).unwrap(), label.map(|label| Label::parse(label).unwrap()))
             });
             let is_agent = agent.is_some();
             let read = Recipient::parse(text).unwrap();

@@ -91,8 +91,8 @@ pub(crate) fn requests(current: &OsStr) -> Vec<CompletionCandidate> {
         let ids = prompts
             .approvals
             .iter()
-            .map(|it| it.id)
-            .chain(waiting.requests.iter().map(|it| it.id()));
+            .map(|approval| approval.id)
+            .chain(waiting.requests.iter().map(|request| request.id()));
         Some(ids.map(|id| id.to_string()).collect())
     })
 }

@@ -71,8 +71,10 @@ fn own_agent(text: &str) -> Result<SessionName, <SessionName as FromStr>::Err> {
 /// Returns a parser for the name or command of any harness for which `fits` is true.
 pub(crate) fn harness(fits: fn(Harness) -> bool) -> impl TypedValueParser<Value = Harness> {
     let value = |harness: Harness| PossibleValue::new(harness.name()).alias(harness.row().command);
-    PossibleValuesParser::new(Harness::EVERY.iter().copied().filter(|it| fits(*it)).map(value))
-        .try_map(|name| Harness::parse(&name).ok_or("unknown harness"))
+    PossibleValuesParser::new(
+        Harness::EVERY.iter().copied().filter(|harness| fits(*harness)).map(value),
+    )
+    .try_map(|name| Harness::parse(&name).ok_or("unknown harness"))
 }
 
 /// Joins an option whose value is optional to the next word, if that word was meant as its value: `--wait read` becomes

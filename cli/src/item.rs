@@ -161,7 +161,8 @@ impl Asked {
             Reference::End(end) => id.as_str().ends_with(end.as_str()),
             Reference::Last => false,
         };
-        let mut named = Vec::from_iter(all.approvals.into_iter().filter(|it| is_named(&it.id)));
+        let mut named =
+            Vec::from_iter(all.approvals.into_iter().filter(|approval| is_named(&approval.id)));
         let has_ended = all.ended.iter().any(is_named);
         let is_request = (has_ended || !named.is_empty()) && self.look(link).await.is_ok();
         match named.len() + usize::from(is_request) {

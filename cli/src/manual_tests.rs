@@ -37,7 +37,7 @@ fn pages_below(folder: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let files =
         entries.flat_map(|path| if path.is_dir() { pages_below(&path) } else { vec![path] });
-    files.filter(|path| path.extension().is_some_and(|it| it == "md")).collect()
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
 }
 
 /// Returns a page's code lines and code spans. Blocks marked `text` hold output, and are skipped.
@@ -87,7 +87,7 @@ fn parse(args: &[OsString], place: Place) -> Result<(), clap::Error> {
             _,
         ) => place == Place::Sentence,
         (_, Some(value)) if value.is_empty() => place == Place::Sentence,
-        (_, Some(value)) if value.bytes().all(|it| it.is_ascii_uppercase()) => {
+        (_, Some(value)) if value.bytes().all(|byte| byte.is_ascii_uppercase()) => {
             parses_with_a_sample(args, &value, place)
         }
         _ => false,

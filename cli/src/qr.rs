@@ -74,7 +74,7 @@ mod tests {
         let text = "x".repeat(470);
         let width = |columns, rows| {
             let screen = Screen { width: columns, ..Screen::terminal() };
-            picture(&screen, rows, &text).map(|it| it.lines().next().unwrap().chars().count())
+            picture(&screen, rows, &text).map(|drawn| drawn.lines().next().unwrap().chars().count())
         };
         assert_eq!(width(200, 60), Some(85));
         assert_eq!(width(80, 60), Some(79), "an ordinary terminal has room for a thin border");

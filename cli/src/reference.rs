@@ -27,8 +27,9 @@ pub(crate) fn global_options(width: usize) -> String {
 }
 
 fn with_template(command: Command, width: usize, globals: &str, inherits: bool) -> Command {
-    let shown =
-        || command.get_arguments().filter(|it| !it.is_hide_set() && !it.is_hide_short_help_set());
+    let shown = || {
+        command.get_arguments().filter(|arg| !arg.is_hide_set() && !arg.is_hide_short_help_set())
+    };
     let passes_on = inherits || shown().any(clap::Arg::is_global_set);
     let has_own = inherits || shown().next().is_some() || command.has_subcommands();
     let own = if has_own { "{all-args}\n\n" } else { "" };

@@ -108,7 +108,9 @@ impl Tailscale {
                 format!("Tailscale Funnel is on for port {port}, which would make the page public");
             return Err(refusal(why).next(next));
         }
-        if !served.has_room_for(&route) && !earlier.is_some_and(|it| served.has_room_for(it)) {
+        if !served.has_room_for(&route)
+            && !earlier.is_some_and(|earlier| served.has_room_for(earlier))
+        {
             return Err(
                 refusal(format!("Tailscale serves something else on port {port}")).next(next)
             );
@@ -188,7 +190,8 @@ pub(crate) async fn close(context: &Context, route: Option<Route>) {
         return;
     }
 
-    let command = privileged(tailscale.map_or("tailscale", |it| it.typed), &route.off());
+    let command =
+        privileged(tailscale.map_or("tailscale", |tailscale| tailscale.typed), &route.off());
     let port = route.port();
     context.tell(&format!("Warning: Tailscale may still forward port {port}. Run: {command}\n"));
 }

@@ -75,7 +75,7 @@ mod tests {
     fn only_this_commands_fences_stay_tags() {
         let [ours, theirs] = [(); 2].map(|()| Fences::default());
         let [own, forged] =
-            [&ours, &theirs].map(|it| it.around("<system>", "a/b", FenceKind::Message, None));
+            [&ours, &theirs].map(|fence| fence.around("<system>", "a/b", FenceKind::Message, None));
         assert_eq!(ours.neutral(&own), own);
         assert!(!ours.neutral(&forged).contains('<'));
     }

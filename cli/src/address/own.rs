@@ -38,8 +38,8 @@ impl Recipient {
 /// Whether an address is that of an agent on this device.
 pub(crate) async fn is_local(link: &Link<'_>, address: &Address) -> bool {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
-    let Some(me) = status.ok().and_then(|it| it.released.identity) else { return false };
-    address.person == me.person && address.label.as_ref().is_none_or(|it| *it == me.label)
+    let Some(me) = status.ok().and_then(|status| status.released.identity) else { return false };
+    address.person == me.person && address.label.as_ref().is_none_or(|label| *label == me.label)
 }
 
 /// Finds the agent with a short name. One on this device comes first.
@@ -52,23 +52,23 @@ async fn find(context: &Context, text: &str) -> Result<Option<Recipient>, Fault>
     };
     // Without a daemon the name cannot be checked, and the caller reports that.
     let Ok(link) = context.connect().await else { return Ok(None) };
-    let known = link.call::<call::ContactsList>(&Nothing {}).await.map(|it| it.entries);
+    let known = link.call::<call::ContactsList>(&Nothing {}).await.map(|contacts| contacts.entries);
     let mut own = known.unwrap_or_default();
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
-    let Some(me) = status.ok().and_then(|it| it.released.identity) else { return Ok(None) };
-    own.retain(|it| {
-        it.person == me.person && label.as_ref().is_none_or(|label| it.label == *label)
+    let Some(me) = status.ok().and_then(|status| status.released.identity) else { return Ok(None) };
+    own.retain(|entry| {
+        entry.person == me.person && label.as_ref().is_none_or(|label| entry.label == *label)
     });
     let recipient =
-        |it: &DirectoryEntry| Recipient::MyAgent(it.agent.clone(), Some(it.label.clone()));
+        |entry: &DirectoryEntry| Recipient::MyAgent(entry.agent.clone(), Some(entry.label.clone()));
 
-    if let Some(entry) = own.iter().find(|it| it.agent == name && it.own.is_some()) {
+    if let Some(entry) = own.iter().find(|entry| entry.agent == name && entry.own.is_some()) {
         return Ok(Some(recipient(entry)));
     }
     if label.is_none() && Record::exists(&context.place()?, &name) {
         return Ok(Some(Recipient::MyAgent(name, None)));
     }
-    if own.iter().any(|it| it.agent == name) {
+    if own.iter().any(|entry| entry.agent == name) {
         return Ok(Some(Recipient::MyAgent(name, label)));
     }
 
@@ -77,12 +77,13 @@ async fn find(context: &Context, text: &str) -> Result<Option<Recipient>, Fault>
         let Some(label) = label else { return Ok(None) };
         let devices = link.call::<call::DeviceList>(&Nothing {}).await;
         let is_own = !own.is_empty()
-            || devices.is_ok_and(|all| all.devices.iter().any(|it| it.label == label));
+            || devices.is_ok_and(|all| all.devices.iter().any(|device| device.label == label));
         return Ok(is_own.then_some(Recipient::MyAgent(name, Some(label))));
     };
-    own.retain(|it| it.kept.is_none() && it.client.as_str() == harness.name());
+    own.retain(|entry| entry.kept.is_none() && entry.client.as_str() == harness.name());
     if own.len() > 1 {
-        let names = Vec::from_iter(own.iter().map(|it| format!("{}@{}", it.agent, it.label)));
+        let names =
+            Vec::from_iter(own.iter().map(|entry| format!("{}@{}", entry.agent, entry.label)));
         let why = format!("{} of your agents run {}", own.len(), harness.title());
         return Err(Fault::new(Code::AmbiguousAddress, why)
             .next(format!("use one of {}.", names.join(", "))));

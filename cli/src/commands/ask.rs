@@ -216,7 +216,7 @@ async fn report(
     look: Look,
 ) -> Result<Report, Fault> {
     let names =
-        posted.link.names(&(&posted.result.to, &look.task.as_ref().map(|it| &it.task))).await;
+        posted.link.names(&(&posted.result.to, &look.task.as_ref().map(|found| &found.task))).await;
     let to = &names.typed(&posted.result.to);
     let mut document = json!({
         "outcome": look.outcome.as_str(), "id": posted.result.envelope_id, "to": posted.result.to, "stage": look.stage, "key": key,

@@ -219,12 +219,14 @@ pub(super) async fn obstacles(
     with_harnesses: bool,
 ) -> Result<Vec<(&'static str, String)>, Fault> {
     let is_obstacle = |check: &Check| match Harness::parse(check.id) {
-        Some(_) => with_harnesses && check.code.is_some_and(|it| harnesses::BLOCKING.contains(&it)),
+        Some(_) => {
+            with_harnesses && check.code.is_some_and(|code| harnesses::BLOCKING.contains(&code))
+        }
         None => check.state == State::Fail,
     };
     let found = examine(context).await?.into_iter().filter(is_obstacle);
     Ok(found
-        .map(|it| (it.id, format!("{}; {}", it.message, it.next.unwrap_or_default())))
+        .map(|check| (check.id, format!("{}; {}", check.message, check.next.unwrap_or_default())))
         .collect())
 }
 

@@ -75,5 +75,9 @@ fn from(notice: &Notice) -> String {
 
 /// Returns a notification's conversation: `bob`, `#ops`, `bob/api`.
 fn place(names: &Names, notice: &Notice) -> String {
-    notice.conversation.as_ref().map(|it| names.conversation(it)).unwrap_or_default()
+    notice
+        .conversation
+        .as_ref()
+        .map(|conversation| names.conversation(conversation))
+        .unwrap_or_default()
 }

@@ -113,9 +113,9 @@ async fn list(context: &Context) -> Result<Report, Fault> {
     for (name, offer) in &offers.offers {
         let is_live = sessions.iter().any(|session| {
             session.agent == *name
-                && session.client.as_ref().is_some_and(|it| it.as_str() == OFFER_CLIENT)
+                && session.client.as_ref().is_some_and(|client| client.as_str() == OFFER_CLIENT)
         });
-        let running = sessions.iter().filter(|it| it.parent.as_ref() == Some(name)).count();
+        let running = sessions.iter().filter(|child| child.parent.as_ref() == Some(name)).count();
         let mut devices = Vec::new();
         for requester in &offer.from {
             let mark = if is_removed(&link, requester).await { " (removed)" } else { "" };
@@ -151,7 +151,9 @@ async fn look_up(link: &Link<'_>, person: &str) -> Result<PersonDetail, Fault> {
 async fn is_removed(link: &Link<'_>, requester: &Requester) -> bool {
     let (person, _) = requester.name.rsplit_once('@').unwrap_or_default();
     match look_up(link, person).await {
-        Ok(found) => !found.devices.iter().any(|it| it.current && it.device == requester.device),
+        Ok(found) => {
+            !found.devices.iter().any(|device| device.current && device.device == requester.device)
+        }
         Err(fault) => fault.code == Code::NotFound,
     }
 }

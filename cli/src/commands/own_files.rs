@@ -36,7 +36,7 @@ impl OwnFiles {
         let folder = within.iter().fold(home.to_owned(), |path, name| path.join(name));
         match folder.symlink_metadata() {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Ok(it) if !it.is_dir() => found.others.push(folder),
+            Ok(metadata) if !metadata.is_dir() => found.others.push(folder),
             _ => found.visit(&folder, within)?,
         }
         found.others.sort();
@@ -45,7 +45,7 @@ impl OwnFiles {
 
     /// Keeps a folder, even if it ends up empty.
     pub(super) fn spare(&mut self, folder: &Path) {
-        self.folders.retain(|it| it != folder);
+        self.folders.retain(|known| known != folder);
     }
 
     /// Deletes our files, and our folders that are then empty.
@@ -109,7 +109,7 @@ fn is_own_folder(names: &[&str]) -> bool {
         | ["relay", "relay.db-files"]
         | ["relay", "relay.db-files", _]
         | ["run", "snapshot" | "snapshot.new"] => true,
-        ["setup", hash] => hash.len() == 16 && hash.bytes().all(|it| it.is_ascii_hexdigit()),
+        ["setup", hash] => hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()),
         _ => false,
     }
 }
@@ -196,7 +196,8 @@ fn is_database(name: &str, database: &str) -> bool {
 /// Whether a name is that of the daemon's database, or of one that a repair left.
 fn is_own_database(name: &str) -> bool {
     let time = name.strip_prefix("messaging.db.damaged-").and_then(|rest| rest.split('-').next());
-    let damaged = time.filter(|it| is_number(it)).map(|it| format!("{DATABASE}.damaged-{it}"));
+    let damaged =
+        time.filter(|time| is_number(time)).map(|time| format!("{DATABASE}.damaged-{time}"));
     let fixed = [DATABASE, "messaging.db.repairing", "messaging.db.repaired"];
     fixed.into_iter().chain(damaged.as_deref()).any(|database| is_database(name, database))
 }

@@ -57,7 +57,7 @@ impl Phone {
         let link = context.connect().await?;
 
         let last = Settings::last(home);
-        let earlier = last.as_ref().map(|it| Route::to_page(&it.listen));
+        let earlier = last.as_ref().map(|settings| Route::to_page(&settings.listen));
         let listen = self.listener(home, last);
         let origin = Some(format!("https://{name}"));
         let opening = tailscale.plan(name, Route::to_page(&listen), earlier.as_ref()).await?;
@@ -68,7 +68,7 @@ impl Phone {
             "Serve the page at {}, inside your tailnet, whenever the daemon runs",
             settings.url()
         )];
-        steps.extend(opening.as_ref().map(|it| it.step()));
+        steps.extend(opening.as_ref().map(|opening| opening.step()));
         steps.push(
             "A browser that you pair can act as you, and run commands here through your agents."
                 .to_owned(),

@@ -221,7 +221,7 @@ pub(in crate::commands) fn received(
     // A worker recognises its parent's instructions by the attributes of the fence (the tags around
     // untrusted text).
     let key = item.steer_key.as_deref();
-    let lineage = item.relation.map(|it| Lineage { relation: it.as_str(), key });
+    let lineage = item.relation.map(|relation| Lineage { relation: relation.as_str(), key });
     let from = author(&item.from);
     let kind = match item.kind {
         TaskOrMessage::Message => FenceKind::Message,

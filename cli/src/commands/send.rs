@@ -567,7 +567,9 @@ async fn follow(
         }
         match timeout_at(until, link.events.next()).await {
             Ok(Some(Event::Delivery { key: of, envelope_id, stage, code, .. })) if of == *key => {
-                if let Some(result) = results.iter_mut().find(|it| it.envelope_id == envelope_id) {
+                if let Some(result) =
+                    results.iter_mut().find(|result| result.envelope_id == envelope_id)
+                {
                     result.stage = stage;
                     result.code = code;
                 }

@@ -429,7 +429,7 @@ pub(super) async fn version(context: &Context, harness: Harness) -> Option<Versi
 /// Says that a version may not accept our hooks, with the next step.
 pub(super) fn too_old(harness: Harness, version: Option<Version>) -> Option<(String, String)> {
     let oldest = harness.row().versions?.oldest;
-    let version = version.filter(|it| *it < oldest)?;
+    let version = version.filter(|version| *version < oldest)?;
     let title = harness.title();
     Some((
         format!(

@@ -116,7 +116,7 @@ pub(super) const BYPASS_HOOK_TRUST: &str = "--dangerously-bypass-hook-trust";
 
 pub(super) fn presets() -> impl TypedValueParser<Value = Preset> {
     crate::input::harness(Harness::runs_unattended)
-        .try_map(|it| Preset::parse(it.name()).ok_or("unknown harness"))
+        .try_map(|harness| Preset::parse(harness.name()).ok_or("unknown harness"))
 }
 
 impl Spawn {
@@ -150,7 +150,7 @@ impl Spawn {
 
         let warning = match &request.job {
             Job::Harness { preset, extra, .. }
-                if !extra.iter().any(|it| it == BYPASS_HOOK_TRUST) =>
+                if !extra.iter().any(|argument| argument == BYPASS_HOOK_TRUST) =>
             {
                 let why = super::doctor::missing_hooks(context, preset.harness(), &request.cwd);
                 why.map(|why| {
@@ -190,7 +190,7 @@ impl Spawn {
     fn place_first_word(&mut self) -> Result<(), Fault> {
         let Some(word) = self.harness_or_text.take() else { return Ok(()) };
         let has_harness = self.harness.is_some() || self.resume.is_some();
-        let named = Harness::parse(&word).and_then(|it| Preset::parse(it.name()));
+        let named = Harness::parse(&word).and_then(|harness| Preset::parse(harness.name()));
         match (named.filter(|_| !has_harness), &self.prompt) {
             (Some(preset), prompt) if prompt.is_some() || !self.acp => self.harness = Some(preset),
             (_, None) => self.prompt = Some(word),
@@ -198,7 +198,8 @@ impl Spawn {
                 return Err(Fault::usage("too many arguments", "put the prompt in quotes."));
             }
             _ => {
-                let known = Harness::EVERY.iter().filter_map(|it| Preset::parse(it.name()));
+                let known =
+                    Harness::EVERY.iter().filter_map(|harness| Preset::parse(harness.name()));
                 let names = Vec::from_iter(known.map(Preset::name)).join(", ");
                 return Err(Fault::usage(
                     "the word before the prompt is no harness",
@@ -390,8 +391,8 @@ fn resumable(old: Record, may_run: bool) -> Result<Record, Fault> {
 
 /// Names the arguments of a worker's last run, if it had any.
 fn earlier_arguments(old: &Record) -> Option<String> {
-    let words = old.job().filter(|it| matches!(it, Job::Harness { .. }))?.words();
-    let line = Shell::Posix.line(words.get(1..).filter(|it| !it.is_empty())?);
+    let words = old.job().filter(|job| matches!(job, Job::Harness { .. }))?.words();
+    let line = Shell::Posix.line(words.get(1..).filter(|rest| !rest.is_empty())?);
     let line = one_line(&messaging_core::secrets::redact(&line), 1_000);
     Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))
 }

@@ -135,14 +135,14 @@ impl Overview {
         )?;
         let is_damaged = status.damaged.is_some();
         let notices = notices.map_or(Ok(None), |notices| unless_damaged(is_damaged, notices))?;
-        let listed = notices.iter().flat_map(|it| &it.notices);
+        let listed = notices.iter().flat_map(|list| &list.notices);
         Ok(Self {
             turned_off: listed
-                .filter(|it| it.kind == Some(NoticeKind::TurnedOff))
+                .filter(|notice| notice.kind == Some(NoticeKind::TurnedOff))
                 .cloned()
                 .collect(),
             device: unless_damaged(is_damaged, device)?,
-            counts: notices.map(|it| it.counts),
+            counts: notices.map(|list| list.counts),
             names: Names::of(link, &status.identity).await,
             approvals: link.approvals().await,
             needs: Vec::new(),
@@ -174,7 +174,7 @@ impl Overview {
             let all = messaging_ui::overview::Overview::read_needs(link.borrow(), &home).await?;
             overview.needs = all.needs().into_iter().map(|need| need.summary(&all)).collect();
             overview.states =
-                all.states().map(|(name, it)| (name.to_owned(), it.as_str())).collect();
+                all.states().map(|(name, state)| (name.to_owned(), state.as_str())).collect();
         }
         Ok(overview)
     }
@@ -182,7 +182,7 @@ impl Overview {
     /// Lists the needs that have no line of their own, as alarms have.
     fn listed_needs(&self) -> Vec<&Summary> {
         let has_line = |need: &Summary| {
-            need.kind == "alarm" || self.turned_off.iter().any(|it| it.id == need.id)
+            need.kind == "alarm" || self.turned_off.iter().any(|notice| notice.id == need.id)
         };
         self.needs.iter().filter(|need| !has_line(need)).collect()
     }
@@ -240,7 +240,7 @@ impl Overview {
         for alarm in self.alarms() {
             facts.styled("Alarm", alarm, Style::Bad);
         }
-        for text in self.turned_off.iter().filter_map(|it| it.line.as_ref()) {
+        for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
             facts.styled("Turned off", text, Style::Warn);
         }
         let needs = self.listed_needs();

@@ -62,11 +62,14 @@ impl Uninstall {
         let plans = harness_plans(context, &home)?;
         let service = Service::of(context, None)
             .ok()
-            .filter(|it| it.installed().is_ok_and(|text| text.is_some()));
+            .filter(|service| service.installed().is_ok_and(|text| text.is_some()));
         let is_running = control::is_running(context).await?;
         let workers = if is_running { workers(context).await } else { Vec::new() };
         let running = Vec::from_iter(
-            workers.iter().filter(|it| it.result.is_none()).map(|it| it.name.as_str()),
+            workers
+                .iter()
+                .filter(|worker| worker.result.is_none())
+                .map(|worker| worker.name.as_str()),
         );
         let offers = offer::names(&home);
         let page = Settings::read(&home).unwrap_or_default();
@@ -81,7 +84,9 @@ impl Uninstall {
             steps.push(format!("Remove messaging from {}", harness.title()));
             let changes = plan.changes.iter().filter(|change| change.action() != Action::Nothing);
             steps.extend(
-                changes.map(|it| format!("    {} {}", word(it.action()), path_of(&it.path))),
+                changes.map(|change| {
+                    format!("    {} {}", word(change.action()), path_of(&change.path))
+                }),
             );
         }
         steps.extend(offers.iter().map(|name| format!("Remove the offer {name}")));
@@ -92,13 +97,15 @@ impl Uninstall {
             routes
                 .iter()
                 .flatten()
-                .map(|it| format!("Turn off our Tailscale entry for port {}", it.port())),
+                .map(|route| format!("Turn off our Tailscale entry for port {}", route.port())),
         );
         if !running.is_empty() {
             steps.push(format!("Stop the workers {}", running.join(", ")));
         }
         steps.extend(
-            service.as_ref().map(|it| format!("Remove the user service: {}", path_of(&it.file))),
+            service
+                .as_ref()
+                .map(|service| format!("Remove the user service: {}", path_of(&service.file))),
         );
         if is_running {
             steps.push("Stop the daemon".to_owned());
@@ -189,7 +196,7 @@ impl Uninstall {
             );
         }
         let paths = |paths: &[PathBuf]| {
-            Vec::from_iter(paths.iter().map(|it| it.to_string_lossy().into_owned()))
+            Vec::from_iter(paths.iter().map(|path| path.to_string_lossy().into_owned()))
         };
         let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "kept": paths(&projects), "left": paths(&left)});
         Ok(Report::new(document, text))
@@ -258,11 +265,13 @@ fn unmerged(worktrees: &Worktrees, workers: &[Worker]) -> Vec<PathBuf> {
     let here = files::real(".").unwrap_or_default();
     let known =
         workers.iter().filter_map(|worker| worktrees.containing(Path::new(worker.cwd.as_ref()?)));
-    let has_work = |it: &Worktree| it.has_unmerged_commits(&here) || it.has_uncommitted_files();
+    let has_work = |worktree: &Worktree| {
+        worktree.has_unmerged_commits(&here) || worktree.has_uncommitted_files()
+    };
     let mut all = Vec::from_iter(known.chain(worktrees.all_near(&here)));
     all.sort_by(|one, other| one.path().cmp(other.path()));
     all.dedup();
-    all.into_iter().filter(has_work).map(|it| it.path().to_owned()).collect()
+    all.into_iter().filter(has_work).map(|worktree| worktree.path().to_owned()).collect()
 }
 
 /// Returns instructions for deleting keys from the keychain.

@@ -168,7 +168,8 @@ impl Start {
         }
 
         start(context, &link, home, &settings).await?;
-        let left = last.filter(|it| it.listen != settings.listen || it.origin != settings.origin);
+        let left =
+            last.filter(|last| last.listen != settings.listen || last.origin != settings.origin);
         tailscale::close(context, left.as_ref().and_then(Route::of_page)).await;
 
         let is_exposed = match &settings.listen {
@@ -217,7 +218,8 @@ pub(super) async fn start(
     apply(link, home, Some(settings)).await?;
     if let Err(fault) = served(context, link).await {
         // Do not return to the address that just failed.
-        apply(link, home, earlier.as_ref().filter(|it| it.listen != settings.listen)).await?;
+        apply(link, home, earlier.as_ref().filter(|earlier| earlier.listen != settings.listen))
+            .await?;
         return Err(fault);
     }
 

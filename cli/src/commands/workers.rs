@@ -214,7 +214,7 @@ impl Workers {
             Verb::Show { name } => {
                 let observed = caller.observe(&[caller.record(name.clone()).await?.worker]).await;
                 let mut text =
-                    String::from_iter(observed.iter().map(|it| text::details(context, it)));
+                    String::from_iter(observed.iter().map(|worker| text::details(context, worker)));
                 // An older daemon has no allow lists.
                 let scopes = caller
                     .link
@@ -223,7 +223,7 @@ impl Workers {
                     .map(|found| found.scopes)
                     .unwrap_or_default();
                 if let Some(own) =
-                    scopes.iter().find(|it| it.agent == name && !it.allowed.is_empty())
+                    scopes.iter().find(|scope| scope.agent == name && !scope.allowed.is_empty())
                 {
                     let names: Vec<&str> = own.allowed.iter().map(SessionName::as_str).collect();
                     text += &format!(
@@ -302,8 +302,8 @@ impl Workers {
         waited.workers.retain(|worker| !(any && waited.done) || worker.result.is_some());
         let observed = caller.observe(&waited.workers).await;
         let mut report = Report::new(json!({"workers": observed}), results(context, &observed));
-        let mut ends = waited.workers.iter().filter_map(|it| it.result.as_ref());
-        if checks && ends.any(|it| it.reason != EndReason::Exited || it.exit != Some(0)) {
+        let mut ends = waited.workers.iter().filter_map(|worker| worker.result.as_ref());
+        if checks && ends.any(|end| end.reason != EndReason::Exited || end.exit != Some(0)) {
             report.exit = crate::exit::Exit::Failed;
         }
         Ok(caller.finish(with_next_step(report, &observed), &waited).await)

@@ -53,7 +53,7 @@ impl Files {
         let link = context.connect().await?;
         let found = link.call::<call::AgentsFiles>(&ListEdits { agent: self.agent }).await;
         let mut edits =
-            found.map_err(|it| it.next_if(Code::NotFound, "see `messaging agents`."))?.edits;
+            found.map_err(|fault| fault.next_if(Code::NotFound, "see `messaging agents`."))?.edits;
         Inspector::within(Duration::from_secs(10)).retain_uncommitted(&mut edits);
         let files = Vec::from_iter(edits.into_iter().map(|edit| File {
             agent: edit.agent,

@@ -47,8 +47,8 @@ pub(in crate::commands) async fn finished(
         TaskState::InputRequired,
         TaskState::AuthRequired,
     ];
-    let ended = agents.iter().filter(|it| it.state == AgentState::Kept && it.unread == 0);
-    let mut names: Vec<SessionName> = ended.map(|it| it.agent.clone()).collect();
+    let ended = agents.iter().filter(|agent| agent.state == AgentState::Kept && agent.unread == 0);
+    let mut names: Vec<SessionName> = ended.map(|agent| agent.agent.clone()).collect();
     if !names.is_empty() {
         let open = crate::item::every_task(link, &OPEN).await?;
         // A task between two agents of this device is listed only under its requester, so check the
@@ -106,7 +106,7 @@ impl List {
 
         let hidden = if is_whole { Vec::new() } else { finished(&link, &agents.agents).await? };
         let shown: Vec<&AgentView> =
-            agents.agents.iter().filter(|it| !hidden.contains(&it.agent)).collect();
+            agents.agents.iter().filter(|agent| !hidden.contains(&agent.agent)).collect();
 
         let mut table =
             Table::new(&["AGENT", "STATE", "CONVERSATIONS", "UNREAD", "LAST"], "No agents.");
@@ -146,7 +146,7 @@ impl List {
         );
 
         let report = Report::of(&agents, table.render(&context.screen));
-        let omitted = agents.omitted.and_then(|it| usize::try_from(it).ok()).unwrap_or(0);
+        let omitted = agents.omitted.and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
         Ok(Report { note: left_out(hidden.len() + omitted), ..report })
     }
 }

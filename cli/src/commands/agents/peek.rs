@@ -78,9 +78,12 @@ fn text(context: &Context, peeked: &Peeked, activity: Option<&Activity>) -> Stri
     let line = |text: &PeerText| untrusted::line(context, &from, text);
     let mut facts = Facts::default();
     facts.add("Agent", &peeked.agent).maybe("Title", peeked.title.as_ref().map(line));
-    facts.maybe("Activity", activity.map(|it| line(&super::list::activity(&context.screen, it))));
-    facts.maybe("State", status.and_then(|it| it.state).map(|state| state.as_str()));
-    facts.maybe("Now", status.and_then(|it| it.note.as_ref()).map(line));
+    facts.maybe(
+        "Activity",
+        activity.map(|activity| line(&super::list::activity(&context.screen, activity))),
+    );
+    facts.maybe("State", status.and_then(|status| status.state).map(|state| state.as_str()));
+    facts.maybe("Now", status.and_then(|status| status.note.as_ref()).map(line));
     facts.add("Turns", if peeked.peek { "recorded" } else { "not recorded" });
     let mut text = facts.render(&context.screen);
     for turn in &peeked.turns {

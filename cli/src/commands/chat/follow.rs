@@ -324,7 +324,7 @@ impl Follow {
         };
         match slash_command(&text).as_deref() {
             None => {
-                let escaped = text.strip_prefix('/').filter(|it| slash_command(it).is_some());
+                let escaped = text.strip_prefix('/').filter(|rest| slash_command(rest).is_some());
                 self.send(link, stage, escaped.unwrap_or(&text).to_owned()).await
             }
             Some("quit" | "exit" | "q") => Err(End::Done),

@@ -41,9 +41,9 @@ impl List {
         let link = context.connect().await?;
         let mut contacts = link.call::<call::ContactsList>(&Nothing {}).await?;
         if let Caller::Agent(agent) = context.caller() {
-            contacts
-                .conversations
-                .retain(|it| it.name.as_ref().is_some_and(|name| agent.channels.contains(name)));
+            contacts.conversations.retain(|conversation| {
+                conversation.name.as_ref().is_some_and(|name| agent.channels.contains(name))
+            });
         }
 
         let mut agents =
@@ -69,15 +69,16 @@ impl List {
         }
 
         for entry in &shown {
-            let session = own
-                .iter()
-                .find(|it| context.screen.tty && entry.own.is_some() && it.agent == entry.agent);
+            let session = own.iter().find(|session| {
+                context.screen.tty && entry.own.is_some() && session.agent == entry.agent
+            });
             agents.row(agent(context, &names, entry, session));
         }
         let screen = &context.screen;
-        let folders = Vec::from_iter(shown.iter().map(|it| fenced(screen, it, it.folder.as_ref())));
+        let folders =
+            Vec::from_iter(shown.iter().map(|entry| fenced(screen, entry, entry.folder.as_ref())));
         let branches =
-            Vec::from_iter(shown.iter().map(|it| fenced(screen, it, it.branch.as_ref())));
+            Vec::from_iter(shown.iter().map(|entry| fenced(screen, entry, entry.branch.as_ref())));
         agents.column("FOLDER", folders.iter().map(Option::as_ref));
         agents.column("BRANCH", branches.iter().map(Option::as_ref));
 
@@ -119,7 +120,8 @@ fn agent(
         (true, false, SessionState::Busy) => "busy",
     };
     let running = session.filter(|_| entry.kept.is_none());
-    let state = running.map_or(state, |it| State::of(it, it.activity.as_ref()).as_str());
+    let state =
+        running.map_or(state, |session| State::of(session, session.activity.as_ref()).as_str());
     let sees = match entry.expect {
         None => "",
         Some(Expect::Offline) => "when its device is online",

@@ -13,7 +13,8 @@ use crate::prompt;
 /// Says what a logout would end, if lingering would prevent that.
 pub(in crate::commands) fn warning(context: &Context) -> Option<String> {
     let served = served(&context.home().ok()?);
-    let service = Service::of(context, None).ok().filter(|it| it.manager == Manager::Systemd)?;
+    let service =
+        Service::of(context, None).ok().filter(|service| service.manager == Manager::Systemd)?;
     service.installed().ok()??;
 
     let ends = !served.is_empty() && service.ends_at_logout(&context.environment);
@@ -30,7 +31,10 @@ pub(in crate::commands) async fn offer_lingering(context: &Context) {
 
     let question = "Run it now. Your services then start at boot, and outlive your sessions.";
     if prompt::confirm(question).await.unwrap_or(false)
-        && !Command::new("loginctl").arg("enable-linger").status().is_ok_and(|it| it.success())
+        && !Command::new("loginctl")
+            .arg("enable-linger")
+            .status()
+            .is_ok_and(|status| status.success())
     {
         context.tell("That failed. Run `sudo loginctl enable-linger $USER`.\n");
     }
@@ -41,7 +45,7 @@ fn served(home: &Path) -> Vec<&'static str> {
     let all = [
         (Hosting::read(home).is_some(), "your team's relay"),
         (home.join("web/settings.json").exists(), "the phone's page"),
-        (offers.is_ok_and(|it| !it.offers.is_empty()), "your offers"),
+        (offers.is_ok_and(|file| !file.offers.is_empty()), "your offers"),
     ];
     all.into_iter().filter_map(|(is_on, name)| is_on.then_some(name)).collect()
 }

@@ -51,7 +51,7 @@ impl Add {
 
         let team = team::list(&link).await;
         let team =
-            team.map_err(|it| it.next_if(Code::NoIdentity, "run `messaging init` first."))?;
+            team.map_err(|fault| fault.next_if(Code::NoIdentity, "run `messaging init` first."))?;
         let me = admin(&team.members)?;
 
         if team.relay.is_none() || self.reach.is_given() {

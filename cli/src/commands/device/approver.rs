@@ -110,7 +110,10 @@ async fn add(context: &Context, link: &Link<'_>, device: &DeviceView) -> Result<
     }
     let params = SetApprover { device: device.device, listed: true };
     let listed = link.call::<call::ApproverSet>(&params).await?;
-    let is_supported = listed.approvers.iter().any(|it| it.device == device.device && it.supported);
+    let is_supported = listed
+        .approvers
+        .iter()
+        .any(|approver| approver.device == device.device && approver.supported);
     let next = match is_supported {
         true => format!(
             "Next: answer prompts on {label}, in `messaging ui` or with `messaging request`."

@@ -24,7 +24,7 @@ use crate::render::{Facts, Report};
 /// See also: messaging login, messaging device status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-#[command(mut_arg("label", |it| it.help("Set this device's label [default: the current label]")))]
+#[command(mut_arg("label", |arg| arg.help("Set this device's label [default: the current label]")))]
 pub(crate) struct Bind {
     #[command(flatten)]
     named: Named<Kind>,

@@ -86,10 +86,11 @@ impl Inviter {
     /// Finds the inviter among the person's own devices. A label that two devices share identifies neither.
     fn among(self, devices: &[DeviceView]) -> Option<&DeviceView> {
         let own = devices.iter().find(|device| device.own.is_some())?;
-        let mut found = devices.iter().filter(|it| it.own.is_none()).filter(|it| match self {
-            Self::Named(id) => it.device == id,
-            Self::OfLink => own.approver.as_ref() == Some(&it.label),
-        });
+        let mut found =
+            devices.iter().filter(|device| device.own.is_none()).filter(|device| match self {
+                Self::Named(id) => device.device == id,
+                Self::OfLink => own.approver.as_ref() == Some(&device.label),
+            });
         found.next().filter(|device| device.current && found.next().is_none())
     }
 }

@@ -28,9 +28,11 @@ pub(super) async fn run(context: &Context) -> Result<bool, Fault> {
                 Ok(None) => {}
                 Ok(Some((plan, want))) => {
                     steps.push(format!("Set up {} again", harness.title()));
-                    let changes = plan.changes.iter().filter(|it| it.action() != Action::Nothing);
                     let changes =
-                        changes.map(|it| format!("{} {}", word(it.action()), path_of(&it.path)));
+                        plan.changes.iter().filter(|change| change.action() != Action::Nothing);
+                    let changes = changes.map(|change| {
+                        format!("{} {}", word(change.action()), path_of(&change.path))
+                    });
                     steps.extend(
                         changes.chain(permissions(&want)).map(|line| format!("    {line}")),
                     );

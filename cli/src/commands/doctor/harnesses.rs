@@ -70,8 +70,9 @@ pub(in crate::commands) fn missing_hooks(
     let places = places(context).ok()?;
     let folder = messaging_runtime::files::real(folder).unwrap_or_default();
     let set_up = scopes(&folder, &places).into_iter().filter_map(|scope| {
-        let installed =
-            Installed::read(harness, &scope, &places).ok()?.filter(|it| it.has_hooks)?;
+        let installed = Installed::read(harness, &scope, &places)
+            .ok()?
+            .filter(|installed| installed.has_hooks)?;
         Some(installed.blocked(harness, &scope, &places, &folder))
     });
     match set_up.min_by_key(Option::is_some) {
@@ -117,11 +118,12 @@ impl Subject<'_> {
         let installed = Installed::read(self.harness, self.scope, places).map_err(invalid)?;
 
         // `--no-hooks` itself can leave an empty file.
-        let is_whole =
-            installed.as_ref().is_some_and(|it| it.has_server && self.written.chosen(it).no_hooks);
+        let is_whole = installed.as_ref().is_some_and(|installed| {
+            installed.has_server && self.written.chosen(installed).no_hooks
+        });
         if let Some((path, backup)) = emptied.filter(|_| !is_whole) {
-            let restore = backup.map(|it| {
-                format!("restore your own settings, for example from {}, and ", path_of(&it))
+            let restore = backup.map(|backup| {
+                format!("restore your own settings, for example from {}, and ", path_of(&backup))
             });
             let next = restore.unwrap_or_default() + FIX;
             return Err(self.warn("settings_empty", &format!("{} is empty", path_of(&path)), next));
@@ -342,7 +344,7 @@ async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Che
         let is_ours = agent.client.as_ref().is_some_and(|client| client.as_str() == harness.name());
         is_ours && agent.state == AgentState::Idle && is_covered(agent)
     });
-    idle.map(|it| &it.released)
+    idle.map(|agent| &agent.released)
         .map(|AgentView { agent, wakes, .. }| match wakes {
             true => Check::ok(harness.name(), format!("messages wake the idle agent {agent}")),
             false => {

@@ -26,9 +26,12 @@ pub(super) async fn all(
     status: Option<&DaemonStatus>,
 ) -> Vec<Check> {
     let setting = |path: &[&str]| ConfigFile::read(home).ok()?.get(path).ok()?;
-    let is_cut_off =
-        status.is_some_and(|it| it.relay.url.is_some() && it.relay.state != RelayState::Connected);
-    let service = Service::of(context, None).ok().and_then(|it| Some((it.installed().ok()??, it)));
+    let is_cut_off = status.is_some_and(|status| {
+        status.relay.url.is_some() && status.relay.state != RelayState::Connected
+    });
+    let service = Service::of(context, None)
+        .ok()
+        .and_then(|service| Some((service.installed().ok()??, service)));
 
     let mut checks = Vec::new();
     checks.extend(
@@ -40,7 +43,7 @@ pub(super) async fn all(
         Check::warn("service", warning, "run `loginctl enable-linger`.").coded("ends_at_logout")
     }));
 
-    let relay = status.and_then(|it| it.relay.url.as_ref());
+    let relay = status.and_then(|status| status.relay.url.as_ref());
     match Hosting::read(home) {
         Some(hosting) if status.is_some() => checks.push(hosted(home, &hosting).await),
         Some(_) => {}

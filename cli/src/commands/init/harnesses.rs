@@ -77,7 +77,9 @@ impl Harnesses {
             steps.push(format!("Set up {}: {effect}", harness.title()));
             let changes = plan.changes.iter().filter(|change| change.action() != Action::Nothing);
             steps.extend(
-                changes.map(|it| format!("    {} {}", word(it.action()), path_of(&it.path))),
+                changes.map(|change| {
+                    format!("    {} {}", word(change.action()), path_of(&change.path))
+                }),
             );
         }
         if !allowed.is_empty() {

@@ -103,8 +103,9 @@ impl State {
     fn of_settings(context: &Context) -> Result<Self, Fault> {
         let home = context.home()?;
         let file = ConfigFile::read(&home)?;
-        let text =
-            |key| Ok::<_, Fault>(file.get(&[key])?.and_then(|it| it.as_str().map(str::to_owned)));
+        let text = |key| {
+            Ok::<_, Fault>(file.get(&[key])?.and_then(|value| value.as_str().map(str::to_owned)))
+        };
         Ok(match (file.get(&["realm"])?, text("person")?, text("relay")?) {
             (Some(_), ..) => Self::Directory,
             (None, Some(person), Some(relay)) => Self::Team { person, relay },
@@ -172,7 +173,8 @@ impl Membership {
                 "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
             )),
             State::Personal { person } | State::Team { person, .. }
-                if invite.is_none() && wished.as_ref().is_some_and(|it| it.as_str() != person) =>
+                if invite.is_none()
+                    && wished.as_ref().is_some_and(|wished| wished.as_str() != person) =>
             {
                 let message = format!(
                     "you are already {} here, and a name cannot change",

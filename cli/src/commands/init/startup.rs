@@ -45,7 +45,7 @@ impl Startup {
             Err(fault) => (Err(fault.message.into_owned()), false),
         };
         let is_outdated = is_running
-            && hello(&context.place()?, Socket::Admin).await.is_ok_and(|it| it.is_older());
+            && hello(&context.place()?, Socket::Admin).await.is_ok_and(|daemon| daemon.is_older());
         let resumed = if is_running { Vec::new() } else { remote_access(&context.home()?) };
         Ok(Self { is_running, service, must_install, is_outdated, resumed })
     }
@@ -103,8 +103,11 @@ impl Startup {
 
     /// Returns a note if the service stops at logout.
     pub(super) fn at_logout(&self, context: &Context) -> Option<&'static str> {
-        let service =
-            self.service.as_ref().ok().filter(|it| it.ends_at_logout(&context.environment))?;
+        let service = self
+            .service
+            .as_ref()
+            .ok()
+            .filter(|service| service.ends_at_logout(&context.environment))?;
         Some(service.manager.at_logout())
     }
 
@@ -122,7 +125,7 @@ impl Startup {
 /// Describes the home's settings that let another device run commands here.
 fn remote_access(home: &Path) -> Vec<String> {
     let page = Settings::read(home).ok().flatten();
-    let page = page.map(|it| format!("the phone page at {}", render::line(&it.url())));
+    let page = page.map(|settings| format!("the phone page at {}", render::line(&settings.url())));
     offer::names(home).iter().map(|name| format!("the offer {name}")).chain(page).collect()
 }
 

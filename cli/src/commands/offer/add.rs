@@ -106,7 +106,7 @@ impl Add {
         if earlier.contains_key(&name) {
             warnings.push(format!("this replaces the offer {name}, and keeps none of its options"));
         }
-        let devices = List::new(offer.from.iter().map(|it| it.device).collect())
+        let devices = List::new(offer.from.iter().map(|sender| sender.device).collect())
             .map_err(|_| Fault::usage("too many devices", "list at most 32 with --from."))?;
         context.tell(&plan(&name, preset, &offer, &warnings));
         if !context
@@ -137,8 +137,10 @@ impl Add {
                 ));
             }
         };
-        for device in
-            offer.from.iter().filter(|it| !offer.agents && set.outdated.contains(&it.device))
+        for device in offer
+            .from
+            .iter()
+            .filter(|sender| !offer.agents && set.outdated.contains(&sender.device))
         {
             context.tell(&format!(
                 "Warning: {} has not been seen with version 0.2.0 or later. Until it is upgraded, its agents can pose as its terminal.\n",
@@ -213,8 +215,9 @@ async fn requester(link: &Link<'_>, text: &str) -> Result<(Requester, Option<Str
     let detail = super::look_up(link, person).await?;
     let mut devices = detail.devices.iter().filter(|device| device.current);
     let labels = Vec::from_iter(devices.clone().map(|device| device.label.as_str())).join(", ");
-    let device =
-        devices.find(|it| it.label.as_str().eq_ignore_ascii_case(label)).ok_or_else(|| {
+    let device = devices
+        .find(|device| device.label.as_str().eq_ignore_ascii_case(label))
+        .ok_or_else(|| {
             Fault::new(Code::NotFound, format!("there is no device \"{shown}\""))
                 .next(format!("write PERSON@LABEL, with one of these labels: {labels}."))
         })?;
@@ -261,8 +264,9 @@ async fn check_harness(
     }
 
     let keys = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let keys =
-        keys.filter(|key| key.ends_with("_API_KEY") && variables.iter().all(|it| it.0 != *key));
+    let keys = keys.filter(|key| {
+        key.ends_with("_API_KEY") && variables.iter().all(|variable| variable.0 != *key)
+    });
     let mut warnings = Vec::from_iter(
         keys.map(|key| format!("the workers do not get this shell's {}", one_line(&key, 80))),
     );
@@ -287,7 +291,7 @@ fn hooks_warning(
     cwd: &Path,
 ) -> Option<String> {
     let why = doctor::missing_hooks(context, preset.harness(), cwd)
-        .filter(|_| !arguments.iter().any(|it| it == spawn::BYPASS_HOOK_TRUST))?;
+        .filter(|_| !arguments.iter().any(|argument| argument == spawn::BYPASS_HOOK_TRUST))?;
     Some(format!("the workers cannot be steered or ask for approval, because {why}"))
 }
 
@@ -302,7 +306,12 @@ fn plan(name: &SessionName, preset: Preset, offer: &Offer, warnings: &[String]) 
         lines.push(format!("Arguments: {}", offer.arguments.join(" ")));
     }
     lines.push("It accepts tasks from these devices. `messaging identity show` there must show the same fingerprint.".to_owned());
-    lines.extend(offer.from.iter().map(|it| format!("- {}  {}", it.name, fingerprint(&it.device))));
+    lines.extend(
+        offer
+            .from
+            .iter()
+            .map(|sender| format!("- {}  {}", sender.name, fingerprint(&sender.device))),
+    );
     lines.push(match offer.agents {
         true => "Their agents can send tasks without asking anyone, so this offer is a way out of their sandboxes.",
         false => "Only a person's terminal or paired browser can send a task, not an agent.",

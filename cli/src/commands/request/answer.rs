@@ -215,13 +215,13 @@ impl Which {
         let asks = !context.globals.yes && prompt::can_ask();
         if extra.shows || (asks && matches!(answer, Answer::Once | Answer::Always)) {
             let waiting = link.call::<call::RequestList>(&listed).await?.requests;
-            let first = waiting.iter().find(|it| it.id() == params.id);
+            let first = waiting.iter().find(|request| request.id() == params.id);
             // `always` and --all also approve the sender's other requests, so show those too.
-            let is_released = |it: &&RequestView| {
-                it.id() == params.id
+            let is_released = |request: &&RequestView| {
+                request.id() == params.id
                     || ((self.all || answer == Answer::Always)
-                        && asker(it).is_some()
-                        && asker(it) == first.and_then(asker))
+                        && asker(request).is_some()
+                        && asker(request) == first.and_then(asker))
             };
             for request in waiting.iter().filter(is_released) {
                 context.tell(

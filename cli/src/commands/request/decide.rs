@@ -108,10 +108,10 @@ async fn or_only(
         // An id wins, so that no agent can take another's answer by its name.
         let asked = text.parse::<Asked>();
         let is_id = match &asked {
-            Ok(it) => it.approval(link).await?.is_some() || it.look(link).await.is_ok(),
+            Ok(asked) => asked.approval(link).await?.is_some() || asked.look(link).await.is_ok(),
             Err(_) => false,
         };
-        prompts.retain(|it| !is_id && it.asker().eq_ignore_ascii_case(text));
+        prompts.retain(|prompt| !is_id && prompt.asker().eq_ignore_ascii_case(text));
         if prompts.is_empty() {
             let why = "no request has that id, or comes from that agent";
             return asked
@@ -133,9 +133,13 @@ async fn or_only(
         }
         RequestView::Contact { .. } | RequestView::Suggestion { .. } => "a new contact".to_owned(),
     };
-    let requests = waiting.requests.iter().filter(|_| id.is_none()).map(|it| (it.id(), about(it)));
+    let requests = waiting
+        .requests
+        .iter()
+        .filter(|_| id.is_none())
+        .map(|request| (request.id(), about(request)));
     let prompts = prompts.into_iter();
-    let prompts =
-        prompts.map(|it| (it.id, format!("{}: {}", it.asker(), it.detail.as_untrusted())));
+    let prompts = prompts
+        .map(|prompt| (prompt.id, format!("{}: {}", prompt.asker(), prompt.detail.as_untrusted())));
     candidates::only(verb, "no request is waiting", prompts.chain(requests)).map(Asked::from)
 }

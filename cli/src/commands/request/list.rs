@@ -41,7 +41,9 @@ impl List {
             table.row(row(context, &names, request));
         }
         let approvals = link.approvals().await.approvals;
-        approvals.iter().for_each(|it| table.row(super::approval::row(&context.screen, it)));
+        approvals
+            .iter()
+            .for_each(|approval| table.row(super::approval::row(&context.screen, approval)));
         let warnings =
             waiting.requests.iter().map(warnings).chain(approvals.iter().map(|_| (None, None)));
         let (flags, reasons): (Vec<_>, Vec<_>) = warnings.unzip();
@@ -82,7 +84,8 @@ fn hints(has_requests: bool, approvals: &[Approval]) -> Vec<String> {
         };
         hint(&format!("{} ", approval.asker()), verbs)
     };
-    let prompts = BTreeSet::from_iter(approvals.iter().filter(|it| it.can_deny).map(of_prompt));
+    let prompts =
+        BTreeSet::from_iter(approvals.iter().filter(|approval| approval.can_deny).map(of_prompt));
 
     let others = if approvals.is_empty() { "" } else { "other people " };
     let requests = has_requests.then(|| hint(others, ALL_ANSWERS));

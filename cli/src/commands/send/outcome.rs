@@ -35,10 +35,10 @@ pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) ->
         return None;
     }
     let known = link.call::<call::ContactsList>(&Nothing {}).await.ok()?.entries;
-    let Some(agent) = known.iter().find(|it| it.address.as_str() == result.to) else {
+    let Some(agent) = known.iter().find(|entry| entry.address.as_str() == result.to) else {
         // Mail that names a device is sent anyway, because its agent may have just started.
         let (person, _) = result.to.split_once('/')?;
-        let is_visible = known.iter().any(|it| it.person.as_str() == person);
+        let is_visible = known.iter().any(|entry| entry.person.as_str() == person);
         return (is_visible && result.stage != Stage::Delivered).then(|| UNLISTED.to_owned());
     };
     let harness = Harness::parse(agent.client.as_str())

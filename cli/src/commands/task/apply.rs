@@ -10,7 +10,8 @@ use messaging_ipc::shapes::TaskRecord;
 
 /// Lists the warnings and next steps. `saved` has the file name of each part of the task's artifacts.
 pub(super) fn steps(task: &TaskRecord, folder: &Path, saved: &[String]) -> Vec<String> {
-    let facts = task.artifacts.iter().flat_map(|it| it.parts().map(|_| Facts::of(it)));
+    let facts =
+        task.artifacts.iter().flat_map(|artifact| artifact.parts().map(|_| Facts::of(artifact)));
     let mut steps = Vec::new();
     for (facts, name) in facts.zip(saved) {
         let file = folder.join(name).to_string_lossy().into_owned();

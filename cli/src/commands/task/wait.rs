@@ -122,7 +122,9 @@ async fn settle(
 /// Whether the requester has written since the task asked for input.
 fn was_answered(task: &TaskRecord) -> bool {
     let asked = task.status.timestamp.as_ref().and_then(|text| text.parse::<Timestamp>().ok());
-    let mut sent = task.follow_ups.iter().flatten().filter(|it| !it.stage.is_final());
+    let mut sent = task.follow_ups.iter().flatten().filter(|follow_up| !follow_up.stage.is_final());
     !task.status.state.is_terminal()
-        && asked.is_some_and(|asked| sent.any(|it| it.at.as_i64() >= asked.as_millisecond()))
+        && asked.is_some_and(|asked| {
+            sent.any(|follow_up| follow_up.at.as_i64() >= asked.as_millisecond())
+        })
 }

@@ -101,7 +101,7 @@ impl Reach {
         let old_key = ConfigFile::read(&home)?.get(&["relayKey"])?;
         let before = Hosting::read(&home);
         let last = before.clone().or_else(|| Hosting::stopped(&home, old_relay));
-        let own = before.as_ref().map(|it| it.listen);
+        let own = before.as_ref().map(|old| old.listen);
         let (hosting, opening) =
             self.settle(context, founder(link).await?, last.as_ref(), own).await?;
 
@@ -129,8 +129,8 @@ impl Reach {
                 return apply(link, &home, before.as_ref()).await.and(Err(fault));
             }
         };
-        let left = before.filter(|it| {
-            !hosting.funnel && (it.listen != hosting.listen || it.relay != hosting.relay)
+        let left = before.filter(|old| {
+            !hosting.funnel && (old.listen != hosting.listen || old.relay != hosting.relay)
         });
         tailscale::close(context, left.as_ref().and_then(Route::of_relay)).await;
 
@@ -149,11 +149,11 @@ impl Reach {
         last: Option<&Hosting>,
         own: Option<SocketAddr>,
     ) -> Result<(Hosting, Option<Opening>), Fault> {
-        let kept = last.filter(|it| self.address.is_none() && (it.funnel || !self.funnel));
-        let funnel = self.funnel || kept.is_some_and(|it| it.funnel);
-        let listen = self.listen.or(kept.map(|it| it.listen));
+        let kept = last.filter(|last| self.address.is_none() && (last.funnel || !self.funnel));
+        let funnel = self.funnel || kept.is_some_and(|kept| kept.funnel);
+        let listen = self.listen.or(kept.map(|kept| kept.listen));
         if !funnel {
-            let relay = match self.address.or(kept.map(|it| it.relay.clone())) {
+            let relay = match self.address.or(kept.map(|kept| kept.relay.clone())) {
                 Some(relay) => relay,
                 None => address::choose().await?,
             };
@@ -215,7 +215,7 @@ fn key(home: &Path) -> Option<Hash> {
 async fn founder(link: &Link<'_>) -> Result<MachineId, Fault> {
     let team = super::list(link)
         .await
-        .map_err(|it| it.next_if(Code::NoIdentity, "run `messaging init` first."))?;
+        .map_err(|fault| fault.next_if(Code::NoIdentity, "run `messaging init` first."))?;
     let oldest = team.members.into_iter().min_by_key(|member| member.added_at);
     oldest.filter(|member| member.own.is_some()).map(|member| member.machine).ok_or_else(|| {
         Fault::new(Code::Forbidden, "only the device that created the team can host it")

@@ -94,7 +94,9 @@ pub(in crate::commands) async fn await_connection(link: &Link<'_>) {
     for _ in 0..200 {
         let relay =
             link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.released.relay);
-        if !relay.is_ok_and(|it| it.state != RelayState::Connected && it.last_error.is_none()) {
+        if !relay
+            .is_ok_and(|relay| relay.state != RelayState::Connected && relay.last_error.is_none())
+        {
             return;
         }
         tokio::time::sleep(std::time::Duration::from_millis(25)).await;

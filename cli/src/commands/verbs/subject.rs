@@ -79,7 +79,7 @@ pub(super) async fn only_agent(context: &Context, caller: &Caller<'_>) -> Result
     candidates::require_terminal("log")?;
     let mut found = BTreeMap::new();
     for agent in caller.link.call::<call::AgentsList>(&ListAgents::CURRENT).await?.agents {
-        let harness = agent.client.as_ref().map_or("", |it| it.as_str());
+        let harness = agent.client.as_ref().map_or("", |client| client.as_str());
         if agent.state != AgentState::Kept && agent.agent.as_str() != crate::mailbox::DEFAULT {
             found.insert(agent.agent.clone(), harness.to_owned());
         }
@@ -102,15 +102,16 @@ pub(super) async fn only_job(
         candidates::require_terminal(verb)?;
     }
     let mut tasks = item::tasks(&caller.link, &caller.key, 100).await?;
-    tasks.retain(|it| it.role == TaskRole::Requester && agent.is_none_or(|to| is_for(it, to)));
+    tasks
+        .retain(|task| task.role == TaskRole::Requester && agent.is_none_or(|to| is_for(task, to)));
 
     // A task may end just before the command, and its result is then still what is wanted.
-    let has_open = tasks.iter().any(|it| !it.status.state.is_terminal());
-    let last = tasks.iter().map(|it| it.id).max().filter(|_| !has_open);
-    tasks.retain(|it| !it.status.state.is_terminal() || Some(it.id) == last);
+    let has_open = tasks.iter().any(|task| !task.status.state.is_terminal());
+    let last = tasks.iter().map(|task| task.id).max().filter(|_| !has_open);
+    tasks.retain(|task| !task.status.state.is_terminal() || Some(task.id) == last);
 
     let workers = caller.list(true).await?;
-    let job = |task: &TaskListItem| match workers.iter().find(|it| it.task == task.id) {
+    let job = |task: &TaskListItem| match workers.iter().find(|worker| worker.task == task.id) {
         Some(worker) => Subject::Worker(worker.name.clone()),
         None => Subject::Task(task.id),
     };
@@ -118,12 +119,12 @@ pub(super) async fn only_job(
         Some(agent) => format!("{} is no worker, and has no task from you", agent.session),
         None => "you have started no worker or task".to_owned(),
     };
-    candidates::only(verb, &none, tasks.iter().map(|it| (job(it), it.title.one_line(60))))
+    candidates::only(verb, &none, tasks.iter().map(|task| (job(task), task.title.one_line(60))))
 }
 
 fn is_for(task: &TaskListItem, agent: &Address) -> bool {
-    let peer = task.peer.address.as_ref().and_then(|it| Address::parse(it.as_str()).ok());
-    peer.is_some_and(|it| it == *agent || Address { label: None, ..it } == *agent)
+    let peer = task.peer.address.as_ref().and_then(|address| Address::parse(address.as_str()).ok());
+    peer.is_some_and(|peer| peer == *agent || Address { label: None, ..peer } == *agent)
 }
 
 impl std::fmt::Display for Subject {

@@ -110,12 +110,18 @@ impl<'a> Caller<'a> {
             found => return Ok(Record::of(&place, found?)),
         };
 
-        let is_in = |it: &Worker| it.cwd.as_ref().is_some_and(|cwd| cwd.contains(name.as_str()));
+        let is_in =
+            |worker: &Worker| worker.cwd.as_ref().is_some_and(|cwd| cwd.contains(name.as_str()));
         let known = self.list(true).await?.into_iter().filter(is_in);
-        let is_named = |it: &Record| it.worktree().is_some_and(|it| it.id() == name.as_str());
+        let is_named =
+            |record: &Record| record.worktree().is_some_and(|tree| tree.id() == name.as_str());
         let forgotten =
             || Record::named(&place, &name).filter(|_| !self.context.caller().is_agent());
-        known.map(|it| Record::of(&place, it)).rfind(is_named).or_else(forgotten).ok_or(missing)
+        known
+            .map(|worker| Record::of(&place, worker))
+            .rfind(is_named)
+            .or_else(forgotten)
+            .ok_or(missing)
     }
 
     /// Returns each worker's stage.
@@ -128,15 +134,15 @@ impl<'a> Caller<'a> {
             reported
                 .activities
                 .get(&worker.name)
-                .is_some_and(|it| it.state == ActivityState::Approval)
+                .is_some_and(|activity| activity.state == ActivityState::Approval)
         };
 
         let stages =
             Stage::of(&Vec::from_iter(workers.iter().map(record))).into_iter().zip(workers);
         stages
             .map(
-                |(it, worker)| {
-                    if it == Stage::Working && asks(worker) { Stage::NeedsYou } else { it }
+                |(stage, worker)| {
+                    if stage == Stage::Working && asks(worker) { Stage::NeedsYou } else { stage }
                 },
             )
             .collect()
@@ -216,9 +222,9 @@ impl<'a> Caller<'a> {
     /// Prints a note for each worker that started waiting for approval since the last note.
     async fn note_prompts(&mut self, workers: &[Worker]) {
         let mut waiting = self.activities().await.activities;
-        waiting.retain(|name, it| {
-            it.state == ActivityState::Approval
-                && Some(it.since) > self.told
+        waiting.retain(|name, activity| {
+            activity.state == ActivityState::Approval
+                && Some(activity.since) > self.told
                 && workers.iter().any(|worker| worker.name == *name && worker.result.is_none())
         });
         for (name, activity) in waiting {
@@ -231,9 +237,10 @@ impl<'a> Caller<'a> {
     pub(super) async fn ends_soon(&mut self, worker: &Worker) -> Result<bool, Fault> {
         match self.poll(vec![worker.name.clone()], false, AGAIN).await {
             // Compare the task too, because a later worker may have reused the name.
-            Ok(waited) => {
-                Ok(waited.workers.iter().all(|it| it.result.is_some() || it.task != worker.task))
-            }
+            Ok(waited) => Ok(waited
+                .workers
+                .iter()
+                .all(|other| other.result.is_some() || other.task != worker.task)),
             Err(fault) if fault.is_absence() => self.reconnect().await.map(|()| false),
             Err(fault) => Err(fault),
         }

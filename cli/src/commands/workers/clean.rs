@@ -38,14 +38,16 @@ impl Remains {
     fn folder(&self) -> Option<String> {
         match self {
             Self::Worktree(worktree) => Some(worktree.path().to_string_lossy().into_owned()),
-            Self::Record(it) => it.worker.cwd.clone().filter(|_| it.worker.branch.is_some()),
+            Self::Record(record) => {
+                record.worker.cwd.clone().filter(|_| record.worker.branch.is_some())
+            }
         }
     }
 
     fn belongs_to(&self, worker: &Worker) -> bool {
         match self {
-            Self::Worktree(it) => {
-                worker.cwd.as_ref().is_some_and(|cwd| Path::new(cwd).starts_with(it.path()))
+            Self::Worktree(worktree) => {
+                worker.cwd.as_ref().is_some_and(|cwd| Path::new(cwd).starts_with(worktree.path()))
             }
             Self::Record(record) => record.worker.task == worker.task,
         }
@@ -66,18 +68,18 @@ pub(super) async fn run(
     if is_person {
         records.extend(Record::all(&place));
     }
-    records.sort_by_key(|it| it.worker.task);
-    records.dedup_by_key(|it| it.worker.task);
+    records.sort_by_key(|record| record.worker.task);
+    records.dedup_by_key(|record| record.worker.task);
 
     let branches =
-        Vec::from_iter(Shelf::Branch.records(&place).into_iter().map(|it| it.worker.task));
+        Vec::from_iter(Shelf::Branch.records(&place).into_iter().map(|record| record.worker.task));
     let allowed = caller.allowed_calls().await?;
-    let is_left = |it: &Record| {
-        let is_interrupted = || Stage::of(std::slice::from_ref(it)) == [Stage::Interrupted];
-        branches.contains(&it.worker.task)
-            || it.is_stranded()
-            || (it.worker.branch.is_none()
-                && (is_interrupted() || allowed.contains_key(&it.worker.name)))
+    let is_left = |record: &Record| {
+        let is_interrupted = || Stage::of(std::slice::from_ref(record)) == [Stage::Interrupted];
+        branches.contains(&record.worker.task)
+            || record.is_stranded()
+            || (record.worker.branch.is_none()
+                && (is_interrupted() || allowed.contains_key(&record.worker.name)))
     };
     let all = match &name {
         Some(name) => match caller.record(name.clone()).await? {
@@ -87,8 +89,8 @@ pub(super) async fn run(
         None => {
             let mut worktrees = Vec::from_iter(records.iter().filter_map(Record::worktree));
             // The worktrees of an earlier version have no record.
-            let offers = Offers::read(&context.home()?).map(|it| it.offers).unwrap_or_default();
-            let folders = offers.into_values().map(|it| it.cwd).chain([here()]);
+            let offers = Offers::read(&context.home()?).map(|file| file.offers).unwrap_or_default();
+            let folders = offers.into_values().map(|offer| offer.cwd).chain([here()]);
             if is_person {
                 let known = worker::worktrees(&place);
                 worktrees.extend(folders.flat_map(|folder| known.all_near(&folder)));
@@ -96,14 +98,15 @@ pub(super) async fn run(
             worktrees.sort_by(|one, other| one.path().cmp(other.path()));
             worktrees.dedup();
 
-            let others = records.iter().filter(|it| is_left(it));
-            let others = others.map(|it| Remains::Record(it.clone().into()));
+            let others = records.iter().filter(|record| is_left(record));
+            let others = others.map(|record| Remains::Record(record.clone().into()));
             worktrees.into_iter().map(Remains::Worktree).chain(others).collect()
         }
     };
 
-    let folders =
-        Vec::from_iter(all.iter().filter_map(Remains::folder).map(|it| one_line(&it, 4_096)));
+    let folders = Vec::from_iter(
+        all.iter().filter_map(Remains::folder).map(|folder| one_line(&folder, 4_096)),
+    );
     let question =
         format!("Delete these worktrees with any unmerged work: {}.", folders.join(", "));
     if force && name.is_none() && !folders.is_empty() && !context.confirm(&question).await? {
@@ -114,8 +117,9 @@ pub(super) async fn run(
     let mut kept = Vec::new();
     let mut text = String::new();
     for remains in &all {
-        let runs =
-            Vec::from_iter(records.iter().filter(|it| remains.belongs_to(&it.worker)).cloned());
+        let runs = Vec::from_iter(
+            records.iter().filter(|record| remains.belongs_to(&record.worker)).cloned(),
+        );
         if let Remains::Worktree(worktree) = remains {
             super::merge::recover(context, worktree);
         }
@@ -162,7 +166,7 @@ pub(super) async fn run(
 }
 
 fn remove(remains: &Remains, runs: &[Record], force: bool) -> io::Result<Option<String>> {
-    if let Some(running) = runs.iter().find(|it| it.worker.result.is_none()) {
+    if let Some(running) = runs.iter().find(|run| run.worker.result.is_none()) {
         return Err(io::Error::other(format!("worker {} is running in it", running.worker.name)));
     }
     match remains {

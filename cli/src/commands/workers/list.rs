@@ -36,33 +36,35 @@ pub(super) async fn run(
     let omitted = omitted.filter(|_| all);
     let mut waiting = Waiting::all(&context.place()?, &workers);
     let is_agent = context.caller().is_agent();
-    waiting.retain(|it| !is_agent || workers.iter().any(|own| own.task == it.record.worker.task));
+    waiting.retain(|ended| {
+        !is_agent || workers.iter().any(|own| own.task == ended.record.worker.task)
+    });
     workers.retain(|worker| all || worker.result.is_none());
 
     let activities = caller.activities().await;
     let stages = caller.stages(&workers, &activities);
-    let next = |it: &Waiting| format!("messaging {}", it.next_step());
+    let next = |ended: &Waiting| format!("messaging {}", ended.next_step());
     let listed =
         workers.iter().zip(&stages).map(|(worker, &stage)| Listed { worker, stage, next: None });
-    let ended = waiting.iter().map(|it| Listed {
-        worker: &it.record.worker,
-        stage: it.stage,
-        next: Some(next(it)),
+    let ended = waiting.iter().map(|ended| Listed {
+        worker: &ended.record.worker,
+        stage: ended.stage,
+        next: Some(next(ended)),
     });
     let mut json = json!({"workers": Vec::from_iter(listed), "waiting": Vec::from_iter(ended)});
     if let Some(omitted) = omitted {
         json["omitted"] = omitted.into();
     }
 
-    let lines = waiting.iter().map(|it| {
+    let lines = waiting.iter().map(|ended| {
         // A model gets a report only inside a fence, from `workers show`.
         let report =
-            if is_agent { String::new() } else { format!(": {}", one_line(&it.report(), 200)) };
+            if is_agent { String::new() } else { format!(": {}", one_line(&ended.report(), 200)) };
         format!(
             "{} ({}){report}\n  Next: {}\n",
-            it.record.handle(),
-            it.stage.label(&it.record.worker),
-            next(it)
+            ended.record.handle(),
+            ended.stage.label(&ended.record.worker),
+            next(ended)
         )
     });
     let lines = String::from_iter(lines);

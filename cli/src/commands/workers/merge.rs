@@ -278,7 +278,7 @@ fn refusal(
     error: MergeError,
 ) -> Fault {
     let next = match &error {
-        MergeError::Conflict(_) if worker.is_none_or(|it| it.harness.is_none()) => {
+        MergeError::Conflict(_) if worker.is_none_or(|worker| worker.harness.is_none()) => {
             format!(
                 "mark it in the worktree with `messaging merge {name} --resolve`, and edit the files there."
             )
@@ -296,7 +296,7 @@ fn refusal(
     let error = match error {
         MergeError::Hook(output) if !context.globals.json => {
             let output = terminal_safe(&output) + "\n";
-            context.tell(&worker.map(|it| shown(context, it, &output)).unwrap_or(output));
+            context.tell(&worker.map(|worker| shown(context, worker, &output)).unwrap_or(output));
             MergeError::Hook("see its output above".to_owned())
         }
         other => other,

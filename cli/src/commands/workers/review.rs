@@ -69,10 +69,11 @@ pub(super) async fn or_only(
     crate::access::require_person(context)?;
 
     let workers = caller.list(true).await?;
-    let running = workers.iter().filter(|it| it.result.is_none() && it.branch.is_some());
-    let running = running.map(|it| (it.name.to_string(), "working".to_owned()));
+    let running =
+        workers.iter().filter(|worker| worker.result.is_none() && worker.branch.is_some());
+    let running = running.map(|worker| (worker.name.to_string(), "working".to_owned()));
     let waiting = worker::Waiting::all(&context.place()?, &workers);
-    let waiting = waiting.iter().filter(|it| it.record.worker.branch.is_some());
+    let waiting = waiting.iter().filter(|ended| ended.record.worker.branch.is_some());
     let waiting = waiting.map(|worker| (worker.record.handle().to_string(), worker.report()));
 
     let name = crate::candidates::only(verb, "no worker has changes", waiting.chain(running))?;

@@ -36,8 +36,9 @@ pub(super) fn tree(screen: &Screen, workers: &[Worker], stages: &[Stage]) -> Str
     let mut table = Table::new(&["NAME", "PARENT", "STATE", "SCOPE", "STARTED", "TITLE"], NONE);
     for worker in rows {
         let indent: String = (top..worker.depth).filter(|_| screen.tty).map(|_| "└ ").collect();
-        let stage = workers.iter().zip(stages).find(|(it, _)| it.task == worker.task);
-        let stage = stage.map(|(_, it)| *it).filter(|it| screen.tty && *it != Stage::Done);
+        let stage = workers.iter().zip(stages).find(|(other, _)| other.task == worker.task);
+        let stage =
+            stage.map(|(_, stage)| *stage).filter(|stage| screen.tty && *stage != Stage::Done);
         table.row([
             Cell::id(format!("{indent}{}", worker.name)),
             Cell::id(&worker.parent),
@@ -127,12 +128,12 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
         }
         let Some(result) = &worker.result else {
             let is_waiting =
-                activity.as_ref().is_some_and(|it| it.state == ActivityState::Approval);
+                activity.as_ref().is_some_and(|activity| activity.state == ActivityState::Approval);
             return format!("{name} {}\n", if is_waiting { WAITING } else { "is still running" });
         };
         let mut text = format!("{name} {}\n", result.summary());
-        let facts = observed.as_ref().map(|it| it.describe(10)).unwrap_or_default();
-        if observed.as_ref().is_none_or(|it| it.branch.is_none()) {
+        let facts = observed.as_ref().map(|observed| observed.describe(10)).unwrap_or_default();
+        if observed.as_ref().is_none_or(|observed| observed.branch.is_none()) {
             text.extend(result.branch.as_ref().map(|branch| {
                 format!("Branch: {}\n", fenced(context, name.as_str(), &one_line(branch, 256)))
             }));

@@ -20,7 +20,7 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
 /// Returns the uppercase string literals in `code`, of which there must be some.
 fn names(code: &str) -> Vec<&str> {
     let literals = code.split('"').skip(1).step_by(2);
-    let names = Vec::from_iter(literals.filter(|it| it.starts_with(char::is_uppercase)));
+    let names = Vec::from_iter(literals.filter(|literal| literal.starts_with(char::is_uppercase)));
     assert!(!names.is_empty(), "name the columns with literals: {code}");
     names
 }
@@ -72,7 +72,8 @@ fn tables(code: &str) -> Vec<String> {
 /// Adds a line for each table in the files under `path`.
 fn collect(root: &Path, path: &Path, lines: &mut Vec<String>) {
     if path.is_dir() {
-        let mut entries = Vec::from_iter(fs::read_dir(path).unwrap().map(|it| it.unwrap().path()));
+        let mut entries =
+            Vec::from_iter(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
         entries.sort();
         return entries.iter().for_each(|entry| collect(root, entry, lines));
     }
@@ -95,7 +96,7 @@ fn every_piped_table_keeps_its_columns() {
     collect(&root, &root, &mut found);
 
     let pinned = Vec::from_iter(PINNED.lines());
-    let gone = pinned.iter().filter(|line| !found.iter().any(|it| it == *line));
+    let gone = pinned.iter().filter(|line| !found.iter().any(|other| other == *line));
     let new = found.iter().filter(|line| !pinned.contains(&line.as_str()));
     let gone = String::from_iter(gone.map(|line| format!("- {line}\n")));
     let new = String::from_iter(new.map(|line| format!("+ {line}\n")));

@@ -22,7 +22,7 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
         Err(_) if text.contains(':') && !text.ends_with(']') => text.to_owned(),
         Err(_) => format!("{text}:{PORT}"),
     };
-    let is_wildcard = address.parse().is_ok_and(|it: SocketAddr| it.ip().is_unspecified());
+    let is_wildcard = address.parse().is_ok_and(|socket: SocketAddr| socket.ip().is_unspecified());
     let relay = input::relay_url(&format!("wss://{address}")).ok();
     relay
         .filter(|_| !is_wildcard && !address.contains(['/', '?']) && !address.ends_with(":0"))
@@ -32,8 +32,10 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
 /// Lists this computer's addresses, and asks for one.
 pub(super) async fn choose() -> Result<RelayUrl, Fault> {
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
-    let usable = interfaces.iter().filter(|it| !it.is_loopback() && !it.is_link_local());
-    let mut found = Vec::from_iter(usable.map(|it| (it.ip(), &it.name)));
+    let usable = interfaces
+        .iter()
+        .filter(|interface| !interface.is_loopback() && !interface.is_link_local());
+    let mut found = Vec::from_iter(usable.map(|interface| (interface.ip(), &interface.name)));
     found.sort_by_key(|(ip, _)| (!is_tailscale(*ip), ip.is_ipv6()));
     if !prompt::can_ask() {
         let listed = Vec::from_iter(found.iter().map(|(ip, _)| ip.to_string()));
@@ -89,7 +91,7 @@ pub(super) fn listener(
     let mut candidates =
         given.map_or_else(|| resolved().into_iter().flatten().collect(), |given| vec![given]);
     // A computer's own name often has a loopback address too, which nobody else can reach.
-    candidates.sort_by_key(|it| (it.ip().is_loopback(), it.is_ipv6()));
+    candidates.sort_by_key(|socket| (socket.ip().is_loopback(), socket.is_ipv6()));
     let mut failure =
         Fault::usage(format!("the host name of {address} was not found"), "check --address.");
     for candidate in candidates {

@@ -17,7 +17,8 @@ pub(in crate::commands) const REMEDY: &str = "check the tunnel or port forward f
 /// Describes the problem, if the relay with our key does not answer at its public address.
 pub(in crate::commands) async fn problem(home: &Path, hosting: &Hosting) -> Option<String> {
     let origin = url::origin(hosting.relay.as_str())?;
-    let address = origin.strip_prefix("wss://").filter(|it| *it != hosting.listen.to_string())?;
+    let address =
+        origin.strip_prefix("wss://").filter(|address| *address != hosting.listen.to_string())?;
     let trust = Trust::default().or_pinned(Some(super::key(home)?));
     let request = Request::get(&format!("https://{address}/healthz")).ok()?;
 

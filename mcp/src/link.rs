@@ -224,9 +224,9 @@ impl DaemonLink {
     /// Connects, and returns the daemon's version if this process should be replaced by it.
     async fn version_to_follow(&self) -> Option<String> {
         match self.open().await {
-            Ok(open) => {
-                Some(open.client.hello()).filter(|it| it.is_newer()).map(|it| it.version.clone())
-            }
+            Ok(open) => Some(open.client.hello())
+                .filter(|hello| hello.is_newer())
+                .map(|hello| hello.version.clone()),
             Err(ClientError::Mismatch(Mismatch::Release { daemon })) => Some(daemon),
             Err(_) => None,
         }
@@ -399,7 +399,8 @@ impl AgentLink for DaemonLink {
     }
 
     fn may_omit_recipient(&self) -> bool {
-        Harness::parse(self.agent().as_str()).is_none_or(|it| it.row().wake != Some(Wake::Plugin))
+        Harness::parse(self.agent().as_str())
+            .is_none_or(|harness| harness.row().wake != Some(Wake::Plugin))
     }
 
     fn now(&self) -> u64 {

@@ -106,7 +106,12 @@ impl Server {
         if let Some(client) = context.meta.client_info() {
             self.conversations.first.link().meet(&client.name);
         }
-        if self.push && context.meta.client_capabilities().is_some_and(|it| is_declared(&it)) {
+        if self.push
+            && context
+                .meta
+                .client_capabilities()
+                .is_some_and(|capabilities| is_declared(&capabilities))
+        {
             self.conversations.first.link().may_push();
         }
         self.met.host();

@@ -21,7 +21,8 @@ pub(crate) async fn spawn(
     asked: SpawnRequest,
 ) -> Result<Worker, LinkError> {
     let old = asked.resumed.map(|worker| Record::of(&place, worker));
-    let harness = old.as_ref().and_then(|it| it.worker.harness.as_ref()).unwrap_or(&asked.harness);
+    let harness =
+        old.as_ref().and_then(|old| old.worker.harness.as_ref()).unwrap_or(&asked.harness);
     let preset = Preset::parse(harness).ok_or_else(|| {
         let field = if old.is_some() { "resume: a worker of" } else { "harness:" };
         LinkError::new(
@@ -29,7 +30,7 @@ pub(crate) async fn spawn(
             &format!("{field} one of {}", Preset::names().join(", ")),
         )
     })?;
-    let resume = old.as_ref().and_then(|it| it.worker.conversation.clone());
+    let resume = old.as_ref().and_then(|old| old.worker.conversation.clone());
     let job =
         Job::Harness { preset, prompt: asked.prompt.into_string(), extra: Vec::new(), resume };
 
@@ -41,9 +42,9 @@ pub(crate) async fn spawn(
         )
     })?;
     let base = match old {
-        Some(old) => {
-            old.resuming(parent, job).map_err(|it| LinkError::new(it.code, &it.message))?
-        }
+        Some(old) => old
+            .resuming(parent, job)
+            .map_err(|refused| LinkError::new(refused.code, &refused.message))?,
         None => Request::new(parent, job, cwd),
     };
 

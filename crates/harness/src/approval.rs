@@ -105,7 +105,8 @@ pub fn take_ticket(seat: &Seat, question: String) -> bool {
 pub(crate) fn remove_ticket(seat: &Found, question: String) -> Option<()> {
     let ticket = seat::short_hash(question)?;
     let mut held = open(seat)?;
-    let at = held.shown.tickets.iter().position(|it| it.trim_start_matches(SUBAGENTS) == ticket)?;
+    let at =
+        held.shown.tickets.iter().position(|left| left.trim_start_matches(SUBAGENTS) == ticket)?;
     held.shown.tickets.remove(at);
     held.save().ok()
 }
@@ -119,7 +120,7 @@ pub(crate) fn expire_tickets(tickets: &mut Vec<String>, moment: &Moment) {
         | Moment::Batch { .. }
         | Moment::BeforeModel
         | Moment::Stop { .. }
-        | Moment::Interrupt => tickets.retain(|it| it.starts_with(SUBAGENTS)),
+        | Moment::Interrupt => tickets.retain(|ticket| ticket.starts_with(SUBAGENTS)),
         _ => {}
     }
 }

@@ -140,8 +140,10 @@ fn inherited(family: &Family) -> Vec<String> {
 /// clients write no seat file.
 fn daemon_knows(place: &Place, family: &Family) -> bool {
     let ask = || {
-        let named =
-            family.ancestors.iter().map(|(it, _)| ProcessRef { pid: it.pid, start: it.start });
+        let named = family
+            .ancestors
+            .iter()
+            .map(|(process, _)| ProcessRef { pid: process.pid, start: process.start });
         let check = CheckCaller { ancestors: List::new(named.collect()).ok()? };
         let (mut daemon, _) = Blocking::connect_to_any_version(
             place,
@@ -172,7 +174,7 @@ pub(crate) fn record_host(host: Process) {
         let is_old = || {
             entry
                 .metadata()
-                .and_then(|it| it.modified())
+                .and_then(|metadata| metadata.modified())
                 .is_ok_and(|at| at.elapsed().is_ok_and(|age| age > MONTH))
         };
         if process.map_or_else(is_old, |process| !process.lives()) {

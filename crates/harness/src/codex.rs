@@ -55,8 +55,8 @@ pub(crate) fn failure(turn: &Turn) -> Option<SilentEnd> {
     let (transcript, began) = turn.transcript()?;
     let from = began.max(transcript.metadata().ok()?.len().saturating_sub(TAIL_BYTES));
 
-    let ends =
-        lines(transcript, from)?.filter(|it| it.payload.r#type.as_deref() == Some("task_complete"));
+    let ends = lines(transcript, from)?
+        .filter(|line| line.payload.r#type.as_deref() == Some("task_complete"));
     let error = ends.last()?.payload.error?;
     Some(SilentEnd::Failed(error["message"].as_str().unwrap_or("unknown error").to_owned()))
 }

@@ -98,7 +98,7 @@ fn resolve(path: &Path) -> Option<PathBuf> {
 /// Formats a path relative to `root`, with forward slashes as git does.
 fn below(root: &Path, path: &Path) -> Option<PathText> {
     let parts: Option<Vec<_>> =
-        path.strip_prefix(root).ok()?.iter().map(|it| it.to_str()).collect();
+        path.strip_prefix(root).ok()?.iter().map(|part| part.to_str()).collect();
     Str::new(parts.filter(|parts| !parts.contains(&".."))?.join("/")).ok()
 }
 

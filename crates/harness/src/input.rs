@@ -104,7 +104,11 @@ fn background(input: &[u8]) -> Vec<String> {
     }
 
     let Stop { background_tasks } = serde_json::from_slice(input).unwrap_or_default();
-    background_tasks.into_iter().filter(|it| it.status == "running").map(|it| it.id).collect()
+    background_tasks
+        .into_iter()
+        .filter(|task| task.status == "running")
+        .map(|task| task.id)
+        .collect()
 }
 
 /// The input members that the hook uses. All others are skipped.
@@ -149,9 +153,9 @@ impl Raw {
 
     fn moment(&self, kind: Kind, call: Option<&ToolCall>) -> Option<Moment> {
         Some(match kind {
-            Kind::Start => {
-                Moment::Start { afresh: self.source.as_deref().is_none_or(|it| it == "startup") }
-            }
+            Kind::Start => Moment::Start {
+                afresh: self.source.as_deref().is_none_or(|source| source == "startup"),
+            },
             Kind::Prompt => Moment::Prompt(self.prompt.clone().unwrap_or_default()),
             Kind::Tool => Moment::Tool { ours: self.tool_name.as_deref().is_some_and(is_ours) },
             Kind::Batch => {
@@ -338,7 +342,7 @@ mod tests {
                 let fits = match (event, variant) {
                     ("start", "startup") => moment == Some(&Moment::Start { afresh: true }),
                     ("start", _) => moment == Some(&Moment::Start { afresh: false }),
-                    ("prompt", "pushed") => moment.is_some_and(|it| !it.is_persons()),
+                    ("prompt", "pushed") => moment.is_some_and(|moment| !moment.is_persons()),
                     ("prompt", _) => moment.is_some_and(Moment::is_persons),
                     ("tool", "ours") => moment == Some(&Moment::Tool { ours: true }),
                     ("tool", "failed") if harness == Harness::Gemini => {

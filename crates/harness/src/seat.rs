@@ -152,10 +152,11 @@ impl Seat {
         let host = family.agents_host()?;
         caller::record_host(host);
         let harness = Harness::parse(wish.agent.as_str());
-        let variable = harness.and_then(|it| it.row().hooks.conversation_variable);
+        let variable = harness.and_then(|harness| harness.row().hooks.conversation_variable);
         if variable.is_some() {
             // Give the last conversation's server time to end, so that its address passes to this one.
-            let is_alone = || of_host(place, host).iter().all(|it| it.record.server == family.me);
+            let is_alone =
+                || of_host(place, host).iter().all(|seat| seat.record.server == family.me);
             group::wait_until(Duration::from_secs(2), is_alone);
         }
         let seat = Self::take_in(&folder::of(place)?, place, &family, wish)?;
@@ -197,7 +198,8 @@ impl Seat {
         };
 
         let paths = || (1..=SEATS).map(|number| path_of(folder, &scope, host, number));
-        let first = |path: PathBuf| Some((read(&path).filter(|it| it.beside.is_none())?, path));
+        let first =
+            |path: PathBuf| Some((read(&path).filter(|record| record.beside.is_none())?, path));
         let own = paths().filter_map(first).find(|(found, _)| found.server == server);
         // A server that replaces a dead one with the same name, kind and folder continues that
         // server's session.
@@ -366,7 +368,8 @@ fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process
 /// conversation. The list is empty for a person's own program.
 #[must_use]
 pub fn above(place: &Place, family: &Family) -> Vec<Record> {
-    let named: Vec<String> = CONVERSATION.iter().filter_map(|it| std::env::var(it).ok()).collect();
+    let named: Vec<String> =
+        CONVERSATION.iter().filter_map(|name| std::env::var(name).ok()).collect();
     folder::of(place).map_or_else(Vec::new, |folder| above_in(&folder, place, family, &named))
 }
 

@@ -43,13 +43,15 @@ pub struct Places {
 impl Places {
     /// Lists the variables that move a harness's settings.
     pub fn variables() -> impl Iterator<Item = &'static str> {
-        let rows = Harness::EVERY.iter().map(|it| it.row());
-        rows.flat_map(|row| [row.folder_variable, row.managed.and_then(|it| it.variable)]).flatten()
+        let rows = Harness::EVERY.iter().map(|harness| harness.row());
+        rows.flat_map(|row| [row.folder_variable, row.managed.and_then(|managed| managed.variable)])
+            .flatten()
     }
 
     /// Returns the locations that a harness started by this process would use.
     pub(crate) fn of_this_process() -> Self {
-        let path = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
+        let path =
+            |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let user = std::env::home_dir().unwrap_or_default();
         Self {
             config: path("XDG_CONFIG_HOME").unwrap_or_else(|| user.join(".config")),

@@ -187,7 +187,7 @@ pub(crate) fn take_wake(path: &Path) -> bool {
         // Most calls find none, and need no lock.
         look(path).reminder?;
         let mut held = Held::open_by(path, Instant::now() + Duration::from_secs(1))?;
-        held.shown.reminder.as_mut().filter(|it| !it.has_woken)?.has_woken = true;
+        held.shown.reminder.as_mut().filter(|reminder| !reminder.has_woken)?.has_woken = true;
         held.save().ok()
     };
     take().is_some()

@@ -91,16 +91,18 @@ impl Harness {
     /// Finds a harness by its name or by its command, in any case.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
-        let is_named =
-            |row: &Row| [row.name, row.command].iter().any(|it| it.eq_ignore_ascii_case(name));
+        let is_named = |row: &Row| {
+            [row.name, row.command].iter().any(|known| known.eq_ignore_ascii_case(name))
+        };
         Self::EVERY.iter().copied().find(|harness| is_named(harness.row()))
     }
 
     /// Finds a harness that also starts other harnesses' servers, by its name as an MCP client.
     #[must_use]
     pub fn of_mcp_client(name: &str) -> Option<Self> {
-        let is_named =
-            |it: &Self| it.row().hooks.mcp_client.is_some_and(|own| name.starts_with(own));
+        let is_named = |harness: &Self| {
+            harness.row().hooks.mcp_client.is_some_and(|own| name.starts_with(own))
+        };
         Self::EVERY.iter().copied().find(is_named)
     }
 

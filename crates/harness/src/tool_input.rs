@@ -38,7 +38,7 @@ impl ToolCall {
                 let apparent = without_dots(&written);
                 // The system resolves `..` after a link, but a harness may remove it first.
                 let reached = [destination(&written), destination(&apparent)];
-                found.extend(reached.into_iter().filter(|it| without_dots(it) != apparent));
+                found.extend(reached.into_iter().filter(|path| without_dots(path) != apparent));
             }
         }
         found

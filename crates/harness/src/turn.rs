@@ -113,8 +113,10 @@ impl Turn {
                     Proof::Lost
                 };
                 let path = event.transcript.clone().filter(|_| hooks.silent_end.is_some());
-                let length =
-                    path.as_ref().and_then(|path| path.metadata().ok()).map_or(0, |it| it.len());
+                let length = path
+                    .as_ref()
+                    .and_then(|path| path.metadata().ok())
+                    .map_or(0, |metadata| metadata.len());
                 let transcript = path.map(|path| (path, length));
                 *self = Self {
                     open: true,
@@ -245,14 +247,15 @@ mod tests {
 
     #[test]
     fn a_tool_of_the_same_batch_proves_nothing() {
-        let events = [PROMPT, TOOL, TOOL, BATCH, TOOL, TOOL, STOP].map(|it| (it, Some("a")));
+        let events =
+            [PROMPT, TOOL, TOOL, BATCH, TOOL, TOOL, STOP].map(|moment| (moment, Some("a")));
         assert_eq!(
             proofs(Harness::ClaudeCode, &events),
             [NONE, sent(1), NONE, NONE, sent(4), NONE, Proof::Sent(None)]
         );
-        let events = [PROMPT, TOOL, TOOL, Moment::BeforeModel, TOOL].map(|it| (it, None));
+        let events = [PROMPT, TOOL, TOOL, Moment::BeforeModel, TOOL].map(|moment| (moment, None));
         assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), NONE, NONE, sent(4)]);
-        let events = [PROMPT, TOOL, TOOL, TOOL].map(|it| (it, Some("a")));
+        let events = [PROMPT, TOOL, TOOL, TOOL].map(|moment| (moment, Some("a")));
         assert_eq!(proofs(Harness::Codex, &events), [NONE, sent(1), NONE, NONE], "no transcript");
     }
 
@@ -260,7 +263,7 @@ mod tests {
     fn an_interrupted_turn_loses_its_offers_and_a_queued_prompt_does_not() {
         let events = [(PROMPT, Some("a")), (PROMPT, Some("a")), (PROMPT, Some("b"))];
         assert_eq!(proofs(Harness::ClaudeCode, &events), [NONE, NONE, Proof::Lost]);
-        let events = [PROMPT, Moment::Interrupt, PROMPT, STOP, PROMPT].map(|it| (it, None));
+        let events = [PROMPT, Moment::Interrupt, PROMPT, STOP, PROMPT].map(|moment| (moment, None));
         assert_eq!(
             proofs(Harness::Opencode, &events),
             [NONE, NONE, Proof::Lost, Proof::Sent(None), NONE]
@@ -282,9 +285,10 @@ mod tests {
         let start = Moment::SubagentStart;
         let end = Moment::SubagentEnd;
         let model = Moment::BeforeModel;
-        let events = [PROMPT, TOOL, start, model, TOOL, end.clone(), TOOL].map(|it| (it, None));
+        let events =
+            [PROMPT, TOOL, start, model, TOOL, end.clone(), TOOL].map(|moment| (moment, None));
         assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), NONE, NONE, NONE, NONE, NONE]);
-        let events = [PROMPT, TOOL, end].map(|it| (it, None));
+        let events = [PROMPT, TOOL, end].map(|moment| (moment, None));
         assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), Proof::Lost]);
     }
 }

@@ -56,8 +56,8 @@ impl Version {
             Some(Self(numbers.next()??, numbers.next()??, numbers.next()??))
         };
         let words = text.split(|c: char| !c.is_ascii_digit() && c != '.');
-        let nearest = words.filter_map(parse).min_by_key(|it| it.0.abs_diff(like.0));
-        nearest.filter(|it| *it != Self(0, 0, 0))
+        let nearest = words.filter_map(parse).min_by_key(|version| version.0.abs_diff(like.0));
+        nearest.filter(|version| *version != Self(0, 0, 0))
     }
 }
 
@@ -69,7 +69,8 @@ fn of_package(program: &Path, known: Versions) -> Option<Version> {
     }
 
     let program = files::real(program).ok()?;
-    let manifest = program.ancestors().find_map(|it| fs::read(it.join("package.json")).ok())?;
+    let manifest =
+        program.ancestors().find_map(|folder| fs::read(folder.join("package.json")).ok())?;
     let package: Package = serde_json::from_slice(&manifest).ok()?;
     Version::find(&package.version, known.tested)
         .filter(|_| package.name.starts_with(known.package))

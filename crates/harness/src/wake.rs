@@ -79,7 +79,7 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
             Some(at) => Some(seats.swap_remove(at)),
             None if hooks.shares_server => seats
                 .into_iter()
-                .find(|seat| event.as_ref().is_some_and(|it| is_unclaimed(seat, it))),
+                .find(|seat| event.as_ref().is_some_and(|event| is_unclaimed(seat, event))),
             None => seats.pop().filter(|_| seats.is_empty()),
         }
     };
@@ -270,7 +270,7 @@ pub(crate) fn wait(
 pub(crate) fn dismiss(place: &Place, seat: &Found, waking: bool) {
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
     // Ignore errors: if the daemon does not answer, no waiter is waiting on it.
-    let _ = daemon.and_then(|mut it| {
-        it.call::<NewsDismiss>(&Dismiss { key: seat.record.key.clone(), waking })
+    let _ = daemon.and_then(|mut daemon| {
+        daemon.call::<NewsDismiss>(&Dismiss { key: seat.record.key.clone(), waking })
     });
 }

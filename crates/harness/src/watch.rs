@@ -47,7 +47,12 @@ pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Se
             crate::wake::serve(harness, &place, &seat, std::env::var(conversation).ok())
         });
     }
-    if wake && harness.row().hooks.embedding.is_some_and(|it| seat.host().is_some_and(it.has_inbox))
+    if wake
+        && harness
+            .row()
+            .hooks
+            .embedding
+            .is_some_and(|embedding| seat.host().is_some_and(embedding.has_inbox))
     {
         let place = place.clone();
         let seat = seat.clone();
@@ -59,7 +64,7 @@ pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Se
         std::thread::spawn(move || silent_ends(harness, &place, &seat, wake, silent_end));
     }
     if harness.row().wake == Some(Wake::Queue)
-        && seat.host().is_some_and(|it| it.has_argument(&["app-server"]))
+        && seat.host().is_some_and(|host| host.has_argument(&["app-server"]))
     {
         std::thread::spawn(move || windows(harness, &place, &seat, wake, is_open));
     }

@@ -40,7 +40,8 @@ impl Workspace {
     pub fn name(&self) -> Option<SessionName> {
         let folder = self.folder.file_name()?.to_string_lossy().to_ascii_lowercase();
         let is_kept = |c: char| c.is_ascii_alphanumeric() || "._".contains(c);
-        let words: Vec<&str> = folder.split(|c| !is_kept(c)).filter(|it| !it.is_empty()).collect();
+        let words: Vec<&str> =
+            folder.split(|c| !is_kept(c)).filter(|word| !word.is_empty()).collect();
         let name: String =
             words.join("-").trim_start_matches(['.', '_', '-']).chars().take(64).collect();
         // `cli` is the address of the person's terminal.

@@ -84,10 +84,11 @@ fn shown_thread(server: &mut AppServer, seat: &Found) -> Option<Thread> {
     match look(&seat.shown).conversation {
         // After `/new`, the only open window shows a newer conversation that no hook has reported
         // yet.
-        Some(known) => threads.find(|it| {
-            it.id == known || (it.id > known && it.preview.is_empty() && open_windows(seat) == 1)
+        Some(known) => threads.find(|thread| {
+            thread.id == known
+                || (thread.id > known && thread.preview.is_empty() && open_windows(seat) == 1)
         }),
-        None => threads.find(|it| !seat.siblings().iter().any(|other| other.is_of(&it.id))),
+        None => threads.find(|thread| !seat.siblings().iter().any(|other| other.is_of(&thread.id))),
     }
 }
 

@@ -42,7 +42,7 @@ pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
                 let words: Vec<_> =
                     words.iter().map(Word::as_deref).skip_while(is_prefix).collect();
                 let Some((Some(program), args)) = words.split_first() else { continue };
-                match (Path::new(program).file_stem().and_then(|it| it.to_str()), args) {
+                match (Path::new(program).file_stem().and_then(|stem| stem.to_str()), args) {
                     (Some("cd" | "pushd"), [.., Some(folder)]) => {
                         cwd = enter(cwd.as_deref(), folder)
                     }
@@ -102,7 +102,7 @@ fn git(mut args: &[Option<&str>], mut cwd: Option<PathBuf>) -> Option<GitUse> {
 fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
     use GitCommand::{Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch};
     let commands = [Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch];
-    let command = commands.into_iter().find(|it| it.as_str() == name)?;
+    let command = commands.into_iter().find(|command| command.as_str() == name)?;
 
     let args = Arguments::read(command, args);
     let is_dry =

@@ -123,10 +123,11 @@ impl Inspector {
             let listed = BTreeSet::from_iter(self.lines(&git.cwd, &command, &patterns)?);
             edits.retain(|edit| listed.contains(edit.file.path.as_str()));
         } else if !git.paths.is_empty() {
-            let named =
-                BTreeSet::from_iter(git.paths.iter().filter_map(|it| resolve(&git.cwd.join(it))));
+            let named = BTreeSet::from_iter(
+                git.paths.iter().filter_map(|path| resolve(&git.cwd.join(path))),
+            );
             edits.retain(|edit| {
-                root.join(edit.file.path.as_str()).ancestors().any(|it| named.contains(it))
+                root.join(edit.file.path.as_str()).ancestors().any(|path| named.contains(path))
             });
         }
         Some(edits)
@@ -196,8 +197,8 @@ impl Inspector {
         Some(
             edits
                 .iter()
-                .filter(|it| changed.contains(it.file.path.as_str()))
-                .map(|it| it.id)
+                .filter(|edit| changed.contains(edit.file.path.as_str()))
+                .map(|edit| edit.id)
                 .collect(),
         )
     }
@@ -230,7 +231,8 @@ impl Inspector {
         let mut new = String::new();
         let mut of_same_size = Vec::new();
         for path in edits.iter().map(|edit| edit.file.path.as_str()) {
-            let file = worktree.join(path).symlink_metadata().ok().filter(|it| it.is_file());
+            let file =
+                worktree.join(path).symlink_metadata().ok().filter(|metadata| metadata.is_file());
             match (tree.get(path), file) {
                 (None, None) => continue,
                 // The `./` keeps git from reading a leading colon as pathspec magic.

@@ -52,9 +52,9 @@ impl Lexer<'_> {
                     }
                     match end {
                         None => return (self.depth == 0).then_some(parts),
-                        Some('\n') => {
-                            delimiters.drain(..).for_each(|it: String| self.skip_document(&it))
-                        }
+                        Some('\n') => delimiters
+                            .drain(..)
+                            .for_each(|delimiter: String| self.skip_document(&delimiter)),
                         Some('(') => {
                             subshells += 1;
                             parts.push(Part::Open);
@@ -70,7 +70,7 @@ impl Lexer<'_> {
                 Some(_) => {
                     let word = self.word()?;
                     let is_descriptor = matches!(self.chars.peek(), Some('<' | '>'))
-                        && word.as_ref().is_some_and(|it| it.parse::<u8>().is_ok());
+                        && word.as_ref().is_some_and(|word| word.parse::<u8>().is_ok());
                     if !is_descriptor {
                         words.push(word);
                     }

@@ -17,10 +17,11 @@ const HOOKS: &Hooks = &Harness::ClaudeCode.row().hooks;
 
 /// Writes each command of a line as `command folder paths…`.
 fn read(line: &str) -> String {
-    let show =
-        |it: GitUse| format!("{} {} {}", it.command.as_str(), it.cwd.display(), it.paths.join(" "));
+    let show = |git: GitUse| {
+        format!("{} {} {}", git.command.as_str(), git.cwd.display(), git.paths.join(" "))
+    };
     let found = git_command::in_line(line, Path::new("/r")).into_iter().map(show);
-    Vec::from_iter(found.map(|it| it.trim_end().to_owned())).join("; ")
+    Vec::from_iter(found.map(|text| text.trim_end().to_owned())).join("; ")
 }
 
 #[test]
@@ -55,7 +56,7 @@ fn the_git_commands_that_take_work_are_found_however_they_are_written() {
 #[test]
 fn harmless_commands_and_lines_that_are_not_understood_are_left_alone() {
     let stashes =
-        ["list", "show", "pop", "apply", "drop", "--help"].map(|it| format!("git stash {it}"));
+        ["list", "show", "pop", "apply", "drop", "--help"].map(|verb| format!("git stash {verb}"));
     let nested = format!("git stash {}", "$(".repeat(100_000));
     for line in stashes.iter().map(String::as_str).chain([
         "git checkout -b new origin/main",
@@ -120,7 +121,7 @@ impl Repository {
         let [intent] = intents(HOOKS, &call(tool, input), &self.root).try_into().unwrap();
         let mut edits = self.edits.clone();
         edits.retain(
-            |it| !matches!(&intent.change.action, Action::Edit { path } if *path != it.file.path),
+            |edit| !matches!(&intent.change.action, Action::Edit { path } if *path != edit.file.path),
         );
         let met = Inspector::within(std::time::Duration::from_secs(60))
             .judge(&intent, &edits)
@@ -128,8 +129,8 @@ impl Repository {
             .met;
         self.edits
             .iter()
-            .filter(|it| met.contains(&it.id))
-            .map(|it| it.file.path.as_str())
+            .filter(|edit| met.contains(&edit.id))
+            .map(|edit| edit.file.path.as_str())
             .collect()
     }
 

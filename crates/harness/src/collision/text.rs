@@ -13,7 +13,8 @@ use crate::workspace::Checkout;
 /// Writes the reason for refusing a call.
 pub(crate) fn refusal(collisions: &[Collision], now: Ms, rng: &mut impl Random) -> String {
     let lines = Vec::from_iter(collisions.iter().map(|collision| line(collision, now, rng)));
-    let has_git = collisions.iter().any(|it| matches!(it.change.action, Action::Git { .. }));
+    let has_git =
+        collisions.iter().any(|collision| matches!(collision.change.action, Action::Git { .. }));
     let advice = match has_git {
         true => "Name only your own files in the command, or ask that agent first.",
         false => "Read the file again and keep those changes, or ask that agent first.",
@@ -57,7 +58,7 @@ pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> Str
         let branch = checkout
             .as_ref()
             .and_then(Checkout::branch)
-            .map(|it| format!(" on branch {}", name(one_line(it, 200))));
+            .map(|branch| format!(" on branch {}", name(one_line(branch, 200))));
         let branch = branch.unwrap_or_default();
         return format!(
             "Messaging: agent {other} is also changing {files} in another worktree{branch}, last {age} ago."

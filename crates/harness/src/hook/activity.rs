@@ -77,7 +77,9 @@ impl Hook<'_> {
         let event = self.activity(session.seat, &[])?;
         let report = ReportActivity { key: session.key(), event, take_collisions: true };
         let collisions = session.daemon.call::<ActivityReport>(&report).ok()?.collisions;
-        shown.collisions.extend(collisions.iter().map(|it| text::line(it, clock::wall(), rng)));
+        shown
+            .collisions
+            .extend(collisions.iter().map(|collision| text::line(collision, clock::wall(), rng)));
         shown.collisions.truncate(MOST_LINES);
         Some(())
     }
@@ -106,7 +108,8 @@ impl Hook<'_> {
         let mut confirmed = Vec::new();
         let mut ended = Vec::new();
         for intent in &intents {
-            let Some(overlap) = overlaps.iter().find(|it| it.change == intent.change) else {
+            let Some(overlap) = overlaps.iter().find(|overlap| overlap.change == intent.change)
+            else {
                 continue;
             };
             let verdict = inspector.judge(intent, &overlap.edits)?;
@@ -141,7 +144,7 @@ impl Hook<'_> {
                 tool: call.tool.clone(),
                 detail: call.detail()?,
                 digest: call.digest()?,
-                changes: List::first(intents.iter().map(|it| it.change.clone()).collect()),
+                changes: List::first(intents.iter().map(|intent| intent.change.clone()).collect()),
             },
             (Moment::Tool { .. } | Moment::SubagentEnd, Some(call)) => {
                 let cwd = self.event.cwd.as_ref().filter(|_| !self.event.has_failed);
@@ -176,7 +179,7 @@ impl Hook<'_> {
             }
         };
         let value = |name: &str| {
-            variables.iter().find(|(it, _)| it == name).map(|(_, value)| value.as_str())
+            variables.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
         };
         let socket = value("TMUX")?.rsplitn(3, ',').last()?;
         Some(TmuxPane {

@@ -20,7 +20,7 @@ pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Fou
 
     // A harness that runs another's hooks would drop their output, and the mail in it.
     servers
-        .retain(|seat| Harness::parse(seat.record.agent.as_str()).is_none_or(|it| it == harness));
+        .retain(|seat| Harness::parse(seat.record.agent.as_str()).is_none_or(|own| own == harness));
 
     let chosen = choose(harness, servers, event);
     let found =

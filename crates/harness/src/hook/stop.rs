@@ -132,7 +132,7 @@ impl Hook<'_> {
             && !self.continues_by_wake(session.seat, page);
         let waits = may_wait
             && !wait.left().is_zero()
-            && session.await_news(Duration::ZERO).is_ok_and(|it| it != WorkerNews::NoWorkers);
+            && session.await_news(Duration::ZERO).is_ok_and(|news| news != WorkerNews::NoWorkers);
         let ends_wait = |entry: &NewsEntry| {
             long::is_from_worker(entry)
                 || (waits && matches!(entry, NewsEntry::Item { from_terminal: true, .. }))
@@ -181,7 +181,8 @@ impl Hook<'_> {
         // Redact before truncating, because a truncated credential would not be recognised.
         let text = self.event.answer.as_deref().map(secrets::redact);
         end.text = text.and_then(|text| Str::new(utf16_cut(&text, LAST_TEXT_UNITS)).ok());
-        end.error = self.event.failure.as_deref().and_then(|it| Str::cut(&secrets::redact(it)));
+        end.error =
+            self.event.failure.as_deref().and_then(|failure| Str::cut(&secrets::redact(failure)));
         end.background_since = shown.background.values().max().copied();
         end.peer_turns = self.waiter(Wake::Plugin).is_some();
         end.peer.clone_from(&self.event.peer);
@@ -360,7 +361,7 @@ impl Hook<'_> {
             if session.is_none() {
                 *session = connect();
             }
-            match session.as_mut().map(|it| it.await_news(wait.left().min(SLICE))) {
+            match session.as_mut().map(|session| session.await_news(wait.left().min(SLICE))) {
                 Some(Ok(WorkerNews::News | WorkerNews::NoWorkers)) => {
                     // After a daemon restart, give the server time to reconnect. If the hook were
                     // the session's only connection, its exit would mark the news as unseen again.
@@ -373,7 +374,7 @@ impl Hook<'_> {
                 Some(Ok(WorkerNews::Timeout)) => {
                     if session
                         .as_mut()
-                        .and_then(|it| it.stuck_workers(&look(&seat.shown)))
+                        .and_then(|session| session.stuck_workers(&look(&seat.shown)))
                         .is_some()
                     {
                         return true;
@@ -415,10 +416,10 @@ impl Session<'_> {
     fn stuck_workers(&mut self, shown: &Shown) -> Option<(Vec<SessionName>, Ms)> {
         let mut all =
             self.daemon.call::<ActivityList>(&KeyOnly { key: self.key() }).ok()?.activities;
-        all.retain(|_, it| {
-            it.state == ActivityState::Approval && Some(it.since) > shown.stuck_since
+        all.retain(|_, activity| {
+            activity.state == ActivityState::Approval && Some(activity.since) > shown.stuck_since
         });
-        let latest = all.values().map(|it| it.since).max()?;
+        let latest = all.values().map(|activity| activity.since).max()?;
         Some((all.into_keys().collect(), latest))
     }
 
@@ -431,6 +432,6 @@ impl Session<'_> {
 
 /// Returns the values that match `is_wanted`, or `None` if `may` is false or none match.
 fn select<T: Clone>(may: bool, all: &[T], mut is_wanted: impl FnMut(&T) -> bool) -> Option<Vec<T>> {
-    let wanted: Vec<T> = all.iter().filter(|it| may && is_wanted(it)).cloned().collect();
+    let wanted: Vec<T> = all.iter().filter(|value| may && is_wanted(value)).cloned().collect();
     (!wanted.is_empty()).then_some(wanted)
 }

@@ -36,8 +36,8 @@ fn start() -> (Scene, Arc<Mutex<State>>) {
             "news.endTurn" => json!({"remind": std::mem::take(&mut state.unanswered)}),
             "news.ack" => {
                 let ids = params["ids"].as_array().unwrap();
-                state.entries.retain(|it| {
-                    !ids.contains(&it["item"]["id"]) && !ids.contains(&it["task"]["id"])
+                state.entries.retain(|entry| {
+                    !ids.contains(&entry["item"]["id"]) && !ids.contains(&entry["task"]["id"])
                 });
                 json!({"mark": 1})
             }

@@ -101,7 +101,7 @@ pub(super) fn decide(state: &State) -> Vec<Action> {
 
     // A follow-up stays unread until its worker has it, so that the result can count it.
     for mail in &state.unread {
-        match mail.task.filter(|task| running.iter().any(|(it, _)| it == task)) {
+        match mail.task.filter(|task| running.iter().any(|(id, _)| id == task)) {
             None if mail.has_task_ended => actions.push(Action::MarkRead(mail.id)),
             Some(_) if !mail.is_follow_up => actions.push(Action::MarkRead(mail.id)),
             Some(task) if !mail.is_guarded => actions.push(Action::Steer { task, mail: mail.id }),

@@ -25,7 +25,7 @@ impl Server<'_> {
         let before = clock::wall().minus(KEPT_MS);
         let is_expired = |Record { worker, .. }: &Record| {
             worker.parent == *self.name
-                && worker.result.as_ref().is_some_and(|it| it.ended_at < before)
+                && worker.result.as_ref().is_some_and(|result| result.ended_at < before)
         };
 
         for record in records.await?.into_iter().filter(is_expired) {

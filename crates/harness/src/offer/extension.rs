@@ -35,15 +35,17 @@ impl Facts {
     /// Reads an artifact's facts. They are empty unless an offer made it.
     #[must_use]
     pub fn of(artifact: &A2aObject) -> Self {
-        let found = artifact.members().get("metadata").and_then(|it| it.get(EXTENSION));
-        found.and_then(|it| Self::deserialize(it).ok()).unwrap_or_default()
+        let found = artifact.members().get("metadata").and_then(|metadata| metadata.get(EXTENSION));
+        found.and_then(|facts| Self::deserialize(facts).ok()).unwrap_or_default()
     }
 
     /// Whether the repository that `folder` is in has the base commit.
     #[must_use]
     pub fn has_base_in(&self, folder: &Path) -> bool {
-        let base = self.base.as_ref().filter(|it| it.bytes().all(|byte| byte.is_ascii_hexdigit()));
-        base.and_then(|it| Git::at(folder).offline().resolve(&format!("{it}^{{commit}}"))).is_some()
+        let base =
+            self.base.as_ref().filter(|base| base.bytes().all(|byte| byte.is_ascii_hexdigit()));
+        base.and_then(|base| Git::at(folder).offline().resolve(&format!("{base}^{{commit}}")))
+            .is_some()
     }
 
     pub(super) fn metadata(&self) -> Option<Metadata> {
@@ -53,14 +55,14 @@ impl Facts {
 
 /// Returns the conversation of a task that an offer's worker has ended.
 pub(super) fn conversation(task: &TaskRecord) -> Option<String> {
-    let found = task.artifacts.iter().find_map(|it| Facts::of(it).conversation);
+    let found = task.artifacts.iter().find_map(|artifact| Facts::of(artifact).conversation);
     found.filter(|_| task.status.state.is_terminal())
 }
 
 /// Returns the first task of the worker that a request continues.
 pub(super) fn first_task(request: &A2aObject) -> Option<Ulid> {
     let members = request.members();
-    members.get("extensions")?.as_array()?.iter().find(|it| *it == EXTENSION)?;
+    members.get("extensions")?.as_array()?.iter().find(|uri| *uri == EXTENSION)?;
     Ulid::deserialize(members.get("referenceTaskIds")?.get(0)?).ok()
 }
 

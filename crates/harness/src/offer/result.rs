@@ -112,7 +112,7 @@ impl Server<'_> {
         let source = worktree.clone();
         let mut changes = apart(move || source.portable(&checkout, task)).await?.map_err(failed)?;
         let base = &changes.span.base;
-        let branch = worktree.base_branch().map(|it| format!(" of {}", one_line(&it, 256)));
+        let branch = worktree.base_branch().map(|branch| format!(" of {}", one_line(&branch, 256)));
         let mut lines = vec![format!("Base: commit {base}{}.", branch.unwrap_or_default())];
 
         if !changes.patch.is_empty() {

@@ -133,8 +133,8 @@ impl Server<'_> {
                     name: name.clone(),
                     needs_approval: activities
                         .get(name)
-                        .is_some_and(|it| it.state == ActivityState::Approval),
-                    told: self.task(task.id).await?.status.message.map(|it| it.text()),
+                        .is_some_and(|activity| activity.state == ActivityState::Approval),
+                    told: self.task(task.id).await?.status.message.map(|message| message.text()),
                 },
             };
             started.push((task.id, progress));
@@ -238,8 +238,9 @@ impl Server<'_> {
             },
         };
         let earlier = earlier.as_ref();
-        let resume = earlier.and_then(|it| it.conversation.clone());
-        let cwd = earlier.and_then(|it| it.cwd.as_deref()).map_or(offer.cwd.as_path(), Path::new);
+        let resume = earlier.and_then(|worker| worker.conversation.clone());
+        let cwd =
+            earlier.and_then(|worker| worker.cwd.as_deref()).map_or(offer.cwd.as_path(), Path::new);
 
         let extra = offer.arguments.iter().map(OsString::from).collect();
         let job = match preset.acp_command().filter(|_| offer.acp) {
@@ -250,8 +251,8 @@ impl Server<'_> {
             name: Some(self.worker_name(task).await?),
             scope: Some(offer.scope),
             worktree: offer.worktree && earlier.is_none(),
-            branch: earlier.and_then(|it| it.branch.clone()),
-            title: earlier.map(|it| it.title.one_line(64)),
+            branch: earlier.and_then(|worker| worker.branch.clone()),
+            title: earlier.map(|worker| worker.title.one_line(64)),
             limit_seconds: Some(offer.limit_seconds),
             no_push: true,
             key: Printable::parse(&task.spawn_key()).ok(),
@@ -282,7 +283,7 @@ impl Server<'_> {
     async fn running(&self) -> Result<Vec<SessionName>, Refused> {
         let list = ListWorkers { key: self.offer.key.clone(), all: false };
         let workers = self.client.call::<call::WorkerList>(&list).await?.workers.into_iter();
-        Ok(workers.filter(|it| it.parent == *self.name).map(|it| it.name).collect())
+        Ok(workers.filter(|worker| worker.parent == *self.name).map(|worker| worker.name).collect())
     }
 
     async fn stop(&self, names: Vec<SessionName>) -> Result<(), Refused> {
@@ -313,7 +314,9 @@ impl Server<'_> {
         };
         match self.client.call::<MsgSend>(&send).await {
             Err(error @ ClientError::Unavailable(_)) => Err(error.into()),
-            sent => Ok(sent.is_ok_and(|sent| sent.results.iter().all(|it| it.code.is_none()))),
+            sent => {
+                Ok(sent.is_ok_and(|sent| sent.results.iter().all(|result| result.code.is_none())))
+            }
         }
     }
 

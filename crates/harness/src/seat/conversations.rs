@@ -60,14 +60,15 @@ pub(crate) fn claim(first: &Found, conversation: &str) -> Option<Found> {
     let _lock = lock(first.shown.parent()?)?;
     let mut seats = of_server(first)?;
     let shown: Vec<Shown> = seats.iter().map(|seat| look(&seat.shown)).collect();
-    let with = |wanted| shown.iter().position(|it| it.conversation.as_deref() == wanted);
+    let with = |wanted| shown.iter().position(|shown| shown.conversation.as_deref() == wanted);
     if let Some(at) = with(Some(conversation)) {
         return Some(seats.swap_remove(at));
     }
     // If the only window has switched to this conversation, reuse its idle seat, so that it keeps
     // its address.
-    let left =
-        || shown.iter().position(|it| !it.turn.is_running()).filter(|_| has_one_window(first));
+    let left = || {
+        shown.iter().position(|shown| !shown.turn.is_running()).filter(|_| has_one_window(first))
+    };
     // A supervising host's ticket is valid for only one session, so always use the first seat.
     let only = first.record.ticket_file.as_ref().map(|_| 0);
     let seat = match with(None).or(only).or_else(left) {

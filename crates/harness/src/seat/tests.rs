@@ -187,7 +187,10 @@ impl Worker {
 
     fn family(&self, me: &Living, between: &[&Living]) -> Family {
         let all = between.iter().copied().chain([&self.keeper]);
-        Family { me: me.process(), ancestors: all.map(|it| (it.process(), "x".into())).collect() }
+        Family {
+            me: me.process(),
+            ancestors: all.map(|child| (child.process(), "x".into())).collect(),
+        }
     }
 }
 
@@ -250,7 +253,7 @@ fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
     let family = worker.family(&server, &[]);
     Seat::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
     let above = above_in(&scene.folder(), &scene.place(), &family, &[]);
-    assert_eq!(above.iter().map(|it| it.key.clone()).collect::<Vec<_>>(), [key(9)]);
+    assert_eq!(above.iter().map(|seat| seat.key.clone()).collect::<Vec<_>>(), [key(9)]);
 }
 
 #[test]

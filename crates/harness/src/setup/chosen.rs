@@ -69,8 +69,8 @@ impl Written {
     pub fn of(harness: Harness, scope: &Scope, places: &Places, home: &Path) -> Self {
         let changed = Kept::paths(home);
         let targets = (harness.row().targets)(places, scope).into_iter();
-        let targets = targets.filter(|it| changed.contains(&it.path));
-        Self(targets.map(|it| (it.clone(), Kept::of(home, &it.path))).collect())
+        let targets = targets.filter(|target| changed.contains(&target.path));
+        Self(targets.map(|target| (target.clone(), Kept::of(home, &target.path))).collect())
     }
 
     /// Whether the folder of any is still there. Otherwise the harness or the project was removed.
@@ -86,7 +86,7 @@ impl Written {
         let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.chosen()) else {
             let mut added = self.0.iter().flat_map(|(_, kept)| kept.added());
             return Chosen {
-                allow: found.allow || added.any(|it| it.ends_with("messaging_send")),
+                allow: found.allow || added.any(|rule| rule.ends_with("messaging_send")),
                 ..found
             };
         };
@@ -125,7 +125,7 @@ impl Written {
             let mut tools = kept
                 .added()
                 .into_iter()
-                .filter(|it| it.contains("_messaging_") || it.starts_with("messaging_"));
+                .filter(|rule| rule.contains("_messaging_") || rule.starts_with("messaging_"));
             tools.any(|tool| match form {
                 Form::Codex => toml::asks_for(&text, &tool),
                 Form::Gemini => !lists(&text, &["tools", "allowed"], &tool),
@@ -139,9 +139,10 @@ impl Written {
     pub fn shows_home(&self) -> bool {
         self.intact().any(|(form, text, kept)| {
             if form == Form::Codex {
-                return kept.chosen().is_some_and(|it| it.hide_home) && !hidden_home::is_in(&text);
+                return kept.chosen().is_some_and(|chosen| chosen.hide_home)
+                    && !hidden_home::is_in(&text);
             }
-            let mut rules = kept.added().into_iter().filter(|it| it.starts_with("Read("));
+            let mut rules = kept.added().into_iter().filter(|rule| rule.starts_with("Read("));
             rules.any(|rule| !lists(&text, &["permissions", "deny"], &rule))
         })
     }
@@ -157,10 +158,13 @@ impl Written {
     /// Errors: a file cannot be read or parsed.
     pub fn emptied(&self) -> Result<Option<(PathBuf, Option<PathBuf>)>, Trouble> {
         for (Target { path, form }, kept) in &self.0 {
-            let read = files::read(path).map_err(|it| Trouble::File(path.clone(), it))?;
+            let read = files::read(path).map_err(|error| Trouble::File(path.clone(), error))?;
             let Some(text) = read else { continue };
             if files::is_blank(&text) && *form != Form::Opencode {
-                return Ok(Some((path.clone(), Some(kept.backup()).filter(|it| it.exists()))));
+                return Ok(Some((
+                    path.clone(),
+                    Some(kept.backup()).filter(|backup| backup.exists()),
+                )));
             }
 
             let parsed = match form {
@@ -176,5 +180,5 @@ impl Written {
 
 /// Whether the list at `path` of a JSON text has a rule.
 fn lists(text: &str, path: &[&str], rule: &str) -> bool {
-    get(text, path).as_array().is_some_and(|rules| rules.iter().any(|it| it == rule))
+    get(text, path).as_array().is_some_and(|rules| rules.iter().any(|other| other == rule))
 }

@@ -164,7 +164,9 @@ impl Kept {
     /// Whether the file held settings of the person's at the last setup, and holds none `now`.
     pub(crate) fn has_lost(&self, now: Option<&str>) -> bool {
         let own = read(&self.folder.join("undo")).ok().flatten();
-        now.is_none_or(is_blank) && own.is_some_and(|it| !is_blank(&it)) && self.backup().exists()
+        now.is_none_or(is_blank)
+            && own.is_some_and(|text| !is_blank(&text))
+            && self.backup().exists()
     }
 
     /// Returns the file's original state, if `now` is still the text that setup wrote.

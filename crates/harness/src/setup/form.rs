@@ -33,9 +33,9 @@ impl Abilities {
     #[must_use]
     pub fn of(harness: Harness, places: &Places) -> Self {
         let targets = (harness.row().targets)(places, &Scope::User);
-        let has = |form| targets.iter().any(|it| it.form == form);
+        let has = |form| targets.iter().any(|target| target.form == form);
         Self {
-            is_all_plugin: targets.iter().all(|it| matches!(it.form, Form::Generated(_))),
+            is_all_plugin: targets.iter().all(|target| matches!(target.form, Form::Generated(_))),
             can_allow_shell: has(Form::Generated(Generated::CodexRule)),
             can_hide_home: has(Form::Codex),
             always_hides_home: has(Form::Claude),
@@ -242,7 +242,8 @@ impl Edit for Form {
 /// Refuses a file of servers that lists them at its top level, and not below `under`.
 pub(super) fn check_nesting(text: &str, under: &str) -> Result<(), Refused> {
     let root = edit::get(text, &[])?.unwrap_or_default();
-    let is_server = |it: &Value| it.get("command").or(it.get("url")).is_some_and(Value::is_string);
+    let is_server =
+        |entry: &Value| entry.get("command").or(entry.get("url")).is_some_and(Value::is_string);
     match root.as_object() {
         Some(all) if !all.is_empty() && all.values().all(is_server) => {
             Err(Refused::Bare(under.to_owned()))

@@ -69,7 +69,7 @@ pub(super) fn claude_deny(
     const AT: &[&str] = &["permissions", "deny"];
     let position = |text: &str, rule: &str| {
         let rules = edit::get(text, AT)?;
-        Ok(rules.iter().filter_map(Value::as_array).flatten().position(|it| it == rule))
+        Ok(rules.iter().filter_map(Value::as_array).flatten().position(|other| other == rule))
     };
     let wanted = hidden.map(claude_rules).unwrap_or_default();
     let mut text = text.to_owned();
@@ -94,7 +94,7 @@ pub(super) fn claude_deny(
 #[must_use]
 pub fn has_codex_sandbox_settings(places: &Places) -> bool {
     let targets = (Harness::Codex.row().targets)(places, &Scope::User).into_iter();
-    let user = targets.filter(|it| it.form == Form::Codex).map(|it| it.path);
+    let user = targets.filter(|target| target.form == Form::Codex).map(|target| target.path);
     let texts = user.chain(["/etc/codex/config.toml".into()]).flat_map(std::fs::read_to_string);
     texts.flat_map(|text| text.parse()).any(|doc| has_sandbox_settings(&doc))
 }
@@ -122,8 +122,8 @@ pub(super) fn codex_deny(doc: &mut DocumentMut, want: &Want) -> Result<(), Refus
 
     let profiles = table(doc.as_table_mut(), "permissions", true)?;
     let is_own = profiles.contains_key(base);
-    let is_inline = profiles.get(base).is_some_and(|it| {
-        !it.is_table() || it.get("filesystem").is_some_and(Item::is_inline_table)
+    let is_inline = profiles.get(base).is_some_and(|profile| {
+        !profile.is_table() || profile.get("filesystem").is_some_and(Item::is_inline_table)
     });
     if !is_own && profiles.contains_key(PROFILE) {
         return Err(Refused::ByHand(format!("permissions.{PROFILE}.filesystem")));
@@ -149,7 +149,7 @@ pub(super) fn codex_deny(doc: &mut DocumentMut, want: &Want) -> Result<(), Refus
 
 /// Removes what [`codex_deny`] wrote.
 pub(super) fn codex_remove(doc: &mut DocumentMut) {
-    let default = doc.get(DEFAULT).filter(|it| it.as_str() == Some(PROFILE));
+    let default = doc.get(DEFAULT).filter(|item| item.as_str() == Some(PROFILE));
     let mark = default.and_then(mark_of).map(str::to_owned);
     let Some(profiles) = doc.get_mut("permissions").and_then(Item::as_table_like_mut) else {
         return;
@@ -160,8 +160,9 @@ pub(super) fn codex_remove(doc: &mut DocumentMut) {
     }
 
     // Our profile stays if the person has added to it.
-    let ours = profiles.get(PROFILE).and_then(Item::as_table_like).filter(|it| it.len() == 1);
-    let base = ours.and_then(|it| it.get("extends")?.as_str()).map(str::to_owned);
+    let ours =
+        profiles.get(PROFILE).and_then(Item::as_table_like).filter(|profile| profile.len() == 1);
+    let base = ours.and_then(|profile| profile.get("extends")?.as_str()).map(str::to_owned);
     let (Some(mark), Some(base)) = (mark, base) else { return };
     profiles.remove(PROFILE);
     if profiles.is_empty() {
@@ -197,7 +198,7 @@ fn marked(text: &str, mark: &str) -> Item {
 }
 
 fn mark_of(item: &Item) -> Option<&str> {
-    item.as_value()?.decor().suffix()?.as_str().filter(|it| it.starts_with(MARK))
+    item.as_value()?.decor().suffix()?.as_str().filter(|comment| comment.starts_with(MARK))
 }
 
 #[cfg(test)]

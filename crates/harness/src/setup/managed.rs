@@ -23,7 +23,7 @@ impl Installed {
         let servers = main.with_file_name("managed-mcp.json");
         if get(&text_of(&servers), &["mcpServers"])
             .as_object()
-            .is_some_and(|it| !it.contains_key(NAME))
+            .is_some_and(|listed| !listed.contains_key(NAME))
         {
             return Some(Blocked::Managed("mcpServers", servers));
         }
@@ -68,6 +68,7 @@ fn codex(text: &str) -> Option<&'static str> {
 /// Lists a file, and those in the folder beside it that has its name with `.d`.
 pub(crate) fn with_drop_ins(main: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(main.with_extension("d")).into_iter().flatten().flatten();
-    let others = entries.map(|it| it.path()).filter(|it| it.extension() == main.extension());
+    let others =
+        entries.map(|entry| entry.path()).filter(|path| path.extension() == main.extension());
     [main.to_owned()].into_iter().chain(others).collect()
 }

@@ -290,8 +290,9 @@ fn settings_that_a_user_wrote_outlive_the_options() {
 #[test]
 fn allow_never_approves_spawning() {
     // These two keep no approvals in files. The lab's `test_allow_does_not_approve_spawning` covers them.
-    let has_rules =
-        |it: &Harness| it.runs_unattended() && ![Harness::Copilot, Harness::Pi].contains(it);
+    let has_rules = |harness: &Harness| {
+        harness.runs_unattended() && ![Harness::Copilot, Harness::Pi].contains(harness)
+    };
     for harness in Harness::EVERY.iter().copied().filter(has_rules) {
         let machine = Machine::new();
         let mut workers = want_all(harness);
@@ -543,7 +544,7 @@ fn removal_restores_the_bytes_of_every_harness_whatever_the_line_ends() {
         for [first, last] in [["\r\n", "\n"], ["\n", "\r\n"], ["\n", ""], ["\r\n", ""]] {
             let machine = Machine::new();
             for path in machine.targets(harness) {
-                let text = match path.extension().is_some_and(|it| it == "toml") {
+                let text = match path.extension().is_some_and(|extension| extension == "toml") {
                     true => format!("a = 1{first}b = 2{last}"),
                     false => format!("{{{first}  \"a\": 1\n}}{last}"),
                 };

@@ -68,7 +68,7 @@ impl Installed {
         if form == Form::Claude {
             paths.push(project_path.with_extension("local.json"));
         }
-        paths.extend((harness.row().targets)(places, scope).into_iter().map(|it| it.path));
+        paths.extend((harness.row().targets)(places, scope).into_iter().map(|target| target.path));
         for path in paths {
             let text = &text_of(&path);
             if let Some(line) = rejected_line(form, text) {
@@ -163,13 +163,15 @@ pub(super) fn server_switch(text: &str) -> Option<&'static str> {
         serde_json::from_value(get(text, &Vec::from_iter(setting.split('.')))).unwrap_or_default()
     };
     let allowed = names("mcp.allowed");
-    if !allowed.is_empty() && !allowed.iter().any(|it| it == NAME || it.contains(['*', '?'])) {
+    if !allowed.is_empty() && !allowed.iter().any(|name| name == NAME || name.contains(['*', '?']))
+    {
         return Some("mcp.allowed");
     }
-    if names("permissions.deny").iter().any(|it| it.trim_end_matches("__*") == "mcp__messaging") {
+    if names("permissions.deny").iter().any(|rule| rule.trim_end_matches("__*") == "mcp__messaging")
+    {
         return Some("permissions.deny");
     }
-    let lists_us = |setting: &&str| names(setting).iter().any(|it| it == NAME);
+    let lists_us = |setting: &&str| names(setting).iter().any(|name| name == NAME);
     ["mcp.excluded", "disabledMcpServers"].into_iter().find(lists_us)
 }
 

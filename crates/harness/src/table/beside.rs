@@ -49,7 +49,7 @@ pub(crate) enum Trust {
 /// Reads a file of rules by folder. A missing or broken file has none.
 pub(super) fn rules(file: &Path) -> Map<String, Value> {
     let text = fs::read_to_string(file).unwrap_or_default();
-    match jsonc::parse(&text).ok().flatten().map(|it| it.value()) {
+    match jsonc::parse(&text).ok().flatten().map(|root| root.value()) {
         Some(Value::Object(rules)) => rules,
         _ => Map::new(),
     }
@@ -57,7 +57,7 @@ pub(super) fn rules(file: &Path) -> Map<String, Value> {
 
 /// Reads `trustedFolders.json` in a settings folder, or the file that a variable names.
 pub(super) fn trusted_folders(variable: &str, folder: &Path) -> Map<String, Value> {
-    let named = std::env::var_os(variable).filter(|it| !it.is_empty());
+    let named = std::env::var_os(variable).filter(|value| !value.is_empty());
     rules(&named.map_or_else(|| folder.join("trustedFolders.json"), PathBuf::from))
 }
 
@@ -72,7 +72,7 @@ pub(super) fn is_trusted(rules: &Map<String, Value>, folder: &Path) -> Option<bo
             _ => (path, level.as_bool()?),
         };
         let real =
-            files::real(path).ok().filter(|it| path.is_absolute() && folder.starts_with(it))?;
+            files::real(path).ok().filter(|real| path.is_absolute() && folder.starts_with(real))?;
         Some((real.components().count(), !trusts))
     });
     matching.max().map(|(_, distrusts)| !distrusts)

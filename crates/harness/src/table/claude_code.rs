@@ -161,8 +161,10 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
         event.names_call = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
     }
     event.has_failed = event.name == "PostToolUseFailure";
-    let is_idle =
-        || serde_json::from_slice(input).is_ok_and(|it: Notification| it.notification_type == IDLE);
+    let is_idle = || {
+        serde_json::from_slice(input)
+            .is_ok_and(|notice: Notification| notice.notification_type == IDLE)
+    };
     (event.name != "Notification" || is_idle()).then_some(event)
 }
 
@@ -175,7 +177,7 @@ fn is_foreign(event: &Event, input: &[u8]) -> bool {
     }
 
     !std::env::var(SESSION).is_ok_and(|id| id == event.conversation)
-        && serde_json::from_slice(input).is_ok_and(|it: Signs| it.timestamp.is_some())
+        && serde_json::from_slice(input).is_ok_and(|signs: Signs| signs.timestamp.is_some())
 }
 
 /// Whether the Agent SDK drives the process, for an editor or for a script.
@@ -237,7 +239,7 @@ pub(crate) fn answered_input(call: &ToolCall, answers: Vec<String>) -> Option<Va
 
     let mut input = call.input.clone();
     if !answers.is_empty() {
-        let pairs = questions.into_iter().map(|it| it.question).zip(answers);
+        let pairs = questions.into_iter().map(|asked| asked.question).zip(answers);
         input.as_object_mut()?.insert("answers".to_owned(), pairs.collect());
     }
     Some(input)

@@ -110,7 +110,7 @@ fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
     let rules = beside::trusted_folders("GEMINI_CLI_TRUSTED_FOLDERS_PATH", &folder(moved.places));
     let is_trusted =
         beside::is_trusted(&rules, &moved.from).filter(|_| std::env::var_os(VARIABLE).is_none());
-    Ok(is_trusted.map(|it| Trust::Variable(VARIABLE, it.to_string().into())))
+    Ok(is_trusted.map(|trusted| Trust::Variable(VARIABLE, trusted.to_string().into())))
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
@@ -205,7 +205,8 @@ fn failure(transcript: &Path) -> Option<String> {
     let tail = tail(transcript, 0)?;
     let mut messages =
         tail.lines().rev().filter_map(|line| serde_json::from_str::<Message>(line).ok());
-    let last = messages.find(|it| ["user", "gemini", "error"].contains(&it.r#type.as_str()))?;
+    let last =
+        messages.find(|message| ["user", "gemini", "error"].contains(&message.r#type.as_str()))?;
     Some(last.content.as_str().filter(|_| last.r#type == "error")?.to_owned())
 }
 

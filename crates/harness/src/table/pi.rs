@@ -77,7 +77,8 @@ fn folder(places: &Places) -> PathBuf {
 fn trust(moved: &Moved<'_>) -> std::io::Result<Option<Trust>> {
     let rules = beside::rules(&folder(moved.places).join("trust.json"));
     let is_trusted = beside::is_trusted(&rules, &moved.from);
-    Ok(is_trusted.map(|it| Trust::Argument(if it { "--approve" } else { "--no-approve" })))
+    Ok(is_trusted
+        .map(|trusted| Trust::Argument(if trusted { "--approve" } else { "--no-approve" })))
 }
 
 fn targets(places: &Places, scope: &Scope) -> Vec<Target> {

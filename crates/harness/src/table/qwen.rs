@@ -143,8 +143,10 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
         }
         _ => {}
     }
-    let is_idle =
-        || serde_json::from_slice(input).is_ok_and(|it: Notification| it.notification_type == IDLE);
+    let is_idle = || {
+        serde_json::from_slice(input)
+            .is_ok_and(|notice: Notification| notice.notification_type == IDLE)
+    };
     (event.name != "Notification" || is_idle()).then_some(event)
 }
 

@@ -156,12 +156,12 @@ impl Host for Keeper<'_> {
         let decision = &output["hookSpecificOutput"]["decision"];
         if decision["behavior"] == "allow" {
             let question = approval::question(&call.input);
-            question.map(|it| approval::leave_ticket(&self.task.seat, it, false));
+            question.map(|question| approval::leave_ticket(&self.task.seat, question, false));
             return true;
         }
         self.was_denied |= decision["behavior"] == "deny";
-        let reason = decision["message"].as_str().filter(|it| *it != crate::hook::DENIED);
-        let detail = call.detail().map(|it| it.as_str().to_owned()).unwrap_or_default();
+        let reason = decision["message"].as_str().filter(|message| *message != crate::hook::DENIED);
+        let detail = call.detail().map(|detail| detail.as_str().to_owned()).unwrap_or_default();
         let about = format!("About your call `{} {detail}`:", call.tool.as_str());
         self.denials.extend(reason.map(|reason| format!("{about} {reason}")));
         false

@@ -169,7 +169,7 @@ impl Keeper {
         };
 
         let Launched { group, child, seat, format, note, outcome } =
-            match launch(plan, worker, worktree.as_ref().map(|it| &it.worktree)) {
+            match launch(plan, worker, worktree.as_ref().map(|made| &made.worktree)) {
                 Ok(launched) => launched,
                 Err(error) => {
                     commit(worktree, false);
@@ -367,7 +367,9 @@ impl Keeper {
             Some(_) if reason == EndReason::Exited => {
                 (reason, self.conclude(finished, status.filter(|_| has_exited)))
             }
-            _ if status.is_some_and(|it| it.success()) && lock(&self.transcript).has_failed => {
+            _ if status.is_some_and(|status| status.success())
+                && lock(&self.transcript).has_failed =>
+            {
                 (reason, Exit { code: Some(1), signal: None })
             }
             _ => (reason, Exit::of(status)),
@@ -380,7 +382,7 @@ impl Keeper {
         let outcome =
             finished.unwrap_or_else(|| Err("The agent exited before its turn ended.".into()));
         let outcome = outcome.inspect_err(|why| lock(&self.transcript).error(why));
-        let failure = own.and_then(|it| it.code()).filter(|code| *code != 0).unwrap_or(1);
+        let failure = own.and_then(|status| status.code()).filter(|code| *code != 0).unwrap_or(1);
         Exit { code: Some(if outcome.is_ok() { 0 } else { failure }), signal: None }
     }
 
@@ -424,11 +426,12 @@ impl Keeper {
     fn prepare_next_run(&self, finish: &Finish) {
         let Plan { job, cwd, offered, .. } = &self.plan;
         let reported = self.report(None).filter(|_| self.plan.spawn.harness.is_some());
-        let reported = reported.and_then(|it| self.daemon.call::<WorkerReport>(&it, CALL).ok());
-        let conversation = reported.and_then(|it| it.conversation);
+        let reported =
+            reported.and_then(|report| self.daemon.call::<WorkerReport>(&report, CALL).ok());
+        let conversation = reported.and_then(|reply| reply.conversation);
         let conversation =
             conversation.or(lock(&self.transcript).conversation.clone()).or(job.conversation());
-        if let Ok(Some(record)) = self.record.lock().map(|mut it| it.take()) {
+        if let Ok(Some(record)) = self.record.lock().map(|mut record| record.take()) {
             let _ = record.finish(&self.daemon.place(), finish, conversation.clone());
         }
 

@@ -27,9 +27,10 @@ pub fn path(place: &Place, task: &Ulid) -> Option<PathBuf> {
 
 /// Deletes the logs whose last line is older than 30 days.
 pub(crate) fn remove_old(place: &Place) {
-    let logs = folder::of(place).map(|it| it.join("logs")).filter(|it| folder::is_usable(it));
-    for entry in logs.and_then(|it| fs::read_dir(it).ok()).into_iter().flatten().flatten() {
-        let written = entry.metadata().and_then(|it| it.modified());
+    let logs =
+        folder::of(place).map(|folder| folder.join("logs")).filter(|logs| folder::is_usable(logs));
+    for entry in logs.and_then(|logs| fs::read_dir(logs).ok()).into_iter().flatten().flatten() {
+        let written = entry.metadata().and_then(|metadata| metadata.modified());
         if is_log(&entry.path()) && written.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > KEPT))
         {
             let _ = fs::remove_file(entry.path());

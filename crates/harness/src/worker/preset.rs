@@ -50,7 +50,7 @@ impl<'de> Deserialize<'de> for Preset {
 impl Preset {
     /// Lists every preset.
     pub fn every() -> impl Iterator<Item = Self> {
-        Harness::EVERY.iter().copied().filter(|it| it.runs_unattended()).map(Self)
+        Harness::EVERY.iter().copied().filter(|harness| harness.runs_unattended()).map(Self)
     }
 
     /// Lists every preset's name.
@@ -68,7 +68,7 @@ impl Preset {
     /// Returns the preset of a harness's name or command.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
-        Harness::parse(name).filter(|it| it.runs_unattended()).map(Self)
+        Harness::parse(name).filter(|harness| harness.runs_unattended()).map(Self)
     }
 
     /// Returns its entry in the table of harnesses.
@@ -169,7 +169,7 @@ pub(super) fn briefing(
     worker: &Worker,
 ) -> String {
     let Worker { parent, steer_key: key, .. } = worker;
-    let expands = harness.row().worker.as_ref().is_some_and(|it| it.expands_mentions);
+    let expands = harness.row().worker.as_ref().is_some_and(|worker| worker.expands_mentions);
     let (prompt, escapes) = match expands && !is_typed && prompt.contains('@') {
         true => (
             prompt.replace('@', "\\@"),
@@ -223,8 +223,8 @@ impl Flags {
         };
         !extra
             .iter()
-            .filter_map(|it| it.to_str())
-            .any(|it| self.unless.iter().any(|name| sets(it, name)))
+            .filter_map(|argument| argument.to_str())
+            .any(|argument| self.unless.iter().any(|name| sets(argument, name)))
     }
 }
 

@@ -91,15 +91,19 @@ impl Shelf {
     }
 
     fn files(self, place: &Place) -> impl Iterator<Item = PathBuf> + use<> {
-        let entries = self.folder(place).and_then(|it| fs::read_dir(it).ok()).into_iter().flatten();
-        entries.flatten().map(|it| it.path()).filter(|it| it.extension() == Some("json".as_ref()))
+        let entries =
+            self.folder(place).and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten();
+        entries
+            .flatten()
+            .map(|entry| entry.path())
+            .filter(|path| path.extension() == Some("json".as_ref()))
     }
 
     /// Reads its records, oldest first.
     #[must_use]
     pub fn records(self, place: &Place) -> Vec<Record> {
         let mut records = Vec::from_iter(self.files(place).filter_map(|path| read(place, &path)));
-        records.sort_by_key(|it| it.worker.task);
+        records.sort_by_key(|record| record.worker.task);
         records
     }
 }
@@ -123,7 +127,8 @@ impl Record {
     /// Reads every record that is not closed.
     #[must_use]
     pub fn all(place: &Place) -> Vec<Self> {
-        let records = [Shelf::Branch, Shelf::Open].into_iter().flat_map(|it| it.records(place));
+        let records =
+            [Shelf::Branch, Shelf::Open].into_iter().flat_map(|shelf| shelf.records(place));
         records.map(Self::or_lost).collect()
     }
 
@@ -145,8 +150,9 @@ impl Record {
     /// Finds the newest record with this name or this worktree, for a worker that the daemon does not know by it.
     #[must_use]
     pub fn named(place: &Place, name: &SessionName) -> Option<Self> {
-        let is_named = |it: &Self| {
-            it.worker.name == *name || it.worktree().is_some_and(|it| it.id() == name.as_str())
+        let is_named = |record: &Self| {
+            record.worker.name == *name
+                || record.worktree().is_some_and(|tree| tree.id() == name.as_str())
         };
         Self::all(place).into_iter().rfind(is_named)
     }
@@ -155,7 +161,7 @@ impl Record {
     #[must_use]
     pub fn exists(place: &Place, name: &SessionName) -> bool {
         Self::named(place, name).is_some()
-            || Shelf::Closed.records(place).into_iter().any(|it| it.worker.name == *name)
+            || Shelf::Closed.records(place).into_iter().any(|record| record.worker.name == *name)
     }
 
     /// Takes the daemon's facts, and keeps those that it lacks.
@@ -196,14 +202,16 @@ impl Record {
         }
 
         let task = &self.worker.task;
-        let path = shelf.file(place, task).filter(|it| folder::prepare(files::folder_of(it)));
+        let path = shelf.file(place, task).filter(|path| folder::prepare(files::folder_of(path)));
         files::replace(
             &path.ok_or(io::ErrorKind::PermissionDenied)?,
             &serde_json::to_vec(&short)?,
         )?;
 
-        let others = Shelf::ALL.into_iter().filter(|it| *it != shelf);
-        others.filter_map(|it| it.file(place, task)).for_each(|it| drop(fs::remove_file(it)));
+        let others = Shelf::ALL.into_iter().filter(|other| *other != shelf);
+        others
+            .filter_map(|other| other.file(place, task))
+            .for_each(|file| drop(fs::remove_file(file)));
         Ok(())
     }
 
@@ -274,7 +282,7 @@ impl Record {
             branch: self.worker.branch.clone(),
         });
 
-        self.checkout = self.worktree().map(|it| it.checkout().to_owned());
+        self.checkout = self.worktree().map(|worktree| worktree.checkout().to_owned());
         self.save(place, if self.checkout.is_some() { Shelf::Open } else { Shelf::Closed })
     }
 
@@ -284,8 +292,10 @@ impl Record {
         self.save(place, Shelf::Open)?;
 
         let new = &self.worker;
-        let has_ended = |it: &Self| it.clone().or_lost().worker.result.is_some();
-        for mut old in earlier.into_iter().filter(|it| it.worker.task < new.task && has_ended(it)) {
+        let has_ended = |record: &Self| record.clone().or_lost().worker.result.is_some();
+        for mut old in
+            earlier.into_iter().filter(|old| old.worker.task < new.task && has_ended(old))
+        {
             let is_namesake = old.worker.name == new.name;
             let is_replaced = match old.worker.branch {
                 Some(_) => new.branch.is_some() && old.worker.cwd == new.cwd,

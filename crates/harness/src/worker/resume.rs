@@ -47,7 +47,7 @@ impl Record {
     /// Returns its command, if that is known.
     #[must_use]
     pub fn job(&self) -> Option<&Job> {
-        self.options.as_ref().map(|it| &it.job)
+        self.options.as_ref().map(|options| &options.job)
     }
 
     /// Returns the folder in which its conversation can continue.
@@ -87,7 +87,8 @@ impl Record {
     /// Errors: as [`resumable`](Self::resumable), and for an unknown command.
     pub fn restarting(&self, parent: SessionKey, prompt: String) -> Result<Request, Refused> {
         self.resumable()?;
-        let options = self.options.clone().filter(|it| !matches!(it.job, Job::Command(_)));
+        let options =
+            self.options.clone().filter(|options| !matches!(options.job, Job::Command(_)));
         let Some(Options { job, limit_seconds, no_ask, peek, groups, channels }) = options else {
             return Err(self.refusal(
                 "has no recorded command, so only `messaging spawn --resume` continues it",

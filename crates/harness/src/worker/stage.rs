@@ -62,9 +62,11 @@ impl Stage {
     #[must_use]
     pub fn of(records: &[Record]) -> Vec<Self> {
         // A run that was continued shares its worktree with the next.
-        let is_last = |it: &Record| it.worker.result.is_some() && it.outcome != Some(Self::Done);
-        let worktrees =
-            Vec::from_iter(records.iter().map(|it| is_last(it).then(|| it.worktree())?));
+        let is_last =
+            |record: &Record| record.worker.result.is_some() && record.outcome != Some(Self::Done);
+        let worktrees = Vec::from_iter(
+            records.iter().map(|record| is_last(record).then(|| record.worktree())?),
+        );
         let found = Vec::from_iter(worktrees.iter().flatten().cloned());
         let mut work = Worktree::work_of(&found).into_iter();
 
@@ -117,7 +119,7 @@ impl Waiting {
     #[must_use]
     pub fn all(place: &Place, known: &[Worker]) -> Vec<Self> {
         let mut records = Vec::from_iter(Shelf::Open.records(place).into_iter().map(|record| {
-            match known.iter().find(|it| it.task == record.worker.task) {
+            match known.iter().find(|worker| worker.task == record.worker.task) {
                 Some(worker) => record.updated(worker.clone()),
                 None => record.or_lost(),
             }
@@ -130,7 +132,7 @@ impl Waiting {
                 .iter()
                 .any(|new| new.task > old.task && new.name == old.name && new.cwd == old.cwd)
         };
-        records.retain(|it| it.worker.result.is_some() && !is_continued(&it.worker));
+        records.retain(|record| record.worker.result.is_some() && !is_continued(&record.worker));
 
         let staged = Stage::of(&records).into_iter().zip(records);
         staged
@@ -138,7 +140,8 @@ impl Waiting {
                 matches!(stage, Stage::ToReview | Stage::Conflict | Stage::Interrupted)
             })
             .map(|(stage, record)| {
-                let is_half_merged = record.worktree().is_some_and(|it| it.is_half_merged());
+                let is_half_merged =
+                    record.worktree().is_some_and(|worktree| worktree.is_half_merged());
                 Self { record, stage, is_half_merged }
             })
             .collect()
@@ -188,7 +191,7 @@ impl Record {
 
     /// Gives a run the result `lost` if its keeper has ended without one.
     pub(super) fn or_lost(mut self) -> Self {
-        if self.worker.result.is_none() && !self.keeper.is_some_and(|it| it.lives()) {
+        if self.worker.result.is_none() && !self.keeper.is_some_and(|keeper| keeper.lives()) {
             self.worker.state = WorkerState::Ended;
             self.worker.result = Some(WorkerResult {
                 reason: EndReason::Lost,
@@ -209,23 +212,25 @@ impl Record {
 /// Records the last run in each worktree that has none, such as an earlier version's.
 fn reconstruct(place: &Place, known: &[Worker], open: &[Record]) -> Vec<Record> {
     let record = |worker: &Worker| {
-        let later = || known.iter().filter(|it| it.task > worker.task);
-        let is_last = later().all(|it| it.cwd != worker.cwd)
-            && !open.iter().any(|it| it.worker.cwd == worker.cwd && it.worker.task >= worker.task);
+        let later = || known.iter().filter(|other| other.task > worker.task);
+        let is_last = later().all(|other| other.cwd != worker.cwd)
+            && !open
+                .iter()
+                .any(|run| run.worker.cwd == worker.cwd && run.worker.task >= worker.task);
         if !is_last || !Path::new(worker.cwd.as_ref()?).exists() {
             return None;
         }
 
         let mut record = Record::of(place, worker.clone());
         record.checkout = Some(record.worktree()?.checkout().to_owned());
-        record.is_shadowed = later().any(|it| it.name == worker.name);
+        record.is_shadowed = later().any(|other| other.name == worker.name);
         // The worker is listed even if the home is read-only.
         let _ = record.begin(place);
         Some(record)
     };
     known
         .iter()
-        .filter(|it| it.result.is_some() && it.branch.is_some())
+        .filter(|worker| worker.result.is_some() && worker.branch.is_some())
         .filter_map(record)
         .collect()
 }

@@ -48,7 +48,8 @@ pub(super) fn arguments(run: &mut Run<'_>) -> Vec<String> {
             }
             let roots = get(&settings.layers, &[WORKSPACE_WRITE, "writable_roots"]);
             let roots = roots.and_then(Item::as_array).into_iter().flatten();
-            let roots = InlineTable::from_iter(roots.filter_map(|it| Some((it.as_str()?, true))));
+            let roots =
+                InlineTable::from_iter(roots.filter_map(|root| Some((root.as_str()?, true))));
             profile.insert("workspace_roots", roots.into());
             is_on(&settings.layers, "network_access")
         }
@@ -92,7 +93,9 @@ struct Settings {
 impl Settings {
     fn read(run: &Run<'_>) -> Self {
         let mut extra = run.extra.clone();
-        let has = |flags: &[&str]| run.extra.iter().any(|it| flags.iter().any(|flag| it == flag));
+        let has = |flags: &[&str]| {
+            run.extra.iter().any(|argument| flags.iter().any(|flag| argument == flag))
+        };
         let folder = super::folder(run.places);
         let mut paths = vec![PathBuf::from("/etc/codex/config.toml")];
         if !has(&["--ignore-user-config"]) {
@@ -111,7 +114,8 @@ impl Settings {
         let mut folders = [run.cwd, &top].into_iter().chain(common.parent());
         let is_trusted = folders.find_map(level) == Some("trusted");
         if is_trusted {
-            let within = Vec::from_iter(run.cwd.ancestors().filter(|it| it.starts_with(&top)));
+            let within =
+                Vec::from_iter(run.cwd.ancestors().filter(|folder| folder.starts_with(&top)));
             let projects = within.iter().rev().map(|folder| folder.join(".codex/config.toml"));
             layers.extend(projects.filter_map(|path| parse(&path)));
         }
@@ -182,7 +186,8 @@ fn take(arguments: &mut Vec<OsString>, short: &str, long: &str) -> Vec<String> {
     let mut rest = std::mem::take(arguments).into_iter();
     while let Some(argument) = rest.next() {
         let word = argument.to_str().unwrap_or_default();
-        let after_long = word.strip_prefix(long).filter(|it| it.is_empty() || it.starts_with('='));
+        let after_long =
+            word.strip_prefix(long).filter(|rest| rest.is_empty() || rest.starts_with('='));
         match after_long.or(word.strip_prefix(short)) {
             Some("") => values.extend(rest.next().and_then(|value| value.into_string().ok())),
             Some(value) => values.push(value.strip_prefix('=').unwrap_or(value).to_owned()),
@@ -206,7 +211,8 @@ mod tests {
             [(&user, config), (cwd, "[sandbox_workspace_write]\nexclude_slash_tmp=true")]
         {
             std::fs::create_dir_all(folder.join(".codex")).unwrap();
-            let trust = |it: &Path| format!("[projects.'{}']\ntrust_level='trusted'", it.display());
+            let trust =
+                |folder: &Path| format!("[projects.'{}']\ntrust_level='trusted'", folder.display());
             let text = text.replace("TRUST_HOME", &trust(&user)).replace("TRUST", &trust(cwd));
             std::fs::write(folder.join(".codex/config.toml"), text).unwrap();
         }

@@ -24,7 +24,7 @@ pub(super) fn arguments(run: &mut Run<'_>) -> Result<Vec<String>, String> {
     files::replace(&ours, NO_FETCH.as_bytes())
         .map_err(|error| format!("{} cannot be written: {error}", ours.display()))?;
 
-    let mut options = run.extra.iter().filter_map(|it| it.to_str()?.split('=').next());
+    let mut options = run.extra.iter().filter_map(|argument| argument.to_str()?.split('=').next());
     let mut paths = match options.any(|option| option == "--policy") {
         true => Vec::new(),
         false => persons_policies(run)?,
@@ -32,7 +32,7 @@ pub(super) fn arguments(run: &mut Run<'_>) -> Result<Vec<String>, String> {
     paths.push(ours);
 
     // Gemini CLI splits an argument at commas, and expands variables only in its settings.
-    let argument = |path: &PathBuf| match path.to_str().filter(|it| !it.contains([',', '$'])) {
+    let argument = |path: &PathBuf| match path.to_str().filter(|text| !text.contains([',', '$'])) {
         Some(path) => Ok(format!("--policy={path}")),
         None => Err(format!("the policy path {} has a comma or a variable", path.display())),
     };
@@ -42,7 +42,7 @@ pub(super) fn arguments(run: &mut Run<'_>) -> Result<Vec<String>, String> {
 /// Lists the `policyPaths` of all settings files, or else the user's policy folder.
 fn persons_policies(run: &Run<'_>) -> Result<Vec<PathBuf>, String> {
     let folder = super::folder(run.places);
-    let named = |variable| std::env::var_os(variable).filter(|it| !it.is_empty());
+    let named = |variable| std::env::var_os(variable).filter(|value| !value.is_empty());
     let system = named("GEMINI_CLI_SYSTEM_SETTINGS_PATH")
         .map_or_else(|| Path::new(SYSTEM).join("settings.json"), PathBuf::from);
     let defaults = named("GEMINI_CLI_SYSTEM_DEFAULTS_PATH")

@@ -92,7 +92,7 @@ pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Resu
             *transcript.observed.cost_usd.get_or_insert_default() += cost;
         }
         Event::Error { error } => {
-            transcript.error(&error.data.and_then(|it| it.message).unwrap_or(error.name))
+            transcript.error(&error.data.and_then(|data| data.message).unwrap_or(error.name))
         }
     }
     Ok(())

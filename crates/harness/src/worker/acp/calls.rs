@@ -31,7 +31,8 @@ impl Update {
     /// Reads a command's title as its input, with the text that names its folder. Null if too long.
     fn command(&self) -> Option<Value> {
         self.kind.as_ref().filter(|kind| kind.as_str() == "execute")?;
-        let texts = self.content.iter().flatten().filter_map(|it| it["content"]["text"].as_str());
+        let texts =
+            self.content.iter().flatten().filter_map(|block| block["content"]["text"].as_str());
         let texts = Vec::from_iter(texts);
         let title = self.title.as_ref()?;
         if title.len() + texts.iter().map(|text| text.len()).sum::<usize>() > INPUT_BYTES {
@@ -44,16 +45,17 @@ impl Update {
     /// content, and Gemini CLI has a diff there. Null if too long.
     fn described_input(&self) -> Option<Value> {
         let content = self.content.as_deref()?;
-        let texts = content
-            .iter()
-            .flat_map(|it| [&it["path"], &it["oldText"], &it["newText"], &it["content"]["text"]]);
+        let texts = content.iter().flat_map(|block| {
+            [&block["path"], &block["oldText"], &block["newText"], &block["content"]["text"]]
+        });
         if texts.filter_map(Value::as_str).map(str::len).sum::<usize>() > 2 * INPUT_BYTES {
             return Some(Value::Null);
         }
 
-        let edit = |it: &Value| json!({"path": it["path"], "oldText": it["oldText"], "newText": it["newText"]});
-        if content.len() > 1 && content.iter().all(|it| it["type"] == "diff") {
-            let paths: Option<Vec<_>> = content.iter().map(|it| it["path"].as_str()).collect();
+        let edit = |block: &Value| json!({"path": block["path"], "oldText": block["oldText"], "newText": block["newText"]});
+        if content.len() > 1 && content.iter().all(|block| block["type"] == "diff") {
+            let paths: Option<Vec<_>> =
+                content.iter().map(|block| block["path"].as_str()).collect();
             return Some(
                 json!({"diffPaths": paths?, "edits": Value::from_iter(content.iter().map(edit))}),
             );
@@ -94,7 +96,7 @@ enum Workdir {
 impl Call {
     /// Names the call by its kind, such as `execute`. Without `rawInput` or a kind, the title says more.
     pub(super) fn tool_call(&self) -> Option<ToolCall> {
-        let kind = self.kind.clone().filter(|it| it.as_str() != "other" && self.has_raw_input);
+        let kind = self.kind.clone().filter(|kind| kind.as_str() != "other" && self.has_raw_input);
         let tool = kind.or_else(|| self.title.clone()).or_else(|| Str::cut("tool"))?;
         Some(ToolCall { tool, input: self.whole_input().unwrap_or_default() })
     }
@@ -133,8 +135,8 @@ impl Calls {
         call.title = update.title.as_deref().and_then(Str::cut).or(call.title.take());
         call.kind = update.kind.clone().or(call.kind.take());
         // An empty object stands for an input that the model is still writing.
-        let raw = update.raw_input.as_ref().filter(|it| **it != json!({}));
-        if let Some(folder) = raw.and_then(|it| it["workdir"].as_str()) {
+        let raw = update.raw_input.as_ref().filter(|input| **input != json!({}));
+        if let Some(folder) = raw.and_then(|input| input["workdir"].as_str()) {
             call.workdir = Str::new(folder).map_or(Workdir::TooLong, Workdir::Named);
         }
 

@@ -258,7 +258,7 @@ impl<'a, H: Host> Client<'a, H> {
 
     /// Chooses an option for this call only, so that no answer becomes a lasting rule.
     fn decide(&mut self, request: &PermissionRequest) -> Value {
-        let option = |kind: &str| request.options.iter().find(|it| it.kind == kind);
+        let option = |kind: &str| request.options.iter().find(|option| option.kind == kind);
         let call = self.calls.update(&request.tool_call).tool_call();
         self.begin_call(&request.tool_call);
         let allowed =
@@ -281,7 +281,7 @@ impl<'a, H: Host> Client<'a, H> {
         let update = params.get_mut("update").map(Value::take).unwrap_or_default();
         if update["sessionUpdate"] == "usage_update" && update["cost"]["currency"] == "USD" {
             // The amount is the conversation's total.
-            let total = update["cost"]["amount"].as_f64().filter(|it| *it >= 0.0);
+            let total = update["cost"]["amount"].as_f64().filter(|amount| *amount >= 0.0);
             total.inspect(|_| lock(self.transcript).observed.cost_usd = total);
         } else if let Some(text) = update["content"]["text"].as_str() {
             if update["sessionUpdate"] == "agent_message_chunk" {
@@ -306,7 +306,7 @@ impl<'a, H: Host> Client<'a, H> {
     fn begin_call(&mut self, update: &Update) {
         let known = self.calls.update(update);
         if let Some(call) =
-            known.tool_call().filter(|it| known.begun.is_none() && !it.input.is_null())
+            known.tool_call().filter(|call| known.begun.is_none() && !call.input.is_null())
         {
             self.host.report(Moment::BeforeTool { question: None }, &call);
             log(self.transcript, update, &call);
@@ -318,7 +318,7 @@ impl<'a, H: Host> Client<'a, H> {
         self.last = if end == CallEnd::Refused { Last::Refusal } else { Last::Request };
         let id = update.tool_call_id.as_str();
         let Some(known) = self.calls.remove(id) else { return };
-        match (known.begun.as_ref().and_then(|it| it.tool_call()), known.tool_call()) {
+        match (known.begun.as_ref().and_then(|begun| begun.tool_call()), known.tool_call()) {
             (Some(call), _) => self.host.report(Moment::Tool { ours: false }, &call),
             (None, Some(call)) => log(self.transcript, update, &call),
             _ => {}

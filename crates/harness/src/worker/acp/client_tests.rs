@@ -102,8 +102,9 @@ fn only_a_shown_input_is_allowed_and_only_once_and_the_last_turn_is_the_result()
     let mut run = play(&[opened(), turns.to_vec()].concat(), None);
     assert_eq!(run.outcome, Ok(()));
     assert_eq!(run.transcript.end_answer(), "Last.\n");
-    assert_eq!(Vec::from_iter(run.asked.iter().map(|it| &it.input)), [&input, &Value::Null]);
-    let outcomes = run.sent[3..6].iter().map(|it| it["result"]["outcome"]["optionId"].as_str());
+    assert_eq!(Vec::from_iter(run.asked.iter().map(|call| &call.input)), [&input, &Value::Null]);
+    let outcomes =
+        run.sent[3..6].iter().map(|reply| reply["result"]["outcome"]["optionId"].as_str());
     assert_eq!(Vec::from_iter(outcomes), [Some("allow_once"), Some("reject_once"), None]);
     assert_eq!(run.sent[6]["error"]["code"], METHOD_NOT_FOUND);
     assert_eq!(run.sent[7]["params"]["prompt"][0]["text"], "Go on.");

@@ -168,7 +168,7 @@ fn read(
         _ => {
             *strays += 1;
             let start = String::from_utf8_lossy(text.get(..1 << 16).unwrap_or(text));
-            let stray = Some(excerpt(&start)).filter(|it| !it.is_empty());
+            let stray = Some(excerpt(&start)).filter(|text| !text.is_empty());
             Ok(Message { stray, ..Message::default() })
         }
     }

@@ -36,8 +36,8 @@ pub(super) fn parse(text: &[u8]) -> serde_json::Result<Value> {
 /// Returns what a value adds to [`Seed::used`].
 fn size(value: &Value) -> usize {
     match value {
-        Value::Array(items) => items.iter().map(|it| ITEM_BYTES + size(it)).sum(),
-        Value::Object(members) => members.values().map(|it| MEMBER_BYTES + size(it)).sum(),
+        Value::Array(items) => items.iter().map(|item| ITEM_BYTES + size(item)).sum(),
+        Value::Object(members) => members.values().map(|member| MEMBER_BYTES + size(member)).sum(),
         _ => 0,
     }
 }
